@@ -192,6 +192,11 @@ export type ClaimRequest = {
   globalConcurrency?: number | undefined;
   /** Counts the claims of all requests that have a rate limit. */
   rateLimit?: RateLimit | undefined;
+  /**
+   * The caller's subscription. The caller claims again by itself if it gets `limit` jobs, or a `nextMs` of zero. A store may then report
+   * each job to only one such listener, and may report `ready` instead of returning a short `nextMs`.
+   */
+  listener?: QueueListener | undefined;
 };
 
 export type Claim = {

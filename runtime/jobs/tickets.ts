@@ -62,20 +62,16 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
   const jobs = jobsIn(served);
   const bell = new Bell();
   const ring = (): void => bell.ring();
+  const listener = { ready: ring, leases: ring, schedules: ring, cancelled: ring };
   let unsubscribe: (() => void) | undefined;
   gone.addEventListener("abort", ring);
   try {
     for (;;) {
-      const claim = await poll(jobs, request, gone);
+      const claim = await poll(jobs, { ...request, listener }, gone);
       const leftMs = until - performance.now();
       if (claim.jobs.length > 0 || gone.aborted || leftMs <= 0)
         return await Promise.all(claim.jobs.map((job) => ticketed(jobs, job, request)));
-      unsubscribe ??= jobs.store.subscribe(request.queue, {
-        ready: ring,
-        leases: ring,
-        schedules: ring,
-        cancelled: ring,
-      });
+      unsubscribe ??= jobs.store.subscribe(request.queue, listener);
       await bell.wait(Math.ceil(Math.min(leftMs, claim.nextMs)));
     }
   } finally {

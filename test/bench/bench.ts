@@ -13,7 +13,7 @@ import { orderRows } from "./databases/orders.js";
 import { storeRows } from "./databases/stores.js";
 import { fileRows } from "./files.js";
 import { hostRows } from "./hosts.js";
-import { clusterJobRows } from "./jobs/cluster-jobs.js";
+import { clusterJobRows, workerRows } from "./jobs/cluster-jobs.js";
 import { jobRows, stressRows } from "./jobs/jobs.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { machineRows } from "./machines.js";
@@ -57,6 +57,7 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
 };
 const NAMED: typeof USUAL = {
   sleeping: () => sleepingRows(ROUNDS),
+  workers: () => workerRows(ROUNDS),
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside, values.peers),
   machines: () => machineRows(ROUNDS),
   opening: () => openingRows(ROUNDS),

@@ -31,7 +31,7 @@ const KINDS: Record<string, Kind> = {
     open: () => openCluster({ temporary: true, replicas: 2 }),
   },
   "a remote cluster": {
-    has: OF_CLUSTERS,
+    has: [...OF_CLUSTERS, "jobStore"],
     async open(t) {
       const cluster = await open({ temporary: true, replicas: 2 });
       const serving = await serve(cluster, { port: 0, chaos: false });

@@ -4,11 +4,13 @@ import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
 import { handled } from "../../async/handled-promises.js";
-import type { ClusterAdmin, ClusterEngine, Engine } from "../engine.js";
+import type { Capabilities, ClusterAdmin, ClusterEngine, Engine } from "../engine.js";
 import { type Method, type Parts, partsFrom } from "./table.js";
 
 /** The calls that are not one request with one response. */
 type Streams = Pick<Cluster, "close" | "backup"> & Pick<Cluster["tracing"], "observe" | "record">;
+
+type OwnCapabilities = Pick<Capabilities, "commitDelayMs" | "jobStore">;
 
 export class DelegatingEngine implements ClusterEngine {
   readonly name: string = "a cluster";
@@ -21,7 +23,7 @@ export class DelegatingEngine implements ClusterEngine {
   readonly outcome: Engine["outcome"];
   readonly close: Engine["close"];
 
-  constructor(parts: Parts, { close, backup, observe, record }: Streams, commitDelayMs = 0) {
+  constructor(parts: Parts, { close, backup, observe, record }: Streams, own: OwnCapabilities = {}) {
     const { snapshot, transact, changes, outcome, count, keys: listKeys, ...others } = parts.cluster;
     const { constraints, constrain, unconstrain, ...admin } = others;
     const { traffic: files, turns, folders, decisions, nodes } = parts;
@@ -30,7 +32,7 @@ export class DelegatingEngine implements ClusterEngine {
       { ...parts.tracing, observe, record },
       { ...parts.keeping, backup },
     ];
-    this.capabilities = { files, turns, count, listKeys, commitDelayMs, constraints: constraining };
+    this.capabilities = { files, turns, count, listKeys, commitDelayMs: 0, constraints: constraining, ...own };
     this.doubt = parts.doubt;
     this.admin = { ...admin, folders, decisions, nodes, tracing, keeping, share };
     this.snapshot = (query, options) => snapshot(query, options);

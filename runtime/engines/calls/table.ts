@@ -7,6 +7,7 @@
 import type { Cluster } from "../../api/cluster/cluster.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Key } from "../../api/operations.js";
+import type { DispatchCalls } from "../../jobs/keys/dispatch/calls.js";
 import { type Grant, includes, type Role } from "./roles.js";
 
 /** Members of a cluster that are made of its calls, or concern only the program that has it. */
@@ -26,6 +27,7 @@ export type Parts = Pick<Cluster, "traffic" | "folders" | "doubt" | "decisions" 
   keeping: Omit<Cluster["keeping"], "backup">;
   /** A backup as it crosses a connection: piece by piece, with an empty one at the end. */
   backups: { open(): Promise<string>; read(id: string): Promise<Uint8Array>; close(id: string): Promise<void> };
+  jobs: DispatchCalls;
 };
 
 /** Rights that a call requires. */
@@ -56,6 +58,7 @@ type RowsOf<P extends keyof Parts, End extends string = ""> = {
 };
 type Table = { [Name in keyof Parts["cluster"]]: CallRow } & RowsOf<"traffic"> &
   RowsOf<"backups", "Backup"> &
+  RowsOf<"jobs", "Jobs"> &
   RowsOf<"keeping"> &
   RowsOf<"folders", "Folder"> &
   RowsOf<"tracing"> &
@@ -159,6 +162,10 @@ export const CALLS = {
   reserveTurn: { ...CLIENT, part: "turns", name: "reserve", takes: ["any", "any"] },
   endTurn: { ...CLIENT, part: "turns", name: "end", takes: ["any"] },
 
+  claimJobs: { ...CLIENT, part: "jobs", name: "claim", takes: ["any", "any"] },
+  subscribeJobs: { ...CLIENT, part: "jobs", name: "subscribe", takes: ["any"] },
+  pollJobs: { ...CLIENT, part: "jobs", name: "poll", takes: [] },
+
   addNode: { ...RULE, part: "nodes", name: "add", takes: ["node?"], deadlineMs: STORE_MS },
   removeNode: { ...RULE, part: "nodes", name: "remove", takes: ["node"], deadlineMs: STORE_MS },
   replaceNode: { ...RULE, part: "nodes", name: "replace", takes: ["node", "replaceOptions"], deadlineMs: STORE_MS },
@@ -189,7 +196,7 @@ export function perform(parts: Answering, method: Method, args: readonly unknown
 }
 
 /** A cluster taken apart for `perform`. */
-export function partsOf(cluster: Cluster): Omit<Parts, "backups"> {
+export function partsOf(cluster: Cluster): Omit<Parts, "backups" | "jobs"> {
   const { traffic, folders, tracing, doubt, decisions, turns, keeping, nodes } = cluster;
   return { cluster, traffic, folders, tracing, doubt, decisions, turns, keeping, nodes };
 }

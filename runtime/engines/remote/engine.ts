@@ -10,6 +10,8 @@ import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { newId } from "../../encoding/ids.js";
 import { underFreshId } from "../../encoding/results.js";
+import { RemoteDispatcher } from "../../jobs/keys/dispatch/remote-dispatcher.js";
+import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkTransaction } from "../../validation/transactions.js";
 import { DelegatingEngine } from "../calls/engine.js";
@@ -46,7 +48,10 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
       record: () => onlyEmbedded("record", "POST /v1/recording"),
       close: async () => calls.close(),
     };
-    super(parts, streams, commitDelayMs);
+    super(parts, streams, {
+      commitDelayMs,
+      jobStore: (keys, outages) => new KeyJobStore(keys, outages, new RemoteDispatcher(parts.jobs, keys, outages)),
+    });
   }
 }
 

@@ -4,8 +4,8 @@ import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
-import { newProgram } from "../../encoding/ids.js";
-import type { ClaimedJob, ClaimRequest, KeyAccess, LeaseState } from "../job-store.js";
+import { newId, newProgram } from "../../encoding/ids.js";
+import { type ClaimedJob, type ClaimRequest, type KeyAccess, type LeaseState, workerOf } from "../job-store.js";
 import { chunksOf, readAll } from "../key-requests.js";
 import { type RunningRow, renewalKey, runningKey, signKey } from "./layout.js";
 import { type LeasedJob, leasedJob, put } from "./rows.js";
@@ -20,8 +20,29 @@ const CONCURRENCY = 4;
 /** `writtenAt` is when its latest successful write began, by `performance.now()`. */
 type Heartbeat = { name: string; leaseMs: number; writtenAt: number };
 
-/** What a claim adds to its rows and to its commit. */
-export type LeaseTerms = { fields: Partial<RunningRow>; writes: KeyOperation[]; committed(): void };
+/** What a worker tells its dispatcher about the leases that it wants. */
+export type LeaseTerms = {
+  /** The worker names the leases itself, so that it can find them if the response to its claim is lost. */
+  lease: string;
+  leaseMs: number;
+  worker: string;
+  heartbeat: string;
+  isRenewed: boolean;
+  /** Set if the claim must write the heartbeat, with this value. */
+  beat?: number | undefined;
+};
+
+/** The fields that a claim adds to the row of a job. */
+export function leaseFields({ lease, leaseMs, worker, heartbeat, isRenewed }: LeaseTerms): Partial<RunningRow> {
+  return { worker, [isRenewed ? "program" : "timer"]: heartbeat, limitMs: leaseMs, lease };
+}
+
+export function heartbeatWrite(
+  keys: Pick<KeyAccess, "expiresByClientClocks">,
+  { heartbeat, leaseMs, isRenewed, beat = 0 }: Omit<LeaseTerms, "lease" | "worker">,
+): KeyOperation {
+  return put(signKey(heartbeat), beat, leaseMs + (isRenewed && keys.expiresByClientClocks ? CLOCK_SKEW_MS : 0));
+}
 
 export class Heartbeats {
   readonly #keys: KeyAccess;
@@ -38,21 +59,15 @@ export class Heartbeats {
   }
 
   /** A claim writes the heartbeat unless it is recent, so that a missing key always means an expired lease. */
-  termsOf({ queue, leaseMs, isRenewed }: ClaimRequest): LeaseTerms {
-    if (!isRenewed) {
-      const timer = newProgram();
-      return {
-        fields: { timer, limitMs: leaseMs },
-        writes: [put(signKey(timer), 0, leaseMs)],
-        committed: () => undefined,
-      };
-    }
+  termsOf(request: ClaimRequest): { terms: LeaseTerms; committed(): void } {
+    const { queue, leaseMs, isRenewed } = request;
+    const terms = { lease: newId(), leaseMs, worker: workerOf(request), isRenewed };
+    if (!isRenewed) return { terms: { ...terms, heartbeat: newProgram(), beat: 0 }, committed: () => undefined };
     const heartbeat = this.#heartbeatOf(queue, leaseMs);
     const now = performance.now();
     const isRecent = now - heartbeat.writtenAt < leaseMs / 2;
     return {
-      fields: { program: heartbeat.name, limitMs: leaseMs },
-      writes: isRecent ? [] : [this.#writeOf(heartbeat)],
+      terms: { ...terms, heartbeat: heartbeat.name, beat: isRecent ? undefined : ++this.#count },
       committed: () => {
         if (!isRecent) heartbeat.writtenAt = now;
       },
@@ -89,8 +104,7 @@ export class Heartbeats {
   }
 
   #writeOf({ name, leaseMs }: Heartbeat): KeyOperation {
-    this.#count += 1;
-    return put(signKey(name), this.#count, leaseMs + (this.#keys.expiresByClientClocks ? CLOCK_SKEW_MS : 0));
+    return heartbeatWrite(this.#keys, { heartbeat: name, leaseMs, isRenewed: true, beat: ++this.#count });
   }
 
   #heartbeatOf(queue: string, leaseMs: number): Heartbeat {

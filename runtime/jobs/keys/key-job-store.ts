@@ -26,16 +26,18 @@ import { commit, entriesOf, scannerOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
 import type { BulkChange } from "../selection/summary.js";
 import { changeMany } from "./bulk-changes.js";
-import { Claimer } from "./claiming.js";
+import type { ClaimOrder } from "./claiming.js";
 import { Completion } from "./completion.js";
 import { jobCounts, queueStatuses, queuesWith } from "./counts.js";
+import type { Dispatcher } from "./dispatch/dispatcher.js";
+import { LocalDispatcher } from "./dispatch/local-dispatcher.js";
 import { Heartbeats } from "./heartbeat.js";
 import { getJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
 import { listJobs, scanJobs } from "./listing.js";
 import { JobLookup } from "./lookup.js";
-import { Notifications } from "./notifications.js";
+import type { Subscriber } from "./notifications.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
 import { expiredLeases, queueStats } from "./stats.js";
@@ -43,10 +45,10 @@ import { blockersOf } from "./summaries.js";
 import { findUnfinished } from "./transfer.js";
 import { Transitions } from "./transitions.js";
 
-/** The most claims and polls in progress, for all queues together. */
+/** The most polls for expired leases in progress, for all queues together. */
 const POLL_CONCURRENCY = 6;
 
-type QueueState = { claimer: Claimer; monitor: LeaseMonitor };
+type QueueState = { monitor: LeaseMonitor; subscribers: Map<QueueListener, Subscriber> };
 
 /** The constructor starts nothing, so a server can make one store for each request. */
 export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
@@ -65,16 +67,17 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     stats: () => queueStats(this.#keys),
   };
   readonly usesTables = false;
+  readonly dispatcher: Dispatcher;
   readonly #keys: KeyAccess;
   readonly #sender: Sender;
   readonly #completion: Completion;
   readonly #heartbeats: Heartbeats;
-  readonly #notifications: Notifications;
   readonly #lost: LostClaims;
   readonly #polls = new Semaphore(POLL_CONCURRENCY);
   readonly #queues = new Map<string, QueueState>();
 
-  constructor(keys: KeyAccess, outages: Outages) {
+  constructor(keys: KeyAccess, outages: Outages, dispatcher: Dispatcher = new LocalDispatcher(keys, outages)) {
+    this.dispatcher = dispatcher;
     this.#keys = keys;
     this.#sender = new Sender(keys);
     this.#completion = new Completion(keys);
@@ -87,10 +90,6 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
       },
       outages,
     );
-    this.#notifications = new Notifications(keys, outages, {
-      added: (queue, key) => this.#stateOf(queue).claimer.notify(key),
-      removed: (queue) => this.#stateOf(queue).monitor.noteClaim(),
-    });
   }
 
   write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
@@ -108,9 +107,19 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   async claim(request: ClaimRequest): Promise<Claim> {
-    const { queue } = request;
+    const { queue, limit, allowsSuspects, globalConcurrency, rateLimit, listener } = request;
     await this.#lost.beforeClaim(queue);
-    return this.#polls.run(() => this.#stateOf(queue).claimer.claim(request, this.#notifications.has(queue)));
+    const { terms, committed } = this.#heartbeats.termsOf(request);
+    const order = { queue, limit, allowsSuspects, globalConcurrency, rateLimit, terms };
+    const subscriber = listener && this.#stateOf(queue).subscribers.get(listener);
+    const claim = await this.dispatcher.claim(order, { subscriber, onLost: () => this.handBack(order) });
+    if (claim.jobs.length > 0) committed();
+    return claim;
+  }
+
+  /** Returns the jobs of a claim to their queue in the background, also if that claim commits later. No handler may have received them. */
+  handBack({ queue, terms }: ClaimOrder): void {
+    this.#lost.add(queue, terms.lease);
   }
 
   finish(endings: readonly Ending[]): Promise<boolean[]> {
@@ -122,11 +131,8 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
-    const { monitor } = this.#stateOf(queue);
-    return this.#lost.withoutLost(
-      queue,
-      await this.#polls.run(() => monitor.expired(isHeld, this.#notifications.has(queue))),
-    );
+    const { monitor, subscribers } = this.#stateOf(queue);
+    return this.#lost.withoutLost(queue, await this.#polls.run(() => monitor.expired(isHeld, subscribers.size > 0)));
   }
 
   async #leasedWith(queue: string, leases: ReadonlySet<string>): Promise<ClaimedJob[]> {
@@ -148,8 +154,17 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
-    if (!this.#notifications.has(queue)) this.#stateOf(queue).monitor.pause();
-    return this.#notifications.subscribe(queue, listener);
+    const { monitor, subscribers } = this.#stateOf(queue);
+    const subscriber: Subscriber = (event) => {
+      if (event !== "claimed") listener[event]();
+      else if (monitor.noteClaim()) listener.leases();
+    };
+    if (subscribers.size === 0) monitor.pause();
+    subscribers.set(listener, subscriber);
+    const unsubscribe = this.dispatcher.subscribe(queue, subscriber);
+    return () => {
+      if (subscribers.delete(listener)) unsubscribe();
+    };
   }
 
   remove(queue: string, id: string): Promise<boolean> {
@@ -187,7 +202,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#notifications.close(), this.#lost.close()]);
+    await Promise.all([this.dispatcher.close(), this.#lost.close()]);
   }
 
   #change<T>(work: (transitions: Transitions) => Promise<T>): Promise<T> {
@@ -202,8 +217,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   #stateOf(queue: string): QueueState {
     let state = this.#queues.get(queue);
     if (!state) {
-      const claimer = new Claimer(this.#keys, this.#heartbeats, queue, (txn) => this.#lost.add(queue, txn));
-      state = { claimer, monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue) };
+      state = { monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue), subscribers: new Map() };
       this.#queues.set(queue, state);
     }
     return state;

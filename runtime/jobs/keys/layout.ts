@@ -59,7 +59,7 @@ export type RunningRow = JobRow & {
   timer?: string | undefined;
   /** The length of the lease. */
   limitMs?: number | undefined;
-  /** A lease is named by the version that the claim gave this row. A later write of the row keeps that name here. */
+  /** Names the lease. Earlier releases use the version that their claim gave this row, and write it here only when they change the row. */
   lease?: string | undefined;
 };
 

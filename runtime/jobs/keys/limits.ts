@@ -44,7 +44,10 @@ export class ClaimLimits {
     this.#queue = queue;
   }
 
-  async allowance({ globalConcurrency, rateLimit }: ClaimRequest): Promise<Allowance> {
+  async allowance({
+    globalConcurrency,
+    rateLimit,
+  }: Pick<ClaimRequest, "globalConcurrency" | "rateLimit">): Promise<Allowance> {
     const key = limitKey(this.#queue);
     const running = {
       prefix: allOf("running", this.#queue),

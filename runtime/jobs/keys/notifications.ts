@@ -1,4 +1,4 @@
-/** One watch of the waiting keys, which notifies all workers of a process. */
+/** One watch of the waiting keys, which reports the events of all queues that have subscribers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError } from "../../api/errors.js";
@@ -10,44 +10,41 @@ import { SCHEDULE } from "./layout.js";
 
 const RESTART_MS = 1000;
 
-/** Keeps the state of a queue current before its listeners are called. */
-export type QueueObserver = {
-  /** A job waits under this key. Without a key, any job may be new. */
-  added(queue: string, key?: string): void;
-  /** A job waits no more, so it may have been claimed. Returns whether the listeners must be told. */
-  removed(queue: string): boolean;
-};
+/** `claimed`: a job waits no more, so some process may have claimed it. */
+export type QueueEvent = keyof QueueListener | "claimed";
+export type Subscriber = (event: QueueEvent) => void;
 
-type QueueEvent = keyof QueueListener;
+/** What a subscriber gets at first, and whenever events may have been missed. */
+export const INITIAL_EVENTS: readonly QueueEvent[] = ["ready", "leases", "cancelled", "schedules"];
+export const NOT_NOTIFIED = "workers are not notified of new jobs, and find them only by polling";
+
+/** Is called before `ready` is reported, with the key under which a job waits. Without a key, any job may be new. */
+type OnAdded = (queue: string, key?: string) => void;
 
 export class Notifications {
   readonly #keys: Pick<KeyAccess, "watch">;
-  readonly #observer: QueueObserver;
+  readonly #onAdded: OnAdded;
   readonly #health: LoopHealth;
-  readonly #listeners = new Map<string, Set<QueueListener>>();
+  readonly #listeners = new Map<string, Subscriber>();
   #watch: Watch | undefined;
   #isRunning = false;
 
-  constructor(keys: Pick<KeyAccess, "watch">, outages: Outages, observer: QueueObserver) {
+  constructor(keys: Pick<KeyAccess, "watch">, outages: Outages, onAdded: OnAdded) {
     this.#keys = keys;
-    this.#observer = observer;
-    this.#health = outages.loop("workers are not notified of new jobs, and find them only by polling");
+    this.#onAdded = onAdded;
+    this.#health = outages.loop(NOT_NOTIFIED);
   }
 
-  has(queue: string): boolean {
-    return this.#listeners.has(queue);
-  }
-
-  subscribe(queue: string, listener: QueueListener): () => void {
-    const listeners = this.#listeners.get(queue) ?? new Set();
-    this.#listeners.set(queue, listeners.add(listener));
-    this.#observer.added(queue);
-    queueMicrotask(() => listeners.has(listener) && reportAll(listener));
+  /** A queue has one listener. */
+  add(queue: string, listener: Subscriber): void {
+    this.#listeners.set(queue, listener);
+    this.#onAdded(queue);
     if (!this.#isRunning) void this.#run();
-    return () => {
-      if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(queue);
-      if (this.#listeners.size === 0) void this.close();
-    };
+  }
+
+  remove(queue: string): void {
+    this.#listeners.delete(queue);
+    if (this.#listeners.size === 0) void this.close();
   }
 
   async close(): Promise<void> {
@@ -75,9 +72,9 @@ export class Notifications {
     const watch = this.#keys.watch({ prefix: hiddenKey(["waiting"]) });
     this.#watch = watch;
     await watch.started;
-    for (const [queue, listeners] of this.#listeners) {
-      this.#observer.added(queue);
-      for (const listener of listeners) reportAll(listener);
+    for (const [queue, listener] of this.#listeners) {
+      this.#onAdded(queue);
+      for (const event of INITIAL_EVENTS) listener(event);
     }
     for await (const { changes } of watch) {
       this.#health.reset();
@@ -87,7 +84,7 @@ export class Notifications {
 
   #report(changes: WatchEvent["changes"]): void {
     for (const [queue, events] of this.#eventsOf(changes)) {
-      for (const listener of this.#listeners.get(queue) ?? []) for (const event of events) listener[event]();
+      for (const event of events) this.#listeners.get(queue)?.(event);
     }
   }
 
@@ -98,8 +95,7 @@ export class Notifications {
       const queue = String(parts[1]);
       if (!this.#listeners.has(queue)) continue;
       const event = eventOf(parts, value !== undefined);
-      if (event === "ready") this.#observer.added(queue, String(key));
-      if (event === "leases" && !this.#observer.removed(queue)) continue;
+      if (event === "ready") this.#onAdded(queue, String(key));
       events.set(queue, (events.get(queue) ?? new Set()).add(event));
     }
     return events;
@@ -109,12 +105,5 @@ export class Notifications {
 function eventOf(parts: readonly unknown[], isPut: boolean): QueueEvent {
   if (parts[2] === "cancellation") return "cancelled";
   if (parts[2] === "schedule" || parts.at(-1) === SCHEDULE) return "schedules";
-  return isPut ? "ready" : "leases";
-}
-
-function reportAll(listener: QueueListener): void {
-  listener.ready();
-  listener.leases();
-  listener.cancelled();
-  listener.schedules();
+  return isPut ? "ready" : "claimed";
 }

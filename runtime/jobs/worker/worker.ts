@@ -7,7 +7,14 @@ import { deferred } from "../../async/deferred.js";
 import type { Semaphore } from "../../async/semaphore.js";
 import { isRefusal, type LoopHealth } from "../../diagnostics/outages.js";
 import { claimJobs } from "../claim.js";
-import { type ClaimedJob, type Ending, handedBack, type JobStore, type KeyAccess } from "../job-store.js";
+import {
+  type ClaimedJob,
+  type Ending,
+  handedBack,
+  type JobStore,
+  type KeyAccess,
+  type QueueListener,
+} from "../job-store.js";
 import { outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
 import { crashOf, type Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
@@ -57,6 +64,8 @@ export class Worker {
   readonly #claiming: PollLoop;
   /** A draining worker has only the loop that claims. */
   readonly #loops: PollLoop[];
+  /** A drain names no listener in its claims, because it must also learn when other workers have emptied the queue. */
+  readonly #listener: QueueListener | undefined;
   readonly #unsubscribe: () => void;
   /** The jobs whose ending is not recorded yet. */
   readonly #jobs = new Map<RunningJob, Promise<void>>();
@@ -109,7 +118,7 @@ export class Worker {
           loop(`queue ${queue} cannot be checked for schedules that are due`, () => this.#schedule.fire()),
         ];
     this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
-    this.#unsubscribe = shared.store.subscribe(queue, {
+    const listener: QueueListener = {
       ready: () => this.#claiming.wake(),
       leases: () => {
         this.#rescueAt = 0;
@@ -120,7 +129,9 @@ export class Worker {
         this.#schedule.invalidate();
         scheduling?.wake();
       },
-    });
+    };
+    this.#listener = isDraining ? undefined : listener;
+    this.#unsubscribe = shared.store.subscribe(queue, listener);
   }
 
   /** Resolves when a draining worker has nothing left to do, or is closed. */
@@ -214,6 +225,7 @@ export class Worker {
       allowsSuspects,
       globalConcurrency,
       rateLimit,
+      listener: this.#listener,
     };
     const { jobs, nextMs, isWithheld, allowsAhead = false } = await claimJobs(this.#shared, request);
     this.#isWithheld = isWithheld;

@@ -5,11 +5,14 @@
 
 import type { ClientOperation } from "../../../actors/transaction.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
+import type { RecordingEntry } from "../../api/cluster/recording.js";
+import type { TraceEvent } from "../../api/cluster/tracing.js";
 import type { Operation } from "../../api/operations.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import { DelegatingEngine } from "../../engines/calls/engine.js";
 import {
   type Call,
+  lackFor,
   type Parts,
   partsFrom,
   partsOf,
@@ -17,7 +20,10 @@ import {
   type Rights,
   type ScopedCall,
 } from "../../engines/calls/table.js";
+import type { Capabilities } from "../../engines/engine.js";
 import { jobsIn } from "../../jobs/jobs.js";
+import { shared } from "../../jobs/keys/dispatch/dispatcher.js";
+import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
 import { ClusterStore } from "../../transactions/cluster-store.js";
 import { isStaged } from "../../transactions/files/files.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
@@ -49,13 +55,21 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
       return work(...asked);
     };
   };
-  const engine = new DelegatingEngine(parts, {
+  const streams = {
     backup: ifAllowed("openBackup", () => cluster.backup()),
-    observe: ifAllowed("observe", (hear) => cluster.tracing.observe(hear)),
-    record: ifAllowed("record", (hear) => cluster.tracing.record(hear)),
+    observe: ifAllowed("observe", (hear: (event: TraceEvent) => void) => cluster.tracing.observe(hear)),
+    record: ifAllowed("record", (hear: (entry: RecordingEntry) => void) => cluster.tracing.record(hear)),
     close: async () => undefined,
-  });
+  };
+  const engine = new DelegatingEngine(parts, streams, sharedDispatch(cluster, rights));
   return new ClusterStore(engine, { meter: jobsIn(cluster).meter });
+}
+
+/** The cluster's dispatcher checks no rights. A view that may not claim gets a dispatcher of its own, whose requests are refused. */
+function sharedDispatch(cluster: Cluster, rights: Rights): Pick<Capabilities, "jobStore"> {
+  const { dispatcher } = jobsIn(cluster).store as Partial<KeyJobStore>;
+  if (!dispatcher || lackFor(rights, "claimJobs")) return {};
+  return { jobStore: (keys, outages) => new KeyJobStore(keys, outages, shared(dispatcher)) };
 }
 
 /** Calls that work with prefixes: one that the table of calls marks as `scoped` does not compile unless it is here. */

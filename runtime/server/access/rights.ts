@@ -1,8 +1,10 @@
 /** Refuses calls that a token may not make, and says what it lacks. */
 
+import { HIDDEN_ROWS } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
 import { type Grant, includes, type Role } from "../../engines/calls/roles.js";
 import { CALLS, type Call, lackFor, type Rights } from "../../engines/calls/table.js";
+import { Scope } from "./scope.js";
 
 /** Throws `no-chaos` or `forbidden`. */
 export function requireCall(rights: Rights, call: Call): void {
@@ -16,6 +18,12 @@ export function requireCall(rights: Rights, call: Call): void {
         next: "use a token without prefixes",
       });
   }
+}
+
+/** Throws `forbidden` as a write of a job's keys would. */
+export function requireJobs(grant: Grant, call: Call): void {
+  if (grant.prefixes) new Scope(grant.prefixes).requireKey(HIDDEN_ROWS);
+  requireCall({ grant, chaos: false }, call);
 }
 
 /** Throws `forbidden` for a lower role. */

@@ -6,6 +6,7 @@
 import type { Duplex } from "node:stream";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
 import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {
@@ -27,6 +28,7 @@ import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
 import { patienceOf } from "./protocol/connection-limits.js";
 import { MEMORY_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
+import { ServedJobs } from "./served-jobs.js";
 
 /** Calls under way that one connection may have; more are refused at once. */
 const CALLS_LIMIT = 4096;
@@ -34,8 +36,8 @@ const CALLS_LIMIT = 4096;
 const HELD_BYTES = 64 * 1024 * 1024;
 const SETTLE_MS = 10;
 
-/** The name of a cluster, and how long it waits between the phases of a transaction. */
-type Served = { name: string; delayMs?: number | undefined };
+/** The name of a cluster, and how long it waits between the phases of a transaction. `grant` is that of the client. */
+type Served = { name: string; delayMs?: number | undefined; grant: Grant };
 
 /**
  * Turns an upgraded connection into a link. `cluster` is as its caller may see it. A frame that is
@@ -46,6 +48,7 @@ export class ServedLink {
   readonly #parts: Parts;
   readonly #reader = new FrameReader();
   readonly #resources: ConnectionResources;
+  readonly #jobs: ServedJobs;
   #replies: Weighed[] = [];
   readonly #share = new Share();
   /** The numbers of calls under way. */
@@ -55,17 +58,21 @@ export class ServedLink {
   #late: NodeJS.Timeout | undefined;
   #finishing = false;
 
-  constructor(socket: Duplex, head: Buffer, cluster: Cluster, { name, delayMs }: Served) {
+  constructor(socket: Duplex, head: Buffer, cluster: Cluster, { name, delayMs, grant }: Served) {
     this.#socket = socket;
     this.#resources = new ConnectionResources(cluster);
+    this.#jobs = new ServedJobs(cluster, grant);
     const { backups, decisions } = this.#resources;
-    this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions };
+    this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions, jobs: this.#jobs };
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINK_NAME}\r\n\r\n`);
     socket.write(encodeFrame({ ayes: LINK_VERSION, cluster: name, ...(delayMs !== undefined && { delayMs }) }));
     // The close event follows.
     socket.on("error", () => {});
     socket.on("drain", () => this.#regulate());
-    socket.on("end", () => socket.end());
+    socket.on("end", () => {
+      this.#jobs.leave();
+      socket.end();
+    });
     socket.on("close", () => this.#leave());
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     if (head.length > 0) this.#receive(head);
@@ -89,6 +96,7 @@ export class ServedLink {
     clearTimeout(this.#late);
     this.#socket.removeAllListeners("data");
     this.#share.end();
+    this.#jobs.leave();
     void this.#resources.leave();
   }
 

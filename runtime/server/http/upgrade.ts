@@ -37,7 +37,8 @@ export function acceptLinks(
     { name, delayMs, authenticator, views }: ServedCluster,
   ) => {
     const client = authenticator.authenticate(incoming);
-    const link = new ServedLink(socket, head, views.of(client.grant).cluster, { name, delayMs });
+    const { grant } = client;
+    const link = new ServedLink(socket, head, views.of(grant).cluster, { name, delayMs, grant });
     const forget = authenticator.endWithToken(client, () => socket.destroy());
     links.add(link);
     socket.once("close", () => {

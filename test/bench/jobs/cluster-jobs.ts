@@ -1,6 +1,6 @@
-/** Jobs in a cluster: from `send` to the handler compared with BullMQ on Redis, and eight workers over `connect` compared with one. */
+/** Jobs in a cluster: from `send` to the handler compared with BullMQ on Redis, and many workers over `connect`. */
 
-import { open } from "../../../runtime/client.js";
+import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { NO_REDIS, RedisServer } from "../../servers/redis-server.js";
 import { type Row, ratio } from "../applications.js";
@@ -14,29 +14,57 @@ const CLIENTS = 64;
 /** The jobs of a turn, and of the warm-up: code that runs once for many jobs is compiled late. */
 const COUNT = 5000;
 const WARM_UP = 25_000;
+const IDLE_WORKERS = 100;
+/** The jobs that are sent to the idle workers, one after the other. */
+const SINGLE_JOBS = 200;
 
 type Contender = { send(order: number): Promise<unknown>; close(): Promise<unknown> };
 /** `onHandled` is called for each job. */
 type Running = Contender & { counter: { onHandled(): void } };
 
 export async function clusterJobRows(rounds: number): Promise<Row[]> {
-  return [...(await bullRows(rounds)), await connectRow(rounds)];
+  return [...(await bullRows(rounds)), ...(await workerRows(rounds))];
 }
 
-async function connectRow(rounds: number): Promise<Row> {
+/** On three replicas. Turns with one busy worker and with four alternate, and each worker is a process. */
+export async function workerRows(rounds: number): Promise<Row[]> {
   const cluster = await open({ temporary: true });
   const serving = await serve(cluster, { port: 0, chaos: false });
-  const fleet = await Fleet.start("cluster", { host: serving.url }, 8);
-  await fleet.turn(8, { ...EMPTY, backlog: COUNT });
-  const [one, eight]: [number[], number[]] = [[], []];
+  const fleet = await Fleet.start("cluster", { host: serving.url }, 4);
+  await fleet.turn(4, { ...EMPTY, backlog: 2 * COUNT });
+  const [one, four]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
     one.push(await fleet.turn(1, { ...EMPTY, backlog: COUNT }));
-    eight.push(await fleet.turn(8, { ...EMPTY, backlog: COUNT }));
+    four.push(await fleet.turn(4, { ...EMPTY, backlog: COUNT }));
   }
   await fleet.close();
+  const busy = ratio("a backlog over connect, 4 workers / 1", median(four), median(one), 1);
+  const idle = await idleRow(serving.url);
   await serving.close();
   await cluster.close();
-  return { ...ratio("a backlog over connect, 8 workers / 1", median(eight), median(one), 0), bound: "" };
+  return [busy, idle];
+}
+
+/** Each worker has a connection of its own. */
+async function idleRow(url: string): Promise<Row> {
+  const app = await connect(url, { aborts: "throw" });
+  const clients = await Promise.all(Array.from({ length: IDLE_WORKERS }, () => connect(url)));
+  for (const client of clients) client.work("idle", () => "done");
+  const queue = app.queue("idle");
+  const aborts = async () => Object.values((await app.status()).traffic.aborted).reduce((sum, count) => sum + count, 0);
+  await queue.result(await queue.send(0));
+  const before = await aborts();
+  for (let job = 0; job < SINGLE_JOBS; job += 1) await queue.result(await queue.send(job));
+  const count = (await aborts()) - before;
+  await Promise.all([app, ...clients].map((client) => client.close()));
+  const name = `aborts for each job, ${IDLE_WORKERS} idle workers`;
+  return {
+    name,
+    value: count / SINGLE_JOBS,
+    bound: "< 1",
+    holds: count < SINGLE_JOBS,
+    of: `${count} / ${SINGLE_JOBS}`,
+  };
 }
 
 async function bullRows(rounds: number): Promise<Row[]> {
