@@ -54,6 +54,7 @@ export class LabDesk {
       path: "/v1/labs",
       summary: "Start a guided tour. Only one can run at a time",
       word: "lab",
+      fields: ["lab"],
       answer: ({ lab }) => this.start(lab),
     },
     {
@@ -61,6 +62,7 @@ export class LabDesk {
       path: "/v1/labs/{id}",
       summary: "Take the next step of a tour, or end it",
       word: "lab",
+      fields: ["step"],
       answer: ({ step }, id) => this.step(id, step),
     },
   ];

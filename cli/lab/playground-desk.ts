@@ -5,6 +5,7 @@ import { newId } from "../../runtime/encoding/ids.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import { checkChoice, mustBe } from "../../runtime/validation/expectations.js";
 import { checkHeldNumber, checkNode } from "../../runtime/validation/requests.js";
+import { requireFields } from "../../runtime/validation/transactions.js";
 import { type Action, Playground, type PlaygroundState } from "./playground.js";
 import type { TourOptions } from "./tour.js";
 
@@ -17,6 +18,14 @@ type Entry = { playground: Promise<Playground>; idle: NodeJS.Timeout };
 const OPEN_MOST = 4;
 const IDLE_MS = 10 * 60_000;
 const ACTIONS = ["read", "end", "step", "kill", "restart", "vote-no", "deliver", "drop", "delay"] as const;
+const FIELDS: Partial<Record<(typeof ACTIONS)[number], readonly string[]>> = {
+  kill: ["node"],
+  restart: ["node"],
+  "vote-no": ["node"],
+  deliver: ["messages"],
+  drop: ["messages"],
+  delay: ["messages"],
+};
 
 export class PlaygroundDesk {
   readonly #open: TourOptions["open"];
@@ -34,6 +43,7 @@ export class PlaygroundDesk {
       path: "/v1/playgrounds",
       summary: "Start a transaction on a temporary cluster, to step through it",
       word: "lab",
+      fields: ["protocol"],
       answer: ({ protocol = "2pc" }) => this.start(protocol),
     },
     {
@@ -41,6 +51,7 @@ export class PlaygroundDesk {
       path: "/v1/playgrounds/{id}",
       summary: "Take a step in a playground, inject a fault, or end it",
       word: "lab",
+      fields: ["action", "node", "messages"],
       answer: (body, id = "") => this.act(id, body),
     },
   ];
@@ -62,6 +73,7 @@ export class PlaygroundDesk {
 
   async act(id: string, body: Record<string, unknown>): Promise<PlaygroundReply> {
     const action = checkChoice(body.action, ACTIONS, "action");
+    requireFields(body, ["action", ...(FIELDS[action] ?? [])], `the action "${action}"`);
     const entry = this.#entries.get(id);
     if (!entry) {
       const detail = "this playground was closed, because it was idle or because newer ones were started";

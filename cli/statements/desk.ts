@@ -29,13 +29,8 @@ export function statementDesk(cluster: Cluster): Extra {
     path: "/v1/statements",
     summary: "Run statements of the prompt",
     word: "statement",
-    answer: ({ text, interactive = false, ...others }) => {
-      const [unknown] = Object.keys(others);
-      if (unknown !== undefined)
-        throw new AyesError(
-          "invalid",
-          `unknown field ${JSON.stringify(unknown)}. The fields are "text" and "interactive"`,
-        );
+    fields: ["text", "interactive"],
+    answer: ({ text, interactive = false }) => {
       if (typeof interactive !== "boolean") throw new AyesError("invalid", '"interactive" must be true or false');
       if (typeof text !== "string")
         throw new AyesError("invalid", '"text" must be a string that contains the statements');

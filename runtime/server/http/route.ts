@@ -12,7 +12,7 @@ import { type HttpTraffic, noteRoute } from "./http-traffic.js";
 import { type Answer, ok, refusal } from "./protocol/answers.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
-import { queryOf, type Request, readObject, subjectOf, typeOf } from "./protocol/request.js";
+import { isWrite, queryOf, type Request, readObject, requireNoFields, requireNoQuery, subjectOf, typeOf } from "./protocol/request.js";
 
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;
@@ -42,6 +42,11 @@ export type Route<From = Served> = {
   call?: Call;
   /** Required in the header `x-ayes`, so that no page of another site sends such a request by accident. */
   word?: string;
+  /**
+   * Where a route that changes something takes its input: by default the query for DELETE, and otherwise the body. `answer` checks that
+   * part. A request with input in the other part is refused, so that nothing in it is ignored.
+   */
+  input?: "query" | "body" | "both";
   /** `subject`: what the path has in place of its parameter, decoded once. */
   answer(request: Request, from: From, subject: string): Promise<Answer | Response>;
 };
@@ -95,9 +100,16 @@ async function answerTo<From>(
   noteRoute(request.env.incoming, path);
   if (call !== undefined) requireCall(from.rights as Rights, call);
   const unmeant = word === undefined ? undefined : refusalOfUnmeant(request, word);
+  if (!unmeant && isWrite(request)) await requireNoOtherInput(request, route);
   const answer = unmeant ?? (await route.answer(request, from, checkedSubjectOf(request, path)));
   if (answer instanceof Response) return request.req.method === "HEAD" ? withoutBody(answer) : answer;
   return send(request, answer);
+}
+
+async function requireNoOtherInput(request: Request, route: Pick<Route, "method" | "input">): Promise<void> {
+  const { input = route.method === "delete" ? "query" : "body" } = route;
+  if (input === "body") requireNoQuery(request);
+  if (input === "query") await requireNoFields(request);
 }
 
 /** What the path is about; if that is a node, it could be the name of one. */

@@ -75,6 +75,26 @@ export function queryOf(request: Request, known: readonly string[]): Record<stri
   return query;
 }
 
+/** For a route that takes its input in the body. */
+export function requireNoQuery({ env: { incoming } }: Request): void {
+  const target = incoming.url ?? "";
+  const [name] = target.includes("?") ? new URLSearchParams(target.slice(target.indexOf("?"))).keys() : [];
+  if (name === undefined) return;
+  const detail = `unknown parameter ${JSON.stringify(name.slice(0, 40))}. This route takes no query. Nothing was changed`;
+  throw new AyesError("invalid", detail, { next: "see /v1/openapi.json for what the body can contain" });
+}
+
+/** For a route that takes no body. Many clients send `{}` or `null` with such a request. */
+export async function requireNoFields(request: Request): Promise<void> {
+  // Two bytes hold no field. Such a body is not read, because a body parser of the application may have consumed it.
+  if (Number(request.env.incoming.headers["content-length"]) <= 2) return;
+  const text = (await readBody(request.env, BODY_BYTES.other)).toString();
+  if (["", "{}", "null"].includes(text.replace(/\s/g, ""))) return;
+  throw new AyesError("invalid", "this route takes no body. Nothing was changed", {
+    next: "leave out the body, and see /v1/openapi.json for the parameters and the other methods of this route",
+  });
+}
+
 export function readOptionsOf({ read, replica, deadlineMs }: Record<string, string>): ReadOptions {
   return checkReadOptions({ read, replica, deadlineMs: deadlineMs && numberOf(deadlineMs) });
 }

@@ -25,6 +25,7 @@ export const constraintRoutes: readonly Route[] = [
     operationId: "putConstraint",
     method: "put",
     path: "/v1/constraints",
+    input: "both",
     async answer(request, { cluster }) {
       const options = changeOptionsOf(queryOf(request, CHANGE_FIELDS));
       const { prefix, rules } = checkConstraint(await readObject(request));

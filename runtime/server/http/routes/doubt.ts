@@ -1,6 +1,7 @@
 /** Routes for transactions in doubt: what they are, and what a person forces. */
 
 import type { Order, ResolveOptions } from "../../../api/in-doubt.js";
+import { requireFields } from "../../../validation/transactions.js";
 import { fromBody, fromQuery, type Route } from "../route.js";
 
 export const doubtRoutes: readonly Route[] = [
@@ -17,8 +18,9 @@ export const doubtRoutes: readonly Route[] = [
     call: "resolveDoubt",
     word: "doubt",
     answer: fromBody(["order", "reason", "nodes", "by"], ({ order, ...options }, { cluster: { doubt } }, txn) => {
-      if (order === "forget") return doubt.forget(txn);
-      return doubt.resolve(txn, order as Order, options as ResolveOptions);
+      if (order !== "forget") return doubt.resolve(txn, order as Order, options as ResolveOptions);
+      requireFields(options, [], 'a body with the order "forget"');
+      return doubt.forget(txn);
     }),
   },
 ];

@@ -13,10 +13,12 @@ export type Extra = {
   path: string;
   summary: string;
   word: string;
+  /** The fields that a posted body may have. Default: none. */
+  fields?: readonly string[];
   answer(body: Record<string, unknown>, id?: string): Promise<object>;
 };
 
-export function extraRoute({ name, method = "post", path, summary, word, answer }: Extra): Route {
+export function extraRoute({ name, method = "post", path, summary, word, fields = [], answer }: Extra): Route {
   const hasId = path.endsWith("{id}");
   return {
     operationId: name,
@@ -28,7 +30,7 @@ export function extraRoute({ name, method = "post", path, summary, word, answer 
       : { describedAs: "getExtra" }),
     async answer(request, { rights }, id) {
       requireRole(rights.grant, "admin");
-      const body = method === "get" ? {} : await readObject(request);
+      const body = method === "get" ? {} : await readObject(request, fields);
       return ok(await answer(body, hasId ? id : undefined));
     },
   };

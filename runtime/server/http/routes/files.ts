@@ -55,6 +55,7 @@ export const fileRoutes: readonly Route<ClusterServed>[] = [
     operationId: "writeFile",
     method: "put",
     path: "/v1/files/{path}",
+    input: "both",
     answer: (request, served, path) => write(request, served, checkPath(path)),
   },
   {
@@ -68,7 +69,6 @@ export const fileRoutes: readonly Route<ClusterServed>[] = [
     method: "post",
     path: "/v1/contents",
     async answer(request, { cluster, bodies }) {
-      queryOf(request, []);
       const { type: _type, ...declared } = declaredIn(request.env.incoming.headers);
       const staged = await bodies.take(request.env, (pieces) => stage(cluster.traffic, pieces, declared));
       return { status: 201, body: staged, headers: { location: `/v1/contents/${staged.staged}` } };

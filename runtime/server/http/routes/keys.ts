@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { Key, PutOptions, Value } from "../../../api/operations.js";
+import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
 import { BODY_BYTES, parseJson, parseText, readBody } from "../protocol/body.js";
 import {
@@ -27,6 +28,7 @@ const read: Route["answer"] = async (request, { cluster }, subject) => {
 };
 
 const put: Route["answer"] = async (request, { cluster }, subject) => {
+  requireUnconditional(request);
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "ttlMs"]);
   const { ttlMs, ...rest } = query;
   const lasting = ttlMs === undefined ? {} : { ttlMs: numberOf(ttlMs) as number };
@@ -35,8 +37,9 @@ const put: Route["answer"] = async (request, { cluster }, subject) => {
 };
 
 const del: Route["answer"] = async (request, { cluster }, subject) => {
+  requireUnconditional(request);
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "existed"]);
-  const existed = query.existed === "true";
+  const existed = checkChoice(query.existed ?? "false", ["true", "false"], "existed") === "true";
   return answerToResult(await cluster.del(key, { ...writeOptionsFrom(query), existed }));
 };
 
@@ -53,6 +56,7 @@ function routesAt(path: string, name: string): Route[] {
       operationId: `put${name}`,
       method: "put",
       path,
+      input: "both",
       answer: put,
     },
     {
@@ -65,6 +69,15 @@ function routesAt(path: string, name: string): Route[] {
 }
 
 export const keyRoutes: readonly Route[] = [...routesAt(IN_PATH, "Key"), ...routesAt(IN_QUERY, "AnyKey")];
+
+/** Only files have these preconditions. Ignoring one would overwrite what the client meant to protect. */
+function requireUnconditional({ req }: Request): void {
+  const header = ["if-match", "if-none-match", "if-unmodified-since"].find((name) => req.header(name) !== undefined);
+  if (header === undefined) return;
+  throw new AyesError("invalid", `the header ${header} does not apply to keys. Nothing was changed`, {
+    next: "use POST /v1/transactions with checks",
+  });
+}
 
 function keyAndQueryOf(
   request: Request,

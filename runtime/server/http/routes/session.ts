@@ -7,7 +7,7 @@ import type { Authenticator, Client } from "../authenticator.js";
 import { ok } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
 import { cookieFor, cookieIn } from "../protocol/cookie.js";
-import { readObject } from "../protocol/request.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 const path = "/v1/session";
@@ -41,7 +41,9 @@ export const sessionRoutes: readonly Route<Session>[] = [
     operationId: "signOut",
     method: "delete",
     path,
-    async answer({ env: { incoming } }, { authenticator }) {
+    async answer(request, { authenticator }) {
+      queryOf(request, []);
+      const { incoming } = request.env;
       authenticator.sessions.end(cookieIn(incoming, authenticator.cookie) ?? "");
       return { ...ok({}), headers: { "set-cookie": cookieFor(incoming, authenticator.cookie, "", 0) } };
     },

@@ -9,7 +9,7 @@ import { checkQueue } from "../../../../jobs/validation.js";
 import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
 import { ok } from "../../protocol/answers.js";
-import { queryOf, readObject } from "../../protocol/request.js";
+import { readObject } from "../../protocol/request.js";
 import { fromQuery, type Route } from "../../route.js";
 import { disconnectOf } from "./requests.js";
 
@@ -32,6 +32,7 @@ export const incidentRoutes: readonly Route[] = [
     operationId: "pauseQueue",
     method: "put",
     path: "/v1/pauses/{queue}",
+    input: "query",
     answer: fromQuery([], async (_, { cluster }, queue) => {
       await cluster.queue(queue).pause();
       return { paused: queue };
@@ -51,8 +52,6 @@ export const incidentRoutes: readonly Route[] = [
     method: "post",
     path: "/v1/bulk-actions",
     async answer(request, { cluster }) {
-      // A filter in the query would otherwise be ignored, and all jobs would be changed.
-      queryOf(request, []);
       const { queue, action, filter, dryRun = false, asOf, deadlineMs } = await readObject(request, BULK_FIELDS);
       if (typeof dryRun !== "boolean") throw mustBe("dryRun", "true or false", dryRun);
       const limitMs =

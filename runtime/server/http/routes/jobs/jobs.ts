@@ -16,7 +16,6 @@ import {
 } from "../../../../jobs/inspection.js";
 import { overviewOf } from "../../../../jobs/overview.js";
 import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
-import { FILTER_FIELDS } from "../../../../jobs/selection/filter.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
 import { checkChoice } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
@@ -128,15 +127,9 @@ export const jobRoutes: readonly Route[] = [
     operationId: "retryJobs",
     method: "post",
     path: "/v1/retries",
-    async answer(request, { cluster }) {
-      const misplaced = FILTER_FIELDS.find((name) => request.req.query(name) !== undefined);
-      if (misplaced)
-        throw new AyesError("invalid", `this route has no parameter ${misplaced}. Nothing was changed`, {
-          next: "use POST /v1/bulk-actions",
-        });
-      const { queue, id } = await readObject(request, ["queue", "id"]);
-      return ok({ retried: await retry(cluster, queue, id) });
-    },
+    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
+      retried: await retry(cluster, queue, id),
+    })),
   },
   {
     operationId: "runJobNow",
