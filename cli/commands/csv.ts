@@ -9,7 +9,16 @@ export const SEPARATORS = [",", ";", "\t"];
 const FORMULA = /^'*[=+\-@\t\r\uff1d\uff0b\uff0d\uff20]/;
 /** There is nothing to run in a negative number, or in a dash. */
 const HARMLESS = /^-[\d.,]*$/;
-const QUOTED = /["\r\n]|^\s|\s$/;
+const QUOTED = /[";\t\r\n]|^\s|\s$/;
+/**
+ * A spreadsheet that splits at another separator than the file's does not honour the file's quotes either. It then begins a cell within a
+ * text, after each of these characters.
+ */
+const BREAK = "[,;\\t\\r\\n]";
+const FORMULA_AHEAD = `(?=['"]*[=+\\-@\\uff1d\\uff0b\\uff0d\\uff20])`;
+const BREAK_BEFORE_FORMULA = new RegExp(BREAK + FORMULA_AHEAD, "g");
+const GUARDED_BREAK = new RegExp(`(${BREAK})'${FORMULA_AHEAD}`, "g");
+const JSON_STRING_OR_COMMA = new RegExp(`"[^"\\\\]*(?:\\\\.[^"\\\\]*)*"|,${FORMULA_AHEAD}`, "g");
 
 /** The fields of one row. Spaces around a field count only within quotes. Several separators: each of them ends a field. Throws `Unreadable`. */
 export function fieldsIn(row: string, separators: string[]): string[] {
@@ -30,11 +39,21 @@ export function rowOf(fields: readonly string[], separator: string): string {
 
 /** Puts an apostrophe before a text that a spreadsheet would run, and before one that looks as if it had such an apostrophe. */
 export function guarded(text: string): string {
-  return isFormula(text) ? `'${text}` : text;
+  return (isFormula(text) ? `'${text}` : text).replace(BREAK_BEFORE_FORMULA, "$&'");
+}
+
+/** Guards with escapes and spaces instead, so that the cell is still the same JSON. */
+export function guardedJson(value: unknown, separator: string): string {
+  const escaped = (character: string): string => (character === "," ? "\\u002c" : "\\u003b");
+  return JSON.stringify(value).replace(JSON_STRING_OR_COMMA, (token) => {
+    if (token !== ",") return token.replace(BREAK_BEFORE_FORMULA, escaped);
+    return separator === "," ? token : ", ";
+  });
 }
 
 function unguarded(field: string): string {
-  return field.startsWith("'") && isFormula(field.slice(1)) ? field.slice(1) : field;
+  const text = field.replace(GUARDED_BREAK, "$1");
+  return text.startsWith("'") && isFormula(text.slice(1)) ? text.slice(1) : text;
 }
 
 function isFormula(text: string): boolean {

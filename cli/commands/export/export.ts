@@ -26,7 +26,7 @@ export function addExport(program: Command): void {
         "With --csv, it writes the keys with a prefix as a CSV table, with one column per field. The first column " +
         "contains the keys, unless a field already contains the part of the key after the prefix. Nested arrays " +
         "and objects are written as JSON. A value that is not an object goes in the column `value`. Text that a " +
-        "spreadsheet would run as a formula, such as =A1, gets a leading apostrophe, which `ayes import --key` " +
+        "spreadsheet would run as a formula, such as =A1 or a;=A1, gets an apostrophe there, which `ayes import --key` " +
         "removes.",
     )
     .argument("[folder, url or backup]", "what to export (default: the running cluster)")
@@ -80,10 +80,11 @@ async function writeTable(
   const { tableOf } = await import("./table.js");
   const table = await tableOf(entries, keyIn(prefix, "--csv"), isLocal);
   if (table.size === 0) {
+    await table.close();
     process.stderr.write(`no key starts with ${prefix}\n`);
     return EXIT.refused;
   }
-  await pipeline(table.rows(), process.stdout, { end: false });
+  await pipeline(table.rows(), process.stdout, { end: false }).finally(() => table.close());
   if (!isQuiet) process.stderr.write(`${table.notes.join("\n")}\n`);
   return EXIT.done;
 }

@@ -75,7 +75,8 @@ export class Exporter {
   *#file(path: string, row: FileRow): Iterable<object> {
     this.#counts.files += 1;
     if (row.chunks === undefined) yield { ...headOf(path, row), bytes: row.inline ?? "" };
-    else this.#waiting.set(row.digest, [...(this.#waiting.get(row.digest) ?? []), { path, row }]);
+    else if (this.#waiting.has(row.digest)) this.#waiting.get(row.digest)?.push({ path, row });
+    else this.#waiting.set(row.digest, [{ path, row }]);
   }
 
   /** Its bytes are written once; other files of the same bytes are copies of the first. */
@@ -83,7 +84,7 @@ export class Exporter {
     const [first, ...others] = this.#waiting.get(digest) ?? [];
     this.#waiting.delete(digest);
     if (!first) return;
-    this.#copies.push(...others.map(({ path }) => ({ file: path, copyOf: first.path })));
+    for (const { path } of others) this.#copies.push({ file: path, copyOf: first.path });
     yield { ...headOf(first.path, first.row), size: first.row.size, digest };
   }
 }

@@ -5,8 +5,9 @@ import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/b
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
-import { guarded, rowOf } from "../csv.js";
+import { guarded, guardedJson, rowOf } from "../csv.js";
 import { Exporter } from "./exporter.js";
+import { Spool } from "./spool.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 type KeyedFields = { key: Key; value: Fields };
@@ -19,50 +20,72 @@ const KEY = "key";
 /** The column of values that are no objects. */
 const VALUE = "value";
 
-/** The keys with a prefix and their values. `isLocal`: for spreadsheets where fractions begin with a comma. */
+/** The keys with a prefix and their values. `isLocal`: for spreadsheets where fractions begin with a comma. The caller closes the table. */
 export async function tableOf(entries: AsyncIterable<BackupEntry>, prefix: Key, isLocal = false): Promise<Table> {
-  const [exporter, table] = [new Exporter(), new Table(prefix, isLocal)];
-  for await (const entry of entries) for (const line of exporter.take(entry)) table.add(line);
-  return table;
+  const [exporter, table] = [new Exporter(), new Table(prefix, isLocal, await Spool.create())];
+  try {
+    for await (const entry of entries) if (entry.kind !== "bytes") await table.add(exporter.take(entry));
+    return table;
+  } catch (error) {
+    await table.close();
+    throw error;
+  }
 }
 
-/** Holds a table in memory: its header has the fields of all values. */
+/** The header has the fields of all values, so the rows wait in a temporary file until the last value has been seen. */
 class Table {
   readonly #prefix: Key;
   readonly #begin: string;
   readonly #isLocal: boolean;
-  readonly #entries: KeyedFields[] = [];
+  readonly #entries: Spool<KeyedFields>;
   readonly #columns = new Map<string, Set<FieldKind>>();
   /** How many values are no objects. */
   #plain = 0;
+  /** The fields that have held the rest of the key in every value so far, each with its index among the possible fields. */
+  #idFields: [name: string, index: number][] | undefined;
+  size = 0;
 
-  constructor(prefix: Key, isLocal: boolean) {
+  constructor(prefix: Key, isLocal: boolean, entries: Spool<KeyedFields>) {
+    this.#entries = entries;
     this.#prefix = prefix;
     this.#begin = checkPrefix(prefix);
     this.#isLocal = isLocal;
   }
 
-  get size(): number {
-    return this.#entries.length;
+  add(lines: Iterable<object>): Promise<void> {
+    return this.#entries.add([...lines].flatMap((line) => this.#note(line) ?? []));
   }
 
-  /** Adds a line of an export, if it is about a key with the prefix. */
-  add(line: { key?: Key; value?: unknown; bytes?: string }): void {
+  close(): Promise<void> {
+    return this.#entries.close();
+  }
+
+  /** Returns the row for a line of an export, if that is about a key with the prefix. */
+  #note(line: { key?: Key; value?: unknown; bytes?: string }): KeyedFields | undefined {
     const { key, value = line.bytes } = line;
-    if (key === undefined || !checkKey(key).startsWith(this.#begin)) return;
+    if (key === undefined || !checkKey(key).startsWith(this.#begin)) return undefined;
     const isPlain = typeof value !== "object" || value === null || Array.isArray(value);
     if (isPlain) this.#plain += 1;
     const fields = isPlain ? { [VALUE]: value } : (value as Fields);
-    this.#entries.push({ key, value: fields });
+    this.size += 1;
     for (const [name, field] of Object.entries(fields)) {
       const kinds = this.#columns.get(name) ?? new Set();
       if (field !== null) kinds.add(kindOf(field));
       this.#columns.set(name, kinds);
     }
+    this.#idFields ??= Object.keys(fields)
+      .filter((name) => !/[{}]/.test(name + JSON.stringify(this.#prefix)))
+      .map((name, index) => [name, index]);
+    this.#idFields = this.#idFields.filter(([name, index]) => this.#isId(key, fields[name], index));
+    return { key, value: fields };
   }
 
-  *rows(): Iterable<string> {
-    const separator = this.#isLocal ? ";" : ",";
+  get #separator(): string {
+    return this.#isLocal ? ";" : ",";
+  }
+
+  async *rows(): AsyncGenerator<string> {
+    const separator = this.#separator;
     const names = [...this.#columns.keys()];
     const hasKeys = this.#idField === undefined;
     if (hasKeys && names.includes(KEY)) {
@@ -71,9 +94,9 @@ class Table {
       );
     }
     yield BYTE_ORDER_MARK + rowOf([...(hasKeys ? [KEY] : []), ...names.map(guarded)], separator);
-    for (const { key, value } of this.#entries) {
+    for await (const { key, value } of this.#entries.items()) {
       const fields = names.map((name) => this.#fieldOf(Object.hasOwn(value, name) ? value[name] : undefined));
-      yield rowOf([...(hasKeys ? [guarded(keyText(key))] : []), ...fields], separator);
+      yield rowOf([...(hasKeys ? [keyCell(key, separator)] : []), ...fields], separator);
     }
   }
 
@@ -103,8 +126,7 @@ class Table {
 
   /** The field with what follows the prefix in each key: it makes a column of keys needless. */
   get #idField(): string | undefined {
-    const names = [...this.#columns.keys()].filter((name) => !/[{}]/.test(name + JSON.stringify(this.#prefix)));
-    return names.find((name, index) => this.#entries.every(({ key, value }) => this.#isId(key, value[name], index)));
+    return this.#idFields?.[0]?.[0];
   }
 
   #isId(key: Key, field: unknown, index: number): boolean {
@@ -118,7 +140,7 @@ class Table {
   #fieldOf(value: unknown): string {
     if (value === undefined || value === null) return "";
     if (typeof value === "string") return guarded(value);
-    if (typeof value !== "number") return JSON.stringify(value);
+    if (typeof value !== "number") return guardedJson(value, this.#separator);
     return this.#isLocal ? String(value).replace(".", ",") : String(value);
   }
 
@@ -138,9 +160,9 @@ function kindOf(field: unknown): FieldKind {
 }
 
 /** A composite key is a list in JSON, as in the prompt. */
-function keyText(key: Key): string {
-  if (typeof key !== "string") return JSON.stringify(key);
-  if (!key.startsWith("[")) return key;
+function keyCell(key: Key, separator: string): string {
+  if (typeof key !== "string") return guardedJson(key, separator);
+  if (!key.startsWith("[")) return guarded(key);
   throw new Problem(
     `the key ${JSON.stringify(key)} would be mistaken for a composite key in CSV. Export it without --csv`,
   );

@@ -1,5 +1,8 @@
 /** Tables and records that go into a cluster with `ayes import --key`, and come back with `ayes export --csv`. */
 
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { temporaryFolder } from "../../storage/folder.js";
 import { tableOf } from "../../../cli/commands/export/table.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { recordsIn } from "../../../cli/commands/import/records.js";
@@ -38,7 +41,10 @@ async function exporting(
   }
   const table = await tableOf(all(), keyIn(prefix, "--csv"), isLocal);
   const [, key = "", types] = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?$/.exec(table.importOptions) ?? [];
-  return { text: [...table.rows()].join(""), key, ...(types !== undefined && { types }) };
+  let text = "";
+  for await (const row of table.rows()) text += row;
+  await table.close();
+  return { text, key, ...(types !== undefined && { types }) };
 }
 
 async function entriesOf(prefix: string): Promise<{ key: Key; value: Value }[]> {
@@ -203,6 +209,37 @@ t.test("the header has all fields, and a column of keys where no field has them"
   t.equal(text, "\ufeffid,'=a\n1,'=1+1\n2,'-2+3\n3,-\n4,'x\n5,'+1\n", "no formula");
   const counts = await exporting(exported, '["count"]', true);
   t.equal(counts.text, '\ufeffkey;value;name\n"[""count"",1]";2,5;\n"[""count"",""b""]";;"x;y"\n');
+});
+
+t.test("no cell is a formula, whichever separator a spreadsheet splits at", async (t) => {
+  const texts = ["a;=1+1", "a,@b", "a\t+1", "a\n-1+1", 'a;"=1', "a;'=1", "a;;=1,=2", "=a;=b"];
+  const values = texts.map((text, n) => ({ id: `${n}`, text, list: [1, -2, text, "=x"] }));
+  await cluster.transact(values.map((value) => ({ op: "put", key: `split/${value.id}`, value })));
+  const entries: BackupEntry[] = [];
+  for await (const entry of readBackup(cluster.backup())) entries.push(entry);
+  for (const isLocal of [false, true]) {
+    const { text, types } = await exporting(entries, "split/", isLocal);
+    const cells = text.split(isLocal ? /[,\t\n]/ : /[;\t\n]/);
+    t.same(
+      cells.filter((cell) => /^"*[=+\-@]/.test(cell)),
+      [],
+    );
+    await importing(text, `split-${isLocal}/{id}`, types);
+    t.strictSame(await valuesOf(`split-${isLocal}/`), values, "an import restores the values");
+  }
+});
+
+t.test("a table larger than the heap is exported", async (t) => {
+  const data = temporaryFolder(t);
+  const app = await open({ data, replicas: 1, aborts: "throw" });
+  const value = { text: "x".repeat(500_000) };
+  for (let n = 0; n < 140; n += 1) await app.put(`doc/${n}`, value, { deadlineMs: 60_000 });
+  await app.close();
+  const main = fileURLToPath(new URL("../../../cli/main.js", import.meta.url));
+  const words = ["--max-old-space-size=64", main, "export", data, "--csv", "doc/"];
+  const { status, stdout } = spawnSync(process.execPath, words, { maxBuffer: 2 ** 27 });
+  t.equal(status, 0);
+  t.equal(stdout.toString("latin1").split("\n").length, 142);
 });
 
 t.test("a field is found in another case, unless that is ambiguous", async (t) => {
