@@ -67,12 +67,12 @@ export function chunksOf<T>(items: readonly T[], size: number): T[][] {
   return Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
 }
 
-/** A transaction function that holds a connection must not wait for another one. */
+/** A transaction function that holds a connection must not wait for another one. A cluster is read without that connection anyway. */
 export function scannerOf(
   t: Pick<JobTransaction, "snapshot">,
-  keys: Pick<KeyAccess, "snapshot">,
+  keys: Pick<KeyAccess, "snapshot" | "isCluster">,
 ): Pick<KeyAccess, "snapshot"> {
-  return t.snapshot ? { snapshot: t.snapshot } : keys;
+  return t.snapshot && !keys.isCluster ? { snapshot: t.snapshot } : keys;
 }
 
 /** A row adds a level of nesting, so data that may be close to that limit does not count as small. */

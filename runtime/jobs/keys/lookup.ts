@@ -7,6 +7,7 @@ import { LIMITS } from "../../api/limits.js";
 import type { ReadResult, SnapshotScan } from "../../api/reads.js";
 import type { KeyAccess } from "../job-store.js";
 import { entriesOf, type KeyReader } from "../key-requests.js";
+import { mayBeDelayed } from "./delayed-ids.js";
 import { placedIn } from "./groups.js";
 import type { Finished, FinishedRow } from "./history.js";
 import {
@@ -144,7 +145,9 @@ export class JobLookup {
     const time = generatedAt(this.#id);
     if (time === undefined) return undefined;
     const [start, end] = [time - ID_DELAY_MS, time + 1].map((at) => allOf("waiting", this.#queue, "now", at));
-    return (await this.#search({ start, end, reverse: true })) ?? this.#search(laterOf(this.#queue));
+    const ready = await this.#search({ start, end, reverse: true });
+    if (ready || !(await mayBeDelayed(this.#keys, this.#queue, this.#id))) return ready;
+    return this.#search(laterOf(this.#queue));
   }
 
   async #search(range: SnapshotScan): Promise<Queued | undefined> {
