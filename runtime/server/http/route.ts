@@ -12,7 +12,16 @@ import { type HttpTraffic, noteRoute } from "./http-traffic.js";
 import { type Answer, ok, refusal } from "./protocol/answers.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
-import { isWrite, queryOf, type Request, readObject, requireNoFields, requireNoQuery, subjectOf, typeOf } from "./protocol/request.js";
+import {
+  isWrite,
+  queryOf,
+  type Request,
+  readObject,
+  requireNoFields,
+  requireNoQuery,
+  subjectOf,
+  typeOf,
+} from "./protocol/request.js";
 
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;

@@ -2,7 +2,6 @@
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { temporaryFolder } from "../../storage/folder.js";
 import { tableOf } from "../../../cli/commands/export/table.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { recordsIn } from "../../../cli/commands/import/records.js";
@@ -10,6 +9,7 @@ import { keyIn } from "../../../cli/statements/parsing/arguments.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
 import { open } from "../../../runtime/client.js";
 import { type BackupEntry, readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });

@@ -88,30 +88,33 @@ t.test("get, cancel and replace read no backlog", async (t) => {
   t.ok(scanned <= 3, `${scanned} entries were scanned`);
 });
 
-t.test("ids that are not found read the delayed jobs once, and a job without an index entry is still found", async (t) => {
-  const { s, engine } = await inCluster(t);
-  await s.write(numbers(1000).map((number) => s.sending(number, { delayMs: HOUR_MS })));
-  const gone = await s.send("gone", { delayMs: HOUR_MS });
-  t.equal(await s.store.cancel(s.queue, newId(), 0), false);
-  const snapshot = engine.snapshot.bind(engine);
-  let scanned = 0;
-  engine.snapshot = async (...args) => {
-    const found = await snapshot(...args);
-    for (const { entries } of found.pages) scanned += entries.length;
-    return found;
-  };
-  t.equal(await s.store.cancel(s.queue, gone, 0), true);
-  for (const id of [gone, ...numbers(20).map(newId)]) {
-    t.equal(await s.store.cancel(s.queue, id, 0), false);
-    t.same(await s.store.get(s.queue, [id]), [undefined]);
-  }
-  // On a busy machine, a replica can fail to report the changes in time.
-  t.ok(scanned < 10_000, `${scanned} entries were scanned for 42 calls`);
-  const [id, dueAt] = [newId(), Date.now() + HOUR_MS];
-  await s.keys.put(hiddenKey(["waiting", s.queue, "then", dueAt, id]), { attempt: 0, sentAt: 1, dueAt, data: "old" });
-  t.match(await s.store.get(s.queue, [id]), [{ state: "waiting", data: '"old"' }]);
-  t.equal(await s.store.cancel(s.queue, id, 0), true);
-});
+t.test(
+  "ids that are not found read the delayed jobs once, and a job without an index entry is still found",
+  async (t) => {
+    const { s, engine } = await inCluster(t);
+    await s.write(numbers(1000).map((number) => s.sending(number, { delayMs: HOUR_MS })));
+    const gone = await s.send("gone", { delayMs: HOUR_MS });
+    t.equal(await s.store.cancel(s.queue, newId(), 0), false);
+    const snapshot = engine.snapshot.bind(engine);
+    let scanned = 0;
+    engine.snapshot = async (...args) => {
+      const found = await snapshot(...args);
+      for (const { entries } of found.pages) scanned += entries.length;
+      return found;
+    };
+    t.equal(await s.store.cancel(s.queue, gone, 0), true);
+    for (const id of [gone, ...numbers(20).map(newId)]) {
+      t.equal(await s.store.cancel(s.queue, id, 0), false);
+      t.same(await s.store.get(s.queue, [id]), [undefined]);
+    }
+    // On a busy machine, a replica can fail to report the changes in time.
+    t.ok(scanned < 10_000, `${scanned} entries were scanned for 42 calls`);
+    const [id, dueAt] = [newId(), Date.now() + HOUR_MS];
+    await s.keys.put(hiddenKey(["waiting", s.queue, "then", dueAt, id]), { attempt: 0, sentAt: 1, dueAt, data: "old" });
+    t.match(await s.store.get(s.queue, [id]), [{ state: "waiting", data: '"old"' }]);
+    t.equal(await s.store.cancel(s.queue, id, 0), true);
+  },
+);
 
 t.test("a worker that has read ahead notices a job with a priority, and a cancellation", async (t) => {
   const { s } = await inCluster(t);
