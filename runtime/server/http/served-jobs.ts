@@ -11,8 +11,8 @@ import {
   type SentClaim,
   writeClaim,
 } from "../../jobs/keys/dispatch/calls.js";
+import type { QueueEvent, Subscriber } from "../../jobs/keys/dispatch/notifications.js";
 import type { KeyJobStore } from "../../jobs/keys/key-job-store.js";
-import type { QueueEvent, Subscriber } from "../../jobs/keys/notifications.js";
 import { requireJobs } from "../access/rights.js";
 
 /** It is below the time for which a client waits for the response to a call. */

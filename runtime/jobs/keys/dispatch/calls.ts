@@ -12,8 +12,8 @@ import { DAY_MS } from "../../policy.js";
 import { checkPolicy, checkQueue } from "../../validation.js";
 import type { ClaimOrder } from "../claiming.js";
 import type { RunningRow } from "../layout.js";
-import type { QueueEvent } from "../notifications.js";
 import { type LeasedJob, leasedJob } from "../rows.js";
+import type { QueueEvent } from "./notifications.js";
 
 /** The client chooses the number, and uses it for no other subscription. */
 export type Subscription = [number: number, queue: string];

@@ -8,7 +8,7 @@
 
 import type { Claim } from "../../job-store.js";
 import type { ClaimOrder } from "../claiming.js";
-import type { Subscriber } from "../notifications.js";
+import type { Subscriber } from "./notifications.js";
 
 export interface Dispatcher {
   claim(order: ClaimOrder, claimant: Claimant): Promise<Claim>;

@@ -2,7 +2,7 @@
 
 import { BATCH_SIZE } from "../../key-requests.js";
 import { IDLE_POLL_MS } from "../claiming.js";
-import type { Subscriber } from "../notifications.js";
+import type { Subscriber } from "./notifications.js";
 
 /** How long a woken worker has for its claim before others are woken too. Waking too many costs only empty answers. */
 const PATIENCE_MS = 50;

@@ -4,8 +4,8 @@ import { Semaphore } from "../../../async/semaphore.js";
 import type { Outages } from "../../../diagnostics/outages.js";
 import type { Claim, KeyAccess } from "../../job-store.js";
 import { Claimer, type ClaimOrder } from "../claiming.js";
-import { Notifications, type Subscriber } from "../notifications.js";
 import type { Claimant, Dispatcher } from "./dispatcher.js";
+import { Notifications, type Subscriber } from "./notifications.js";
 import { QueueDispatcher } from "./queue-dispatcher.js";
 
 /** The most queues with a claim in progress. A database's pool has 10 connections by default, and a cluster claims for all its clients. */

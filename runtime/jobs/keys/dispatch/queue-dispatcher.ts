@@ -6,9 +6,9 @@ import { type Deferred, deferred } from "../../../async/deferred.js";
 import type { Semaphore } from "../../../async/semaphore.js";
 import type { Claim } from "../../job-store.js";
 import { type Claimer, type ClaimOrder, IDLE_POLL_MS, type SharedClaim } from "../claiming.js";
-import { INITIAL_EVENTS, type QueueEvent, type Subscriber } from "../notifications.js";
 import type { Claimant } from "./dispatcher.js";
 import { IdleWorkers } from "./idle-workers.js";
+import { INITIAL_EVENTS, type QueueEvent, type Subscriber } from "./notifications.js";
 
 /** Subscribers learn of claims at most this often. A subscriber that has learnt of one checks the leases again after two seconds anyway. */
 const CLAIMED_EVERY_MS = 1500;

@@ -6,10 +6,10 @@ import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
 import type { Claim, KeyAccess } from "../../job-store.js";
 import type { ClaimOrder } from "../claiming.js";
-import { INITIAL_EVENTS, NOT_NOTIFIED, type Subscriber } from "../notifications.js";
 import { type DispatchCalls, readClaim, type Subscription } from "./calls.js";
 import type { Claimant, Dispatcher } from "./dispatcher.js";
 import { LocalDispatcher } from "./local-dispatcher.js";
+import { INITIAL_EVENTS, NOT_NOTIFIED, type Subscriber } from "./notifications.js";
 
 /** A call waits for the connection by itself, so the backoff after a failure can be short. */
 const RETRY_MS = 250;

@@ -1,12 +1,12 @@
 /** One watch of the waiting keys, which reports the events of all queues that have subscribers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { asAyesError } from "../../api/errors.js";
-import type { Watch, WatchEvent } from "../../api/watches.js";
-import type { LoopHealth, Outages } from "../../diagnostics/outages.js";
-import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
-import type { KeyAccess, QueueListener } from "../job-store.js";
-import { SCHEDULE } from "./layout.js";
+import { asAyesError } from "../../../api/errors.js";
+import type { Watch, WatchEvent } from "../../../api/watches.js";
+import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
+import { hiddenKey, hiddenParts } from "../../../encoding/hidden-keys.js";
+import type { KeyAccess, QueueListener } from "../../job-store.js";
+import { SCHEDULE } from "../layout.js";
 
 const RESTART_MS = 1000;
 
