@@ -2,6 +2,7 @@
 
 import { PassingMap } from "./collections/passing-map.js";
 import { TransactionMap } from "./collections/transaction-map.js";
+import { isRemovalId } from "./data/expiry.js";
 import { beginningAt, isAhead, isForgotten, isTimeOrdered } from "./forgotten-ids.js";
 import type { Env, Event, Memory, Output, Role } from "./protocol.js";
 import type { Forgotten, Horizon, RoleName, TransactionRecord } from "./record.js";
@@ -27,6 +28,8 @@ export class Ledger<State, Rec extends TransactionRecord> {
   readonly #open = new PassingMap<TxnId, State>();
   /** The last record of each finished transaction, oldest first. Its state follows from that. */
   readonly #finished = new TransactionMap<Rec>();
+  /** EXP6. The removals of expired keys among the finished transactions, oldest first. */
+  readonly #removals = new Set<TxnId>();
   #horizon: Horizon = { ordered: "", other: false };
 
   constructor(name: RoleName, role: Role<State, Rec>) {
@@ -42,7 +45,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
 
   /** Drops the outcomes that were forgotten. */
   replayForgotten(record: Forgotten): void {
-    for (const txn of record.txns) this.#finished.remove(txn);
+    for (const txn of record.txns) this.#drop(txn);
     this.#horizon = record.horizon;
   }
 
@@ -84,14 +87,15 @@ export class Ledger<State, Rec extends TransactionRecord> {
 
   /** Forgets the oldest outcomes when there are clearly more than `retained`, and with `lean` to make the log shorter. */
   forget(retained: number, now: Millis, lean = false): Forgotten | undefined {
-    const atOnce = lean ? LEAN_AT_ONCE : FORGET_AT_ONCE;
-    const most = lean ? Math.min(retained, Math.max(LEAST_RETAINED, this.#finished.size - atOnce)) : retained;
-    const surplus = this.#finished.size - most;
-    if (surplus < Math.min(atOnce, Math.max(retained, 1))) return undefined;
+    // EXP6. Removals have an allowance of their own. They also go with any other outcome that is younger.
+    const others = surplusOf(this.#finished.size - this.#removals.size, retained, lean);
+    let rest = others || surplusOf(this.#removals.size, retained, lean);
+    if (rest === 0) return undefined;
     const txns: TxnId[] = [];
-    for (const txn of this.#finished.keys()) {
-      if (txns.length === surplus) break;
+    for (const txn of others > 0 ? this.#finished.keys() : this.#removals) {
+      if (rest === 0) break;
       txns.push(txn);
+      if (others === 0 || !isRemovalId(txn)) rest -= 1;
     }
     const beyond = beyondAt(now);
     const record: Forgotten = { kind: "forgotten", role: this.#name, txns, horizon: beyond(this.#horizon, txns) };
@@ -106,7 +110,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
   /** Continues from a snapshot; only for a new ledger. */
   restore({ open, finished, horizon }: LedgerSnapshot<State, Rec>): void {
     for (const [txn, state] of open) this.#open.set(txn, state);
-    for (const record of finished) this.#finished.set(record.txn, record);
+    for (const record of finished) this.#finish(record);
     this.#horizon = horizon;
   }
 
@@ -152,13 +156,30 @@ export class Ledger<State, Rec extends TransactionRecord> {
     const stage = this.#role.stage(state);
     if (stage === "open") {
       this.#open.set(txn, state);
-      if (this.#role.stage(before) === "finished") this.#finished.remove(txn);
+      if (this.#role.stage(before) === "finished") this.#drop(txn);
     } else {
       this.#open.delete(txn);
       // By the id in the record: each message has a copy of its own, which would be kept as well.
-      if (stage === "finished" && last) this.#finished.set(last.txn, last);
+      if (stage === "finished" && last) this.#finish(last);
     }
   }
+
+  #finish(record: Rec): void {
+    this.#finished.set(record.txn, record);
+    if (isRemovalId(record.txn)) this.#removals.add(record.txn);
+  }
+
+  #drop(txn: TxnId): void {
+    this.#finished.remove(txn);
+    if (isRemovalId(txn)) this.#removals.delete(txn);
+  }
+}
+
+/** How many of `size` outcomes to forget now. It is 0 until a whole batch is due. */
+function surplusOf(size: number, retained: number, lean: boolean): number {
+  const atOnce = lean ? LEAN_AT_ONCE : FORGET_AT_ONCE;
+  const surplus = size - (lean ? Math.min(retained, Math.max(LEAST_RETAINED, size - atOnce)) : retained);
+  return surplus < Math.min(atOnce, Math.max(retained, 1)) ? 0 : surplus;
 }
 
 /** Moves the horizon past forgotten ids, by a clock that shows `now`. */

@@ -48,10 +48,16 @@ export class LockTable {
     return lock && "writer" in lock ? lock.writer : undefined;
   }
 
-  /** A transaction with an undecided write in this range. */
-  writerIn(range: KeyRange): Conflict | undefined {
+  /** Whether `txn` has locked this key for reading. */
+  isReader(txn: TxnId, key: Key): boolean {
+    const lock = this.#locks.get(key);
+    return lock !== undefined && "readers" in lock && lock.readers.has(txn);
+  }
+
+  /** A transaction with an undecided write in this range. `ignores` names the keys that do not count. */
+  writerIn(range: KeyRange, ignores?: (key: Key) => boolean): Conflict | undefined {
     for (const [key, lock] of this.#locks) {
-      if ("writer" in lock && isWithin(key, range)) return { key, winner: lock.writer };
+      if ("writer" in lock && isWithin(key, range) && !ignores?.(key)) return { key, winner: lock.writer };
     }
     return undefined;
   }

@@ -51,6 +51,8 @@ export type Begin = {
   checks: Check[];
   /** How long the coordinator may wait for votes. */
   deadlineMs: Millis;
+  /** EXP3. The keys that have expired at this date are absent for the transaction. */
+  date?: Millis;
   /** The nodes that vote. Only from a node to itself, when it changes the members. */
   electorate?: NodeId[];
   /** ONE1. If there is only one replica, it may decide. */
@@ -99,6 +101,8 @@ export type Read = {
   held?: Check[];
   consistency: Consistency;
   deadlineMs: Millis;
+  /** EXP3. The keys that have expired at this date are absent. Without a date, the read finds every stored key. */
+  date?: Millis;
 };
 
 export type Consistency = "linearizable" | "committed";
@@ -120,6 +124,8 @@ export type Values = {
   changed?: Pick<Why, "key" | "range" | "detail">;
   /** The answer would be too large. */
   isTooLarge?: true;
+  /** EXP4. The replica has already found this expiry passed, although the date of the read is earlier. */
+  expiredUpTo?: Millis;
   refused?: Why;
 };
 
@@ -170,6 +176,8 @@ export type Prepare = {
   checks: Check[];
   /** How long the coordinator waits for the vote. */
   deadlineMs: Millis;
+  /** EXP3. The date of the `begin`. */
+  date?: Millis;
   /** The view under which it runs. Only with membership `up-set`. */
   view?: TxnId;
   /** All that take part, the coordinator too. Only in three-phase commit: those that fail from now on have failed since. */

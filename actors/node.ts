@@ -1,6 +1,7 @@
 /** A node: replays its log, passes each event to the part that handles it, and gathers the output of a turn. */
 
 import { Constraints } from "./data/constraints.js";
+import { Expiries } from "./data/expiry.js";
 import type { InDoubt, LogEvidence } from "./doubt.js";
 import { Followers, type Following } from "./followers.js";
 import type { ForcedOrder } from "./forced.js";
@@ -44,6 +45,7 @@ export class Node {
   readonly #transactions: Transactions;
   readonly #readers = new Readers();
   readonly #constraints = new Constraints();
+  readonly #expiries: Expiries;
   readonly #followers = new Followers();
   readonly #peers = new Map<NodeId, PeerState>();
   readonly #membership: Membership | undefined;
@@ -52,6 +54,7 @@ export class Node {
 
   constructor(options: NodeOptions) {
     this.#options = { ...options };
+    this.#expiries = new Expiries(options.reach?.expiredUpTo);
     const pending = new PendingVotes(options.judge ?? "", options.validator);
     this.#transactions = new Transactions(this.#options, options.roles, pending);
     this.#membership = options.founders && new Membership(options.founders, this.#transactions.positions);
@@ -66,7 +69,7 @@ export class Node {
 
   /** Runs one turn over a batch of events. Its records have to be durable before any message leaves. */
   turn(events: Iterable<Event>, world: World): TurnOutput {
-    const turn = new Turn(this.#options, world, this.#peers, this.#transactions, this.#constraints);
+    const turn = new Turn(this.#options, world, this.#peers, this.#transactions, this.#constraints, this.#expiries);
     turn.ruling = this.#transactions.validator;
     if (!this.#started) this.#start(turn);
     this.#transactions.expire(turn.now);
@@ -78,6 +81,7 @@ export class Node {
     for (const record of this.#transactions.forget(turn)) {
       turn.add({ records: [{ record, forced: false }], writes: [], messages: [] });
     }
+    if (this.#expiries.endTurn(turn)) turn.output.isForced = true;
     return turn.output;
   }
 
@@ -90,7 +94,13 @@ export class Node {
   /** The part of that which every commit makes durable (POS6). */
   get reach(): Reach {
     const { clock, begin, known } = this.#transactions.positions;
-    return { clock, begin, ...(this.#membership && { known }) };
+    const { expiredUpTo } = this;
+    return { clock, begin, ...(this.#membership && { known }), ...(expiredUpTo > 0 && { expiredUpTo }) };
+  }
+
+  /** EXP4. The latest expiry that this node has found passed, or 0. */
+  get expiredUpTo(): Millis {
+    return this.#expiries.upTo;
   }
 
   get members(): Pick<NodeOptions, "nodes" | "replicas"> {
@@ -209,6 +219,8 @@ export class Node {
     if (event.kind === "peer") this.#peers.set(event.node, { up: event.up, epoch: event.epoch });
     for (const output of this.#transactions.stepOpen(event, turn)) this.#take(output, turn);
     if (event.kind !== "peer" || !this.#membership) return;
+    // EXP4. The failed replica no longer votes, and it may have told a reader that any of the due keys has expired.
+    if (!event.up && this.#membership.serves) this.#expiries.foundAll(turn.date, turn);
     this.#take(this.#membership.onPeer(event, this.#localTransactions(turn), turn), turn);
   }
 

@@ -1,6 +1,7 @@
 /** The shape of every protocol: events come in, one `Output` goes out, and only `apply` changes a state. */
 
 import type { Constraints } from "./data/constraints.js";
+import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
 import type { Conflict } from "./locks.js";
 import type { Decide, Message } from "./message.js";
@@ -78,6 +79,9 @@ export interface Env extends World {
   /** The client that is asked for what no node knows: a vote, or how a store has decided. */
   readonly judge: Address | undefined;
   readonly constraints: Constraints;
+  readonly expiries: Pick<Expiries, "upTo" | "found">;
+  /** False only if no stored key has an expiry. */
+  hasExpiries(): boolean;
   /** POS4. All commits up to here had taken effect when the turn began, and no more will come. */
   readonly frontier: Position;
   /** Whether the failure detector has reported this node as up. */

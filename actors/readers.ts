@@ -1,7 +1,9 @@
 /** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided. */
 
 import { flawIn } from "./data/check.js";
+import { BEFORE_EXPIRY } from "./data/expiry.js";
 import type { RangeQuery } from "./data/key-order.js";
+import { type Data, LiveData } from "./data/live-data.js";
 import { pageOf } from "./data/page.js";
 import type { LockTable } from "./locks.js";
 import type { Page, Read, Values } from "./message.js";
@@ -81,7 +83,8 @@ export function see(read: Pick<Read, "keys" | "ranges" | "held">, env: Pick<Env,
 function pagesOf({ ranges = [] }: Pick<Read, "ranges">, env: Pick<Env, "scan">): Page[] {
   const pages: Page[] = [];
   for (let size = 0; pages.length < ranges.length && size <= ANSWER_MOST; ) {
-    const page = pageOf(ranges[pages.length] as RangeQuery, env);
+    const query = ranges[pages.length] as RangeQuery;
+    const page = env instanceof LiveData ? env.page(query) : pageOf(query, env);
     pages.push(page);
     // A single page is never too large.
     if (ranges.length > 1) size += page.entries.reduce((sum, { stored }) => sum + stored.value.length, 0);
@@ -110,28 +113,52 @@ function seeWith(
 
 /** Reads, or finds the undecided write that a linearizable read has to wait for. */
 function look(read: Read, locks: LockTable, env: Env): Seen | Blocked {
-  const pages = pagesOf(read, env);
-  const blocked = read.consistency === "linearizable" ? undecided(read, pages, locks) : undefined;
-  return blocked ?? seeWith(pages, read, env);
+  if (read.date === undefined || !env.hasExpiries()) return lookAt(env, read, locks);
+  let extended: Blocked | undefined;
+  const live = new LiveData(env, Math.max(read.date, env.expiries.upTo), (key) => {
+    // EXP5. Whether this key has expired is undecided, so a `committed` read has to wait too.
+    const txn = locks.writer(key);
+    if (txn !== undefined && locks.isReader(txn, BEFORE_EXPIRY)) extended ??= { key, txn };
+  });
+  // EXP1. A key that is hidden is absent, however its removal ends.
+  const isRemoved = (key: Key) => locks.isExpiry(locks.writer(key) ?? "") && live.read(key) === undefined;
+  const seen = lookAt(live, read, locks, isRemoved);
+  if ("txn" in seen) return seen;
+  if (extended) return extended;
+  env.expiries.found(live.hiddenUpTo);
+  return seen;
+}
+
+function lookAt(data: Data, read: Read, locks: LockTable, ignores?: (key: Key) => boolean): Seen | Blocked {
+  const pages = pagesOf(read, data);
+  const blocked = read.consistency === "linearizable" ? undecided(read, pages, locks, ignores) : undefined;
+  return blocked ?? seeWith(pages, read, data);
 }
 
 /**
  * An undecided write of a key that is read now, or was read earlier: that one may have been decided elsewhere, and the
  * present read may rest on it.
  */
-function undecided({ keys, held = [] }: Read, pages: readonly Page[], locks: LockTable): Blocked | undefined {
+function undecided(
+  { keys, held = [] }: Read,
+  pages: readonly Page[],
+  locks: LockTable,
+  ignores?: (key: Key) => boolean,
+): Blocked | undefined {
   for (const key of [...keys, ...held.flatMap((check) => ("key" in check ? [check.key] : []))]) {
     const txn = locks.writer(key);
-    if (txn !== undefined) return { key, txn };
+    if (txn !== undefined && !ignores?.(key)) return { key, txn };
   }
   const ranges = held.flatMap((check) => ("range" in check ? [check.range] : []));
   for (const range of [...pages.map(({ covered }) => covered), ...ranges]) {
-    const conflict = locks.writerIn(range);
+    const conflict = locks.writerIn(range, ignores);
     if (conflict) return { key: conflict.key, txn: conflict.winner };
   }
   return undefined;
 }
 
-function answer(target: Address, { request }: Read, seen: Seen, waited: boolean, env: Env): Outgoing {
-  return { target, body: { kind: "values", request, ...seen, waited, position: env.frontier }, shows: true };
+function answer(target: Address, { request, date }: Read, seen: Seen, waited: boolean, env: Env): Outgoing {
+  const body: Values = { kind: "values", request, ...seen, waited, position: env.frontier };
+  if (date !== undefined && date < env.expiries.upTo) body.expiredUpTo = env.expiries.upTo;
+  return { target, body, shows: true };
 }

@@ -16,8 +16,8 @@ export type Position = number;
 /** A JSON text, or bytes. The core compares and adds values; it never interprets them otherwise. */
 export type Value = string | Uint8Array;
 
-/** A committed value and its version: the id of the transaction that wrote it last. */
-export type Stored = { value: Value; version: TxnId };
+/** A committed value and its version: the id of the transaction that wrote it last. From `expiresAt` on, the key is absent. */
+export type Stored = { value: Value; version: TxnId; expiresAt?: Millis };
 export type Entry = { key: Key; stored: Stored };
 /** The keys from `start` on, up to `end` without it, in the order of their bytes in UTF-8. */
 export type KeyRange = { start?: Key | undefined; end?: Key | undefined };
@@ -47,9 +47,15 @@ export type Check =
   | { range: KeyRange; is: "rangeUnchanged"; version: string };
 
 /** The result of an operation. `undefined` deletes the key. */
-export type Write = { key: Key; value: Value | undefined; version: TxnId };
+export type Write = { key: Key; value: Value | undefined; version: TxnId; expiresAt?: Millis };
 /** A committed write. Without a position it is a copy from another replica, and no change. */
 export type Effect = Write & { position?: Position };
+
+/** What a write leaves under its key. */
+export function storedBy({ value, version, expiresAt }: Write): Stored | undefined {
+  if (value === undefined) return undefined;
+  return expiresAt === undefined ? { value, version } : { value, version, expiresAt };
+}
 
 /** The versions of what a promise writes: several if transactions commit as one (JOINT3). */
 export function versionsIn(writes: readonly Write[]): TxnId[] {
@@ -66,9 +72,9 @@ export function firstPosition(last: Position, writes: readonly Write[]): Positio
 /** Commits writes at a position. Of several versions, the last one stands there, and the others before it. */
 export function effectsAt(last: Position, writes: readonly Write[]): Effect[] {
   let position = firstPosition(last, writes);
-  return writes.map(({ key, value, version }, index) => {
+  return writes.map(({ key, value, version, expiresAt }, index) => {
     if (index > 0 && version !== writes[index - 1]?.version) position += 1;
-    return { key, value, version, position };
+    return expiresAt === undefined ? { key, value, version, position } : { key, value, version, expiresAt, position };
   });
 }
 
@@ -78,6 +84,8 @@ export type Reach = {
   begin: Position;
   /** Only for a replica of an up-set: changes that it knows completely, though it may have been away since. */
   known?: Span;
+  /** EXP4. The latest expiry that this replica has found passed, while such a key is still stored. */
+  expiredUpTo?: Millis;
 };
 /** The positions after one, up to another one. */
 export type Span = { after: Position; upTo: Position };

@@ -1,6 +1,7 @@
 /** One turn of a node: what its steps can see, and the output that they gather. */
 
 import type { Constraints } from "./data/constraints.js";
+import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
 import { compareKeys, isWithin } from "./data/key-order.js";
 import { costAtMost } from "./disk-space.js";
@@ -25,6 +26,7 @@ import type {
   Stored,
   TxnId,
 } from "./transaction.js";
+import { storedBy } from "./transaction.js";
 import { ALWAYS, type Validator, type Verdict } from "./validator.js";
 
 /** A node, as its turns see it: `Env` explains the fields. */
@@ -58,6 +60,7 @@ export class Turn implements Env {
   readonly date: Millis;
   readonly lean: boolean;
   readonly constraints: Constraints;
+  readonly expiries: Expiries;
   readonly frontier: Position;
   ruling: Validator | Verdict = ALWAYS;
   readonly #world: World;
@@ -76,6 +79,7 @@ export class Turn implements Env {
     peers: Peers,
     transactions: { locks: LockTable; positions: Positions },
     constraints: Constraints,
+    expiries: Expiries,
   ) {
     this.self = options.self;
     this.epoch = options.epoch;
@@ -93,6 +97,7 @@ export class Turn implements Env {
     this.#positions = transactions.positions;
     this.frontier = transactions.positions.frontier;
     this.constraints = constraints;
+    this.expiries = expiries;
   }
 
   /** Changes the nodes of the cluster for the rest of the turn. */
@@ -116,6 +121,10 @@ export class Turn implements Env {
     }
     const sign = reverse ? -1 : 1;
     return entries.sort((left, right) => sign * compareKeys(left.key, right.key)).slice(0, limit);
+  }
+
+  hasExpiries(): boolean {
+    return this.expiries.isUsed(this);
   }
 
   /** Changes that were committed before this turn. */
@@ -180,6 +189,7 @@ export class Turn implements Env {
 
   interrupt(): void {
     this.#positions.interrupt();
+    this.expiries.reset();
   }
 
   resume(position: Position): void {
@@ -209,9 +219,9 @@ export class Turn implements Env {
   }
 
   #write(write: Effect): void {
-    const { key, value, version } = write;
     this.output.writes.push(write);
-    this.#written.set(key, value === undefined ? undefined : { value, version });
+    this.#written.set(write.key, storedBy(write));
+    this.expiries.wrote(write);
     this.constraints.wrote(write, this);
   }
 }

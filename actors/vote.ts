@@ -1,10 +1,11 @@
 /** Votes on a transaction: locks, preconditions, new values, constraints, room on the disk, and the validator. */
 
 import { flawIn } from "./data/check.js";
-import { boundRange, constraintAt } from "./data/constraints.js";
-import { expired, expiryOf, rowsOf } from "./data/expiry.js";
+import { boundRange, constraintAt, type Sight } from "./data/constraints.js";
+import { BEFORE_EXPIRY, expired, reindexed, rowsOf } from "./data/expiry.js";
 import { folderKeys, lacksContent, marksFor, obstacleTo, pathIn } from "./data/file.js";
 import { concernsOwn, isOwnKey } from "./data/key-order.js";
+import { LiveData } from "./data/live-data.js";
 import { addTo } from "./data/value.js";
 import { objectionOfDisk } from "./disk-space.js";
 import type { Conflict } from "./locks.js";
@@ -18,6 +19,7 @@ import {
   footprint,
   type Key,
   type KeyRange,
+  type Millis,
   type Operation,
   type TxnId,
   type Why,
@@ -33,9 +35,9 @@ export type Judged = Pick<
   Env,
   "self" | "view" | "ruling" | "constraints" | "read" | "scan" | "writtenSince" | "misfit" | "holds"
 > &
-  Pick<Env, "room" | "spare" | "conflict">;
+  Pick<Env, "room" | "spare" | "conflict" | "expiries" | "hasExpiries">;
 
-/** Judges a transaction against committed data and held locks. Changes nothing. */
+/** Judges a transaction against committed data and held locks. Changes no data and takes no lock. */
 export function castBallot(prepare: Prepare, env: Judged): Ballot {
   const keys = footprintOf(prepare);
   const conflict = env.conflict(keys);
@@ -43,26 +45,58 @@ export function castBallot(prepare: Prepare, env: Judged): Ballot {
   if (prepare.view !== undefined && env.view !== prepare.view) {
     return no(env, { code: "unavailable", detail: "the cluster's membership changed during the transaction" });
   }
-  const flaw = flawIn(prepare.checks, env);
+  if (prepare.date === undefined || !env.hasExpiries()) return judge(prepare, keys, env, env);
+  return judgeLive(prepare, keys, new LiveData(env, prepare.date), env);
+}
+
+const OVERTAKEN = "the key expired while the transaction was under way";
+
+/** EXP3 to EXP5. Every yes vote rests only on the date of the transaction. What this replica has found expired can only cause a no. */
+function judgeLive(prepare: Prepare, keys: Footprint, live: LiveData, env: Judged): Ballot {
+  const ballot = judge(prepare, keys, env, {
+    read: (key) => live.read(key),
+    scan: (range, limit, reverse) => live.scan(range, limit, reverse),
+    writtenSince: (position, range) => env.writtenSince(position, range),
+    misfit: (schema, value) => env.misfit(schema, value),
+  });
+  const { soonest, hiddenUpTo } = live;
+  if (soonest && soonest.at <= env.expiries.upTo)
+    return no(env, { code: "conflict", key: soonest.key, detail: OVERTAKEN });
+  env.expiries.found(hiddenUpTo);
+  return soonest && "writes" in ballot ? { ...ballot, footprint: beforeExpiry(keys) } : ballot;
+}
+
+/** EXP5. Marks the locks of a transaction that rests on a key which will expire. */
+export function beforeExpiry(keys: Footprint): Footprint {
+  return { ...keys, reads: [...keys.reads, BEFORE_EXPIRY] };
+}
+
+/** `sight` is the data as the transaction sees it, and `env` has all that is stored. */
+function judge(prepare: Prepare, keys: Footprint, env: Judged, sight: Sight): Ballot {
+  const flaw = flawIn(prepare.checks, sight);
   if (flaw) return no(env, { code: "check-failed", ...flaw });
-  const effects = effectsOf(prepare, env);
+  const effects = effectsOf(prepare, env, sight);
   if ("code" in effects) return no(env, effects);
   const { wanted, followed } = effects;
   const unfit = unfitFile(wanted, env);
   if (unfit) return no(env, unfit);
   // Constraints do not bind what follows from a time to live: that was agreed to by the put.
-  const violation = env.constraints.objectionTo(wanted, env);
+  const violation = env.constraints.objectionTo(wanted, sight);
   if (violation) return no(env, violation);
   const writes = [...wanted, ...followed];
   const lack = writes.length > 0 && objectionOfDisk(writes, env);
   if (lack) return no(env, lack);
-  const objection = objectionTo(wanted, env.ruling, env);
+  const objection = objectionTo(wanted, env.ruling, sight);
   if (objection) return no(env, { code: "vetoed", ...objection });
   return { writes, footprint: keys };
 }
 
 /** Works the operations out: `wanted` are their writes, `followed` those that the cluster adds. */
-function effectsOf({ txn, operations }: Prepare, env: Judged): { wanted: Write[]; followed: Write[] } | Why {
+function effectsOf(
+  { txn, operations, date }: Prepare,
+  env: Judged,
+  sight: Sight,
+): { wanted: Write[]; followed: Write[] } | Why {
   const wanted: Write[] = [];
   const followed: Write[] = [];
   for (const operation of operations) {
@@ -70,12 +104,19 @@ function effectsOf({ txn, operations }: Prepare, env: Judged): { wanted: Write[]
       followed.push(...expired(operation, txn, env));
       continue;
     }
-    const result = resolve(operation, txn, env);
+    const result = resolve(operation, txn, sight);
     if ("code" in result) return { ...result, key: operation.op === "copy" ? operation.source : operation.key };
-    wanted.push(result);
-    followed.push(...expiryOf(operation, txn), ...marksFor(result, txn, env));
+    const before = env.hasExpiries() ? env.read(operation.key)?.expiresAt : undefined;
+    const expiresAt = operation.op === "put" ? operation.expiresAt : undefined;
+    wanted.push(expiring(result, expiresAt, date));
+    followed.push(...reindexed(result, before, expiresAt), ...marksFor(result, txn, env));
   }
   return { wanted, followed };
+}
+
+/** The transactions in recordings of 0.2.0 and earlier have no date, and kept their expiries only in the index. */
+function expiring(write: Write, expiresAt: Millis | undefined, date: Millis | undefined): Write {
+  return expiresAt === undefined || date === undefined ? write : { ...write, expiresAt };
 }
 
 /** EXP1. Whether an expiry holds one of the keys. An expiry itself never waits. */
@@ -142,7 +183,7 @@ function unfitFile(writes: readonly Write[], env: Judged): Why | undefined {
   return file === undefined ? undefined : { code: "path-taken", file };
 }
 
-function resolve(operation: ClientOperation, version: TxnId, env: Judged): Write | Pick<Why, "code" | "detail"> {
+function resolve(operation: ClientOperation, version: TxnId, env: Sight): Write | Pick<Why, "code" | "detail"> {
   const { key } = operation;
   if (operation.op === "put") return { key, value: operation.value, version };
   if (operation.op === "del") return { key, value: undefined, version };

@@ -5,7 +5,7 @@ import { Packr } from "msgpackr";
 import { Broken } from "../actors/protocol.js";
 import type { LogRecord } from "../actors/record.js";
 import { isCount, isText, listOf, type Shape } from "../actors/shape.js";
-import type { Key, Position, Reach, Stored, TxnId, Value, Write } from "../actors/transaction.js";
+import type { Key, Millis, Position, Reach, Stored, TxnId, Value, Write } from "../actors/transaction.js";
 import { type ChangeRow, spanOf } from "./changes.js";
 import type { LogRows } from "./lmdb/log-table.js";
 import type { DataRow, RowSlice } from "./lmdb/redo.js";
@@ -44,19 +44,20 @@ export function unpacked(bytes: Uint8Array): unknown {
   return packr.unpack(bytes);
 }
 
-export function encodeStored(key: string, { version, value }: Stored): Buffer {
+export function encodeStored(key: string, { version, value, expiresAt }: Stored): Buffer {
   changeRows.start();
-  packStored(changeRows, key, version, value);
+  packStored(changeRows, key, version, value, expiresAt);
   return changeRows.row;
 }
 
 /** Packs a sealed row of data, by itself or within another row. */
-function packStored(packing: Packing, key: string, version: TxnId, value: Value): void {
+function packStored(packing: Packing, key: string, version: TxnId, value: Value, expiresAt: Millis | undefined): void {
   const begin = packing.length;
   packing.skip(CHECKSUM_BYTES);
-  packing.list(2);
+  packing.list(expiresAt === undefined ? 2 : 3);
   packing.text(version);
   packing.value(value);
+  if (expiresAt !== undefined) packing.double(expiresAt);
   const { memory, begin: first } = packing;
   const [start, end] = [first + begin, first + packing.length];
   memory.writeUInt32LE(checksumOf(key, memory, start + CHECKSUM_BYTES, end), start);
@@ -71,6 +72,11 @@ export function decodeStored(key: string, row: Uint8Array): Stored | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Whether a sealed row of data has an expiry. */
+export function hasExpiry(row: Uint8Array): boolean {
+  return row[CHECKSUM_BYTES] === TRIPLE;
 }
 
 /** The writes of one transaction in one commit; without an id when they were copied. */
@@ -100,10 +106,10 @@ export function encodeChanges(number: number, parts: readonly Part[]): Encoded {
     packing.number(position);
     packing.text(txn);
     packing.list(writes.length);
-    for (const { key, value, version } of writes) {
+    for (const write of writes) {
       packing.list(2);
-      packing.text(key);
-      rows.push(packData(packing, key, version, value));
+      packing.text(write.key);
+      rows.push(packData(packing, write));
     }
   }
   packing.close(body);
@@ -113,13 +119,13 @@ export function encodeChanges(number: number, parts: readonly Part[]): Encoded {
 }
 
 /** Its bytes are known when the row of changes is whole. */
-function packData(packing: Packing, key: Key, version: TxnId, value: Value | undefined): RowSlice {
+function packData(packing: Packing, { key, version, value, expiresAt }: Write): RowSlice {
   if (value === undefined) {
     packing.value(undefined);
     return { key, bytes: undefined, begin: 0, end: 0 };
   }
   const begin = packing.open();
-  packStored(packing, key, version, value);
+  packStored(packing, key, version, value, expiresAt);
   packing.close(begin);
   return { key, bytes: undefined, begin, end: packing.length };
 }
@@ -288,6 +294,9 @@ function tables(): Int32Array {
 }
 
 const PAIR = 0x92;
+const TRIPLE = 0x93;
+const DOUBLE = 0xcb;
+const DOUBLE_BYTES = 9;
 const SHORT_TEXT = 0xa0;
 const SHORT_TEXT_MOST = 31;
 const TEXT_8 = 0xd9;
@@ -296,19 +305,19 @@ const BYTES_8 = 0xc4;
 const BYTES_32 = 0xc6;
 
 /**
- * Reads version and value, which are packed as a list of two in MessagePack. The general reader takes three times as
- * long, and a store does this most.
+ * Reads version and value, and the expiry if there is one, which are packed as a list in MessagePack. The general reader takes
+ * three times as long, and a store does this most.
  */
 export function readStored(row: Buffer, start: number): Stored {
-  if (row[start] !== PAIR) throw new RangeError("a data row has an invalid header");
+  const expires = row[start] === TRIPLE;
+  if (row[start] !== PAIR && !expires) throw new RangeError("a data row has an invalid header");
   const version = headAt(row, start + 1);
   const { begin, end, isText } = headAt(row, version.end);
-  if (!version.isText || end !== row.length)
+  if (!version.isText || end + (expires ? DOUBLE_BYTES : 0) !== row.length || (expires && row[end] !== DOUBLE))
     throw new RangeError("a data row does not consist of a version and a value");
-  return {
-    value: isText ? row.toString("utf8", begin, end) : new Uint8Array(row.subarray(begin, end)),
-    version: row.toString("utf8", version.begin, version.end),
-  };
+  const value = isText ? row.toString("utf8", begin, end) : new Uint8Array(row.subarray(begin, end));
+  const txn = row.toString("utf8", version.begin, version.end);
+  return expires ? { value, version: txn, expiresAt: row.readDoubleBE(end + 1) } : { value, version: txn };
 }
 
 /** Where a text or bytes begin and end. Their length takes 1, 2 or 4 bytes, or is part of the first one. */

@@ -15,9 +15,9 @@ import { emptyDiskCache, flushFolder, handOver, replaceFile } from "./system.js"
  * The format of a node's store. Raised, together with the format of the data folder (`runtime/engines/cluster/data-folder/cluster-file.ts`), when an
  * older program could not read a newer store.
  */
-export const FORMAT = 3;
-/** A store without a journal, which needs no change. */
-const WITHOUT_JOURNAL = 2;
+export const FORMAT = 4;
+/** Format 2 has no journal, which needs no change. Formats 2 and 3 need `lmdb/expiry-migration.ts`. */
+const READABLE: readonly number[] = [2, 3, FORMAT];
 
 export type Identity = { cluster: string; node: string };
 /**
@@ -37,6 +37,8 @@ export type Progress = Identity & {
   placed: number;
   /** The frames that the environment holds. Absent when the journal is over: the store was closed in order. */
   journal?: JournalPlace | undefined;
+  /** Whether every expiry is in the row of its value. Otherwise the next start migrates the store. */
+  hasInlineExpiries?: true | undefined;
 };
 
 const UNREACHED: Reach = { clock: 0, begin: 0 };
@@ -53,7 +55,7 @@ const MARK_BYTES = 160;
 export function checkIdentity(folder: string, identity: Identity): number | undefined {
   const found = readSealed<IdentityFile>(join(folder, IDENTITY_FILE));
   if (!found) return undefined;
-  if (found.format !== FORMAT && found.format !== WITHOUT_JOURNAL) {
+  if (!READABLE.includes(found.format)) {
     throw new Broken(
       "other-version",
       `${folder} has storage format ${found.format}, and this version of Ayes reads format ${FORMAT}`,

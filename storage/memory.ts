@@ -23,6 +23,7 @@ import type {
   Reach,
   Stored,
 } from "../actors/transaction.js";
+import { storedBy } from "../actors/transaction.js";
 import { beyond, ChangeIndex, type ChangeRow, type Retention, sizeOf, spanOf } from "./changes.js";
 import type { Contents } from "./contents/contents.js";
 import { framesIn, Journal, type JournalPlace } from "./journal.js";
@@ -208,9 +209,7 @@ export class MemoryStorage implements Storage {
   #rowsFor(writes: readonly Effect[]): { row: ChangeRow; rows: [string, unknown][] } {
     const changes = changesIn(writes);
     const row = rowOf(this.#next, changes);
-    const rows = writes.map(({ key, value, version }): [string, unknown] => {
-      return [DATA + key, value === undefined ? undefined : { value, version }];
-    });
+    const rows = writes.map((write): [string, unknown] => [DATA + write.key, storedBy(write)]);
     if (row.count > 0) rows.push([CHANGES + row.number, changes]);
     return { row, rows };
   }

@@ -73,12 +73,15 @@ export class Packing {
   }
 
   number(value: number): void {
-    if (value >>> 0 !== value) {
-      this.#reserve(9);
-      this.#bytes[this.#end] = 0xcb;
-      this.#end = this.#bytes.writeDoubleBE(value, this.#end + 1);
-    } else if (value < LEAST_STRUCTURE) this.byte(value);
+    if (value >>> 0 !== value) this.double(value);
+    else if (value < LEAST_STRUCTURE) this.byte(value);
     else this.#long(0xce, value);
+  }
+
+  double(value: number): void {
+    this.#reserve(9);
+    this.#bytes[this.#end] = 0xcb;
+    this.#end = this.#bytes.writeDoubleBE(value, this.#end + 1);
   }
 
   bytes(bytes: Uint8Array): void {

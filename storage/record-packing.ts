@@ -21,6 +21,7 @@ function structure(id: number, names: string): Structure {
 }
 
 const WRITE = structure(0x40, "key value version");
+const EXPIRING_WRITE = structure(0x47, "key value version expiresAt");
 const PREPARED = structure(0x41, "kind txn attempt coordinator participants writes reads position at");
 const CONCLUDED = structure(0x42, "kind txn attempt outcome position");
 // What its coordinator does not decide has a fingerprint, too.
@@ -67,7 +68,7 @@ export class RecordPacking {
     packing.number(record.at);
     if (record.fingerprint !== undefined) packing.number(record.fingerprint);
     if (record.way !== undefined) packing.text(record.way);
-    return record.writes.every((write) => fits(write, WRITE));
+    return record.writes.every((write) => fits(write, write.expiresAt === undefined ? WRITE : EXPIRING_WRITE));
   }
 
   #end(record: EndRecord): boolean {
@@ -92,11 +93,12 @@ export class RecordPacking {
     this.#packing.number(attempt);
   }
 
-  #write({ key, value, version }: Write): void {
-    this.#open(WRITE);
+  #write({ key, value, version, expiresAt }: Write): void {
+    this.#open(expiresAt === undefined ? WRITE : EXPIRING_WRITE);
     this.#packing.text(key);
     this.#packing.value(value);
     this.#packing.text(version);
+    if (expiresAt !== undefined) this.#packing.number(expiresAt);
   }
 
   #open({ id, definition }: Structure): void {

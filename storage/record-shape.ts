@@ -43,7 +43,7 @@ const KINDS: Kinds = {
     ...attempt,
     coordinator: isText,
     participants: texts,
-    writes: listOf(record<Write>({ key: isText, value: isValue, version: isText })),
+    writes: listOf(record<Write>({ key: isText, value: isValue, version: isText, expiresAt: optional(isNumber) })),
     reads: texts,
     ranges: optional(listOf(isRange)),
     position: isCount,

@@ -1,8 +1,6 @@
 /**
- * Keys that expire. A put with a time to live also writes a row under a key of the cluster's own. It names the key and
- * the instant, by the clock of the coordinator, so that it is the same at all replicas. When that instant has come, the
- * cluster runs a transaction that deletes the key, unless it was written again. So a key is stored until a transaction has
- * removed it, and replicas never disagree. The program that reads hides it from its end on (`runtime/engines/cluster/expiry/due-keys.ts`).
+ * Keys that expire. The expiry is stored with the value. An index under keys of the cluster's own orders those keys by time, so
+ * that a transaction can remove them later. A write replaces the key's row in the index in the same commit (EXP2).
  */
 
 import type { Env } from "../protocol.js";
@@ -11,10 +9,17 @@ import type { Expire, Key, KeyRange, Millis, Operation, TxnId, Write } from "../
 import { OWN, prefixRange } from "./key-order.js";
 
 const ROWS = `${OWN}expires/`;
-/** The rows of all keys that expire. */
+/** The index: one row for each key that expires. */
 export const EXPIRIES: KeyRange = prefixRange(ROWS);
 /** Digits for every instant that a number can hold exactly. */
 const DIGITS = 16;
+
+/** EXP5. A transaction that rests on a key before its expiry locks this name for reading. No transaction writes it. */
+export const BEFORE_EXPIRY: Key = `${OWN}before-expiry`;
+
+/** EXP6. The id of a removal is a ULID with this text after its time. */
+const REMOVAL = "EXP1RY";
+const TIME_DIGITS = 10;
 
 /** The row of a key that expires. Rows are in the order of time. */
 export function expiryKey(at: Millis, key: Key): Key {
@@ -36,19 +41,30 @@ export function expiryIn(row: Key): Expire {
   return { op: "expire", key: row.slice(ROWS.length + DIGITS + 1), at: Number(at) };
 }
 
-/** EXP1. Whether a promise is that of an expiry: no other transaction removes such a row, or reads one that has gone. */
+/** EXP1. Whether a prepared transaction is a removal. Any other transaction writes its keys before their rows, and reads no row. */
 export function isOfExpiry({ writes, reads }: Pick<Prepared, "writes" | "reads">): boolean {
-  return writes.some(({ key, value }) => value === undefined && isExpiry(key)) || reads.some(isExpiry);
+  return isExpiry(writes[0]?.key ?? "") || reads.some(isExpiry);
+}
+
+/** Turns a ULID into the id of a removal. */
+export function removalId(id: TxnId): TxnId {
+  return id.slice(0, TIME_DIGITS) + REMOVAL + id.slice(TIME_DIGITS + REMOVAL.length);
+}
+
+export function isRemovalId(txn: TxnId): boolean {
+  return txn.startsWith(REMOVAL, TIME_DIGITS);
 }
 
 export function mayExpire(operation: Operation): boolean {
   return operation.op === "put" && (operation.ttlMs !== undefined || operation.expiresAt !== undefined);
 }
 
-/** The row that a put with a time to live writes. */
-export function expiryOf(operation: Operation, version: TxnId): Write[] {
-  if (operation.op !== "put" || operation.expiresAt === undefined) return [];
-  return [{ key: expiryKey(operation.expiresAt, operation.key), value: "null", version }];
+/** EXP2. The changes to the index when a write replaces the expiry `before` by the expiry `after`. */
+export function reindexed({ key, version }: Write, before: Millis | undefined, after: Millis | undefined): Write[] {
+  const rows: Write[] = [];
+  if (before !== undefined && before !== after) rows.push({ key: expiryKey(before, key), value: undefined, version });
+  if (after !== undefined) rows.push({ key: expiryKey(after, key), value: "null", version });
+  return rows;
 }
 
 /** Deletes the row of an expiry, and the key if it was not written since. */
@@ -60,10 +76,69 @@ export function expired({ key, at }: Expire, version: TxnId, env: Pick<Env, "rea
   return [row, ...(isAsPut ? [key] : [])].map((gone) => ({ key: gone, value: undefined, version }));
 }
 
-/** The rows that an operation locks. */
+/** The rows that an operation locks. The row that a write deletes needs no check, because whoever holds a row also holds its key. */
 export function rowsOf(operation: Operation): Key[] {
   if (operation.op === "expire") return [expiryKey(operation.at, operation.key)];
   return operation.op === "put" && operation.expiresAt !== undefined
     ? [expiryKey(operation.expiresAt, operation.key)]
     : [];
+}
+
+type Rows = Pick<Env, "scan">;
+
+/** What a replica knows about expiries besides its data. */
+export class Expiries {
+  /** EXP4. The latest expiry that a read or a vote here has found passed, or 0 if all those keys have been removed. */
+  #upTo: Millis;
+  #isUsed: boolean | undefined;
+  #hasRisen = false;
+  #mayBeRemoved = false;
+
+  constructor(upTo: Millis = 0) {
+    this.#upTo = upTo;
+  }
+
+  get upTo(): Millis {
+    return this.#upTo;
+  }
+
+  /** False only if no stored key expires. A write then does not have to read the value that it replaces. */
+  isUsed(rows: Rows): boolean {
+    this.#isUsed ??= rows.scan(EXPIRIES, 1).length > 0;
+    return this.#isUsed;
+  }
+
+  /** Notes that a read or a vote has found this expiry passed. */
+  found(at: Millis): void {
+    if (at <= this.#upTo) return;
+    this.#upTo = at;
+    this.#hasRisen = true;
+  }
+
+  /** Treats every key that is due at this date as found. */
+  foundAll(date: Millis, rows: Rows): void {
+    const [last] = this.isUsed(rows) ? rows.scan(dueAt(date), 1, true) : [];
+    if (last) this.found(expiryIn(last.key).at);
+  }
+
+  /** A replica that is being copied gets other keys, about which it has found nothing. */
+  reset(): void {
+    this.#upTo = 0;
+  }
+
+  /** Must be called for each committed write, in the same turn. */
+  wrote({ key, value }: Write): void {
+    if (!isExpiry(key)) return;
+    if (value !== undefined) this.#isUsed = true;
+    else this.#mayBeRemoved ||= this.#upTo > 0 && expiryIn(key).at <= this.#upTo;
+  }
+
+  /** Ends a turn. Returns whether `upTo` has risen, and so has to be durable before the messages of the turn leave. */
+  endTurn(rows: Rows): boolean {
+    if (this.#mayBeRemoved && rows.scan(dueAt(this.#upTo), 1, true).length === 0) this.#upTo = 0;
+    const hasRisen = this.#hasRisen;
+    this.#hasRisen = false;
+    this.#mayBeRemoved = false;
+    return hasRisen;
+  }
 }

@@ -93,6 +93,7 @@ export function attemptOf(coordinator: Incarnation, asked: Asked): number {
   for (const { node, epoch } of [coordinator, ...asked.processes]) hash.text(node).text(String(epoch));
   hash.text(asked.view ?? "").text(String(asked.fingerprint));
   if (asked.at !== undefined) hash.text(String(asked.at));
+  if (asked.date !== undefined) hash.text("date").text(String(asked.date));
   return hash.digest();
 }
 
@@ -102,4 +103,6 @@ export type Asked = {
   fingerprint: number;
   /** The instant from which times to live count, if there are any. */
   at: Millis | undefined;
+  /** EXP3. Votes at different dates can differ in their writes. */
+  date?: Millis | undefined;
 };

@@ -56,7 +56,7 @@ export function* entriesIn(range: KeyRange, env: Pick<Env, "scan">): Iterable<En
 }
 
 /** The part of the range after these entries, in the direction of the scan. */
-function beyond(entries: readonly Entry[], range: KeyRange, reverse: boolean): KeyRange {
+export function beyond(entries: readonly Entry[], range: KeyRange, reverse: boolean): KeyRange {
   const last = entries.at(-1);
   if (last === undefined) return range;
   return reverse ? { ...range, end: last.key } : { ...range, start: afterKey(last.key) };

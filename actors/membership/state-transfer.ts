@@ -224,7 +224,9 @@ function entriesOf(keys: readonly Key[], env: Env): (Pick<Entry, "key"> & Partia
   return entries;
 }
 
+/** The expiry counts too. A copy that an upgrade has interrupted can have left a key without its expiry. */
 function versionOf(key: Key, stored: Stored | undefined): [Key, TxnId | null] {
+  if (stored?.expiresAt !== undefined) return [key, `${stored.version} until ${stored.expiresAt}`];
   return [key, stored?.version ?? null];
 }
 
@@ -244,7 +246,9 @@ export class Newcomer {
     const writes = own
       .filter(({ key }) => key !== VIEW_KEY && (versions.get(key) ?? undefined) === undefined)
       .map(({ key }): Write => ({ key, value: undefined, version: "" }));
-    const keys = [...versions].filter(([key, version]) => version !== null && env.read(key)?.version !== version);
+    const keys = [...versions].filter(
+      ([key, version]) => version !== null && versionOf(key, env.read(key))[1] !== version,
+    );
     this.#wanted = { sponsor, step: offer.step, keys: keys.map(([key]) => key) };
     return { records: [], writes, messages: [this.#ask(sponsor.node)] };
   }
@@ -285,7 +289,9 @@ export class Newcomer {
     const last = new Map(changed.map((write) => [write.key, write]));
     const current = [...last.values()].flatMap(({ key, value, version }): Effect[] => {
       const stored = env.read(key);
-      if (stored ? value !== undefined && stored.version === version : value === undefined) return [];
+      // A change does not name the expiry of its value.
+      const isSame = stored?.version === version && stored.expiresAt === undefined;
+      if (stored ? value !== undefined && isSame : value === undefined) return [];
       return [stored ? { key, ...stored } : { key, value: undefined, version: "" }];
     });
     this.#wanted = { sponsor, step, keys: [] };

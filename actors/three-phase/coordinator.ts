@@ -57,7 +57,7 @@ export function onBegin(state: ProcessState, client: Client, begin: Begin, env: 
 
 function enroll(
   state: ProcessState,
-  { operations, deadlineMs, electorate }: Begin,
+  { operations, deadlineMs, electorate, date }: Begin,
   { client, print }: { client: Client; print: number },
   env: Env,
 ): ProcessState {
@@ -71,7 +71,7 @@ function enroll(
     phase: "working",
     fingerprint: print,
     coordinator: env.self,
-    attempt: attemptOf({ node: env.self, epoch: env.epoch }, { processes, view, fingerprint: print, at }),
+    attempt: attemptOf({ node: env.self, epoch: env.epoch }, { processes, view, fingerprint: print, at, date }),
     participants,
     group,
     incarnations: processes,
@@ -230,14 +230,15 @@ function votersOf({ duty, group, coordinator }: ProcessState): NodeId[] {
 }
 
 function prepareOf(state: ProcessState, begin: Begin, { view }: Env): Prepare {
-  const { checks, deadlineMs, electorate } = begin;
+  const { checks, deadlineMs, electorate, date } = begin;
   const { txn, attempt, at } = state;
   const operations = stamped(begin.operations, at);
   const participants = [...state.participants];
   const processes = [...state.incarnations];
   const protocol = "3pc";
   const under = view !== undefined && electorate === undefined ? { view } : {};
-  return { kind: "prepare", protocol, txn, attempt, participants, operations, checks, deadlineMs, ...under, processes };
+  const asked = { operations, checks, deadlineMs, ...(date !== undefined && { date }) };
+  return { kind: "prepare", protocol, txn, attempt, participants, ...asked, ...under, processes };
 }
 
 /** Tells the outcome to a late yes voter. No other one needs it. */

@@ -5,13 +5,14 @@
  * by itself which they are.
  */
 
+import { BEFORE_EXPIRY } from "../data/expiry.js";
 import { OWN } from "../data/key-order.js";
 import { costAtMost } from "../disk-space.js";
 import type { Message, Part, Prepare, Unfit } from "../message.js";
 import { type Output, SILENCE, say, undecided } from "../protocol.js";
 import { partsIn } from "../record.js";
-import type { Address, Key, TxnId, Write } from "../transaction.js";
-import { type Ballot, castBallot, footprintOf, type Judged } from "../vote.js";
+import { type Address, type Key, storedBy, type TxnId, type Write } from "../transaction.js";
+import { type Ballot, beforeExpiry, castBallot, footprintOf, type Judged } from "../vote.js";
 
 const NONE: readonly never[] = [];
 /** The prefix of the keys that only joint promises name. */
@@ -22,6 +23,7 @@ export function castJointBallot(prepare: Prepare, parts: readonly Part[], env: J
   const earlier = new Earlier(env);
   const unfit: Unfit[] = [];
   let [operation, check] = [0, 0];
+  let isBeforeExpiry = false;
   for (const { txn, operations, checks } of parts) {
     const own: Prepare = {
       ...prepare,
@@ -34,8 +36,12 @@ export function castJointBallot(prepare: Prepare, parts: readonly Part[], env: J
     const ballot = castBallot(own, earlier.view);
     if ("writes" in ballot) earlier.add(ballot.writes);
     else unfit.push({ txn, ...without(own, env) });
+    isBeforeExpiry ||= "writes" in ballot && ballot.footprint.reads.includes(BEFORE_EXPIRY);
   }
-  if (unfit.length === 0) return { writes: [...earlier.writes, markOf(prepare)], footprint: footprintOf(prepare) };
+  if (unfit.length === 0) {
+    const keys = footprintOf(prepare);
+    return { writes: [...earlier.writes, markOf(prepare)], footprint: isBeforeExpiry ? beforeExpiry(keys) : keys };
+  }
   const why = unfit.find((part) => part.why)?.why ?? { code: "abandoned", node: env.self };
   return { why, unfit };
 }
@@ -57,17 +63,17 @@ class Earlier {
   readonly view: Judged;
   readonly #latest = new Map<Key, Write>();
   #cost = 0;
+  #hasExpiries = false;
 
   constructor(env: Judged) {
-    const { self, view, ruling, constraints } = env;
+    const { self, view, ruling, constraints, expiries } = env;
     this.view = {
-      ...{ self, view, ruling, constraints },
+      ...{ self, view, ruling, constraints, expiries },
       read: (key) => {
         const write = this.#latest.get(key);
-        if (!write) return env.read(key);
-        const { value, version } = write;
-        return value === undefined ? undefined : { value, version };
+        return write ? storedBy(write) : env.read(key);
       },
+      hasExpiries: () => this.#hasExpiries || env.hasExpiries(),
       // No part reads a range, or writes a file.
       scan: (...asked) => env.scan(...asked),
       writtenSince: (...asked) => env.writtenSince(...asked),
@@ -84,6 +90,7 @@ class Earlier {
     for (const write of writes) {
       this.writes.push(write);
       this.#latest.set(write.key, write);
+      this.#hasExpiries ||= write.expiresAt !== undefined;
     }
   }
 }

@@ -23,7 +23,7 @@ export type Count = {
 };
 
 /** A transaction whose votes a client counts. */
-export type Counted = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs"> & {
+export type Counted = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs" | "date"> & {
   /** STORE1. The store that decides, if the promises of all are not the commit. */
   decider?: string;
   /** JOINT1. */
@@ -51,12 +51,12 @@ export function standingOf(whole: TransactionStatus, parts: number, place: numbe
 
 /** The request for a vote. */
 export function prepareOf(
-  { txn, operations, checks, deadlineMs }: Counted,
+  { txn, operations, checks, deadlineMs, date }: Counted,
   participants: readonly NodeId[],
   attempt: number,
   now: Millis,
 ): Prepare {
-  return {
+  const prepare: Prepare = {
     kind: "prepare",
     protocol: "2pc",
     txn,
@@ -66,6 +66,8 @@ export function prepareOf(
     checks,
     deadlineMs,
   };
+  if (date !== undefined) prepare.date = date;
+  return prepare;
 }
 
 /** What a client asks each of these replicas. `settler`: the coordinator of the id. */

@@ -54,6 +54,8 @@ export class Retries {
       case "repeated":
         return true;
       case "conflict":
+        // A replica names no winner if a key has expired while the transaction was under way.
+        if (winner === undefined && node !== undefined) return true;
         return (this.#ended.get(winner ?? "") ?? Number.POSITIVE_INFINITY) <= beganAt;
       default:
         if (code === "unavailable" && node !== undefined && GONE.includes(await this.#stateOf(node))) return false;

@@ -22,7 +22,7 @@ import { encodeFrame, FrameReader } from "./frames.js";
 export const LINE_PATH = "/v1/line";
 export const LINE_NAME = "ayes-line";
 /** The version of the frames. Raised when older machines would misread what is said. */
-const VERSION = 2;
+const VERSION = 3;
 
 /** Who dials whom, in the first frame. */
 export type Greeting = { version: number; cluster: string; source: NodeId; target: NodeId };

@@ -12,7 +12,7 @@ import type { HeldLocks } from "../../actors/locks.js";
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import type { Order } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
-import type { Address, Key, NodeId, TxnId } from "../../actors/transaction.js";
+import type { Address, Key, Millis, NodeId, TxnId } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
 import type { CrashPlan, CrashPoint } from "../api/cluster/crash-points.js";
 import type { NodeDetails } from "../api/cluster/status.js";
@@ -39,7 +39,8 @@ export interface NodeControl {
   time(): void;
   locks(): HeldLocks[];
   log(limit: number): LogRecord[];
-  keys(prefix: string, limit: number): Promise<Key[]>;
+  /** Leaves out the keys that have expired at `date`. */
+  keys(prefix: string, limit: number, date?: Millis): Promise<Key[]>;
   /** Contents that files need and this replica does not have, from a page on. */
   lacking(start?: Key): LackPage;
   /** Replaces a lost or damaged content by what was staged. False when it is not needed. */

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import type { Settings } from "../../actors/timeouts.js";
 import type { Address, NodeId } from "../../actors/transaction.js";
 import type { Validator } from "../../actors/validator.js";
-import type { LmdbOptions } from "../../storage/lmdb/lmdb.js";
+import type { LmdbOptions } from "../../storage/lmdb/options.js";
 import type { Target } from "../../storage/maintenance/snapshot.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import type { StepPlan } from "../api/cluster/stepping.js";

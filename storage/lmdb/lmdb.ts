@@ -2,6 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { EXPIRIES } from "../../actors/data/expiry.js";
 import { prefixRange } from "../../actors/data/key-order.js";
 import { COPIES } from "../../actors/disk-space.js";
 import { assert, Broken } from "../../actors/protocol.js";
@@ -13,7 +14,6 @@ import {
   checkIdentity,
   checkProgress,
   FORMAT,
-  type Identity,
   MarkWriter,
   type Progress,
   readMark,
@@ -35,31 +35,16 @@ import {
   rowsOf,
   transact,
 } from "./environment.js";
+import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
 import { Fence } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
+import type { LmdbOptions } from "./options.js";
 import { boundsOf, overlaid } from "./overlay.js";
 import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
 import { Promised, Space } from "./space.js";
-import { type Aside, Following, stamped, stampOfWhole } from "./untouched.js";
-
-export type LmdbOptions = {
-  folder: string;
-  identity: Identity;
-  /** Whether a store may be made where there is none. Otherwise a missing one is refused. */
-  create: boolean;
-  /** The last incarnation that is known from elsewhere. An older store is refused. */
-  sinceEpoch?: number | undefined;
-  /** How many changes are kept for followers. */
-  retainedChanges?: number | undefined;
-  /** Whether to trust the rows even if others have written the file. Otherwise all are checked then. */
-  scrubbed?: boolean;
-  /** Runs that check, which does not use the library yet. */
-  aside?: Aside;
-  /** The folders of the other nodes. Those on the same disk share its room. */
-  others?: readonly string[];
-};
+import { Following, stamped, stampOfWhole } from "./untouched.js";
 
 /** Bytes that writes for the store's own sake leave free. */
 const MARGIN_BYTES = 1024 * 1024;
@@ -79,8 +64,9 @@ export function openLmdb(options: LmdbOptions): Storage {
   mkdirSync(join(folder, "lmdb"), { recursive: true, mode: 0o700 });
   const opened = () => new LmdbStorage(options, known !== undefined);
   const store = guarded(folder, "cannot open the storage", opened, refusalOf);
-  // Before the first commit: an earlier version would miss what is in the journal.
+  // Before the first commit: an earlier version would miss what is in the journal, and could not read migrated rows.
   if (known !== FORMAT) writeIdentity(folder, identity);
+  store.migrate();
   return store;
 }
 
@@ -119,7 +105,12 @@ class LmdbStorage implements Storage {
     const mark = readMark(folder);
     checkProgress(folder, identity, found, { mark, sinceEpoch });
     this.#file = new Following(folder, known ? stamp : stamped(folder));
-    this.#progress = { ...UNBEGUN, ...found, ...identity, epoch: (found?.epoch ?? 0) + 1 };
+    this.#progress = {
+      ...UNBEGUN,
+      ...(found ?? { hasInlineExpiries: true }),
+      ...identity,
+      epoch: (found?.epoch ?? 0) + 1,
+    };
     this.epoch = this.#progress.epoch;
     this.#reading = new RowReading(folder);
     this.#keys = new KeyCount(this.#tables, this.#redo);
@@ -142,6 +133,19 @@ class LmdbStorage implements Storage {
     this.#redo.done(share);
     this.#file.write(() => this.#space.trim());
     this.#leaveMark();
+  }
+
+  /** Moves the expiries of an earlier format or of a restored backup into their values, in several transactions. */
+  migrate(): void {
+    if (this.#progress.hasInlineExpiries) return;
+    if (this.scan(EXPIRIES, 1).length > 0) this.#write({ share: this.#redo.shareWithin(Number.POSITIVE_INFINITY) });
+    const migration = new ExpiryMigration(this.#folder, this.#tables);
+    while (!this.#progress.hasInlineExpiries) {
+      this.#transact(() => {
+        this.#fence.check();
+        this.#advance(migration.step() ? { hasInlineExpiries: true } : {});
+      });
+    }
   }
 
   get reach(): Reach {

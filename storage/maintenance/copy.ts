@@ -32,8 +32,8 @@ export const LEAP = 2 ** 32;
 export function* copyStore(source: Snapshot, { folder, identity, epoch }: Copy): Generator<number, Copied> {
   const draft = new StoreDraft(folder);
   const { copied, placed } = yield* copyRows(source, participantRows(source), draft);
-  const { reach, left } = source.progress;
-  draft.finish(identity, { epoch, reach: { ...reach, clock: reach.clock + LEAP }, left, placed });
+  const { reach, left, hasInlineExpiries } = source.progress;
+  draft.finish(identity, { epoch, reach: { ...reach, clock: reach.clock + LEAP }, left, placed, hasInlineExpiries });
   return copied;
 }
 

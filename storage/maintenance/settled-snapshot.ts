@@ -8,16 +8,16 @@ import {
   type Prepared,
   partsIn,
 } from "../../actors/record.js";
-import type { Key, TxnId, Write } from "../../actors/transaction.js";
-import { encodeStored } from "../codec.js";
+import { type Key, type Millis, storedBy, type TxnId, type Write } from "../../actors/transaction.js";
+import { decodeStored, encodeStored, hasExpiry } from "../codec.js";
 import { refuse } from "./copy.js";
-import type { Snapshot } from "./snapshot.js";
+import type { SealedRow, Snapshot } from "./snapshot.js";
 import { pages } from "./store-draft.js";
 
 /** How transactions ended, as far as the owner remembered, and up to where it had forgotten them. */
 export type Memory = { ends: (Concluded | Forced)[]; horizon: Forgotten["horizon"] | undefined };
-/** Sealed rows of data. */
-export type RowPage = { key: Uint8Array; value: Uint8Array }[];
+/** Sealed rows of data. The expiry stands outside of the sealed row, so that every release can restore a backup. */
+export type RowPage = { key: Uint8Array; value: Uint8Array; expiresAt?: Millis }[];
 
 /** Rows between two reports of progress. */
 const STRIDE = 1000;
@@ -80,12 +80,20 @@ export class SettledSnapshot {
     for (const txn of committed)
       for (const write of this.#promises.get(txn)?.writes ?? []) written.set(write.key, write);
     for (const row of this.#snapshot.data(refuse)) {
-      if (written.size === 0 || !written.has(row.key.toString())) yield row;
+      if (written.size === 0 || !written.has(row.key.toString())) yield withExpiryApart(row);
     }
     // Sorted, so that the cluster's own keys come first, as among the others.
     const late = [...written].sort(([left], [right]) => (left < right ? -1 : 1));
-    for (const [key, { value, version }] of late) {
-      if (value !== undefined) yield { key: Buffer.from(key), value: encodeStored(key, { value, version }) };
+    for (const [key, write] of late) {
+      const stored = storedBy(write);
+      if (stored) yield withExpiryApart({ key: Buffer.from(key), value: encodeStored(key, stored) });
     }
   }
+}
+
+function withExpiryApart(row: SealedRow): RowPage[number] {
+  const stored = hasExpiry(row.value) ? decodeStored(row.key.toString(), row.value) : undefined;
+  if (stored?.expiresAt === undefined) return row;
+  const { expiresAt, ...rest } = stored;
+  return { key: row.key, value: encodeStored(row.key.toString(), rest), expiresAt };
 }

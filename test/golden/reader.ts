@@ -10,6 +10,8 @@ const ALL = 1000;
 export class Reader {
   /** By its number, what a question named, in the order in which it is answered. */
   readonly #asked = new Map<number, string[]>();
+  /** The date of its reads and transactions. Without a date, no key is hidden. */
+  dated: { date?: number } = {};
   readonly #proposed = new Map<TxnId, Position>();
   readonly #versions = new Map<string, TxnId | undefined>();
   readonly #pages = new Map<string, { range: KeyRange; version: string }>();
@@ -30,6 +32,7 @@ export class Reader {
       ...(held !== undefined && { held: held.split(" ").map((word) => this.check(word)) }),
       consistency: isCommitted ? "committed" : "linearizable",
       deadlineMs: 1000,
+      ...this.dated,
     };
   }
 

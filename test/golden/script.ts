@@ -10,7 +10,7 @@
  * - `lose`, `copy`, `keep` with the same words: a message is lost, arrives twice, or waits
  * - `crash NODE [at POINT [targets n1,n2] [hit N]] [unnoticed]`, `restart NODE`: a node dies; `unnoticed`: the others learn of it by
  *   `hear NODE PEER down`
- * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `hold NODE KEY`: time, and each node's own clock
+ * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `hold NODE KEY`: time, and each node's own clock; `date MS`: the client's date
  * - `validator NODE RULE`, `verdict NODE TXN yes`, `force NODE TXN committed WHY`, `forget NODE TXN`: votes and orders from outside
  * - `stage LETTER [NODES]`, `unstage`, `refuse NODE [durable]`: contents of files (a letter each); the next commit of a store fails
  * - `log`, `data`, `locks`, `positions`, `contents`, `members`, `forced`, `doubt` with a node: show its state
@@ -72,7 +72,8 @@ class Player {
 
   perform(command: string): string[] {
     const [verb = "", ...rest] = command.split(" ");
-    const said = this.#say(verb, rest);
+    if (verb === "date") this.#reader.dated = { date: Number(rest[0]) };
+    const said = verb === "date" ? [] : this.#say(verb, rest);
     for (const body of this.#stage?.takeAnswers() ?? []) this.#reader.hear(body);
     return [...(this.#stage?.takeLines() ?? []), ...said].map((line) => `    ${line}`);
   }
@@ -180,7 +181,7 @@ class Player {
     const { operations, checks } = this.#asked(text);
     if (this.#phases === "votes" || this.#phases === "store") {
       const at = this.#phases === "store" && { decider: DECIDER };
-      return this.#count({ txn, operations, checks, deadlineMs: 1000, ...at });
+      return this.#count({ txn, operations, checks, deadlineMs: 1000, ...at, ...this.#reader.dated });
     }
     const request = this.#next();
     return this.#toCoordinator(txn, {
@@ -192,6 +193,7 @@ class Player {
       checks,
       deadlineMs: 1000,
       ...how,
+      ...this.#reader.dated,
       ...(this.#phases === "one" && { onePhase: true }),
       ...(this.#phases === "first" && { firstPhase: true }),
     });

@@ -6,31 +6,49 @@ const EXPIRY = "actors/data/expiry.js";
 const BALLOT = "actors/vote.js";
 const GOLDEN = "test/golden/golden.test.js";
 const READERS = "actors/readers.js";
+const NODE = "actors/node.js";
 
 export const EXPIRY_MUTANTS: readonly Mutant[] = [
   {
     name: "expiry by the local clock alone: a reader does not see what is past its instant",
-    patches: [
-      {
-        file: READERS,
-        find: "const stored = env.read(key);\n        size +=",
-        put: `const due = env.scan({ start: "\\0expires/", end: "\\0expires/" + String(Math.floor(env.now)).padStart(16, "0") + "0" }, 1000);
-        const read = env.read(key);
-        const isDue = due.some((row) => row.key.endsWith("/" + key) && row.stored.version === read?.version);
-        const stored = isDue ? undefined : read;
-        size +=`,
-      },
-    ],
+    patches: [{ file: READERS, find: "Math.max(read.date, env.expiries.upTo)", put: "env.date" }],
   },
   {
     name: "expiry by the local clock alone: a participant says when",
     patches: [
       {
         file: BALLOT,
-        find: "followed.push(...expiryOf(operation, txn),",
-        put: "followed.push(...expiryOf(operation.ttlMs === undefined ? operation : { ...operation, expiresAt: Math.ceil(env.now + operation.ttlMs) }, txn),",
+        find: "? operation.expiresAt :",
+        put: "? operation.ttlMs && Math.ceil(env.now + operation.ttlMs) :",
       },
     ],
+  },
+  {
+    name: "a vote finds an expired key",
+    patches: [{ file: BALLOT, find: "read: (key) => live.read(key)", put: "read: (key) => env.read(key)" }],
+  },
+  {
+    name: "a late extension brings back a key that was found expired",
+    patches: [{ file: BALLOT, find: "soonest.at <= env.expiries.upTo", put: "false" }],
+  },
+  {
+    name: "a restarted replica forgets what it has found expired",
+    test: GOLDEN,
+    patches: [{ file: NODE, find: "new Expiries(options.reach?.expiredUpTo)", put: "new Expiries()" }],
+  },
+  {
+    name: "a write leaves the old row in the index of expiries",
+    patches: [{ file: EXPIRY, find: "before !== undefined && before !== after", put: "false" }],
+  },
+  {
+    name: "a replica that catches up loses an expiry",
+    test: "test/runtime/engines/cluster/expiry/outages.test.js",
+    patches: [{ file: "actors/membership/state-transfer.js", find: " && stored.expiresAt === undefined;", put: ";" }],
+  },
+  {
+    name: "a read waits for a removal",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "lookAt(live, read, locks, isRemoved)", put: "lookAt(live, read, locks)" }],
   },
   {
     // Harmless by itself: whatever is there instead is left alone. But then a promise is not what was judged.
@@ -42,16 +60,6 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     name: "a client loses its key to an expiry",
     test: GOLDEN,
     patches: [{ file: "actors/transactions.js", find: " || meetsExpiry(body, turn)", put: "" }],
-  },
-  {
-    name: "an expiry removes what was written again",
-    patches: [
-      {
-        file: EXPIRY,
-        find: "const isAsPut = env.read(key)?.version === due.version;",
-        put: "const isAsPut = env.read(key) !== undefined;",
-      },
-    ],
   },
   {
     name: "an expiry removes what was put without a time to live",

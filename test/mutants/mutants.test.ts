@@ -20,7 +20,7 @@ const QUICK = [
   "constraint skipped at one replica",
   "a range that was read is not locked",
   "expiry by the local clock alone: a participant says when",
-  "an expiry removes what was written again",
+  "a write leaves the old row in the index of expiries",
   "files: metadata before content",
   "files: what is promised is collected",
 ];

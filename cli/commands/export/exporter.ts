@@ -11,6 +11,7 @@ import { shownKey } from "../../../runtime/encoding/user-keys.js";
 import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { grouped } from "../../../runtime/validation/constraints.js";
 import { decodeStored } from "../../../storage/codec.js";
+import type { RowPage } from "../../../storage/maintenance/settled-snapshot.js";
 import { base64 } from "../../statements/json.js";
 
 /** Raised when an older `import` could not read it. */
@@ -31,8 +32,10 @@ export async function* exported(entries: AsyncIterable<BackupEntry>): AsyncGener
 
 export class Exporter {
   readonly #constraints: Constraint[] = [];
-  /** When keys expire, by the version that does. */
-  readonly #expiries = new Map<string, { at: number; version: string }>();
+  /** The expiries by version and key. Only for a backup of 0.2.0 or earlier, whose rows do not name their own. */
+  #expiries: Map<string, number> | undefined;
+  /** Keys that had expired at this date are left out. */
+  #date = 0;
   /** Files whose bytes come later, by their digest. */
   readonly #waiting = new Map<string, Waiting[]>();
   #copies: object[] = [];
@@ -40,10 +43,12 @@ export class Exporter {
 
   *take(entry: BackupEntry): Iterable<object> {
     if (entry.kind === "begin") {
-      const { shape, takenAt } = entry;
+      const { shape, takenAt, date } = entry;
+      this.#date = date ?? takenAt;
+      if (date === undefined) this.#expiries = new Map();
       yield { export: { format: EXPORT_FORMAT, cluster: shape.cluster, takenAt: new Date(takenAt).toISOString() } };
     } else if (entry.kind === "rows") {
-      for (const { key, value } of entry.rows) yield* this.#row(Buffer.from(key).toString(), value);
+      for (const row of entry.rows) yield* this.#row(Buffer.from(row.key).toString(), row);
     } else if (entry.kind === "content") yield* this.#begun(entry.digest);
     else if (entry.kind === "bytes") yield { more: base64(entry.bytes) };
     else if (entry.kind === "end") {
@@ -53,20 +58,20 @@ export class Exporter {
     }
   }
 
-  *#row(key: string, sealed: Uint8Array): Iterable<object> {
-    const { value = "", version = "" } = decodeStored(key, sealed) ?? {};
+  *#row(key: string, row: RowPage[number]): Iterable<object> {
+    const { value = "", version = "" } = decodeStored(key, row.value) ?? {};
     const path = pathIn(key);
     if (path !== undefined) yield* this.#file(path, JSON.parse(String(value)) as FileRow);
     else if (isExpiry(key)) {
       const expiry = expiryIn(key);
-      this.#expiries.set(expiry.key, { at: expiry.at, version });
+      this.#expiries?.set(`${version}\0${expiry.key}`, expiry.at);
     } else if (isOwnKey(key) && !isHiddenKey(key))
       this.#constraints.push(...[constraintIn({ key, value })].flatMap((found) => found ?? []));
     else {
+      const expiresAt = row.expiresAt ?? this.#expiries?.get(`${version}\0${key}`);
+      if (expiresAt !== undefined && expiresAt <= this.#date) return;
       this.#counts.keys += 1;
-      const expiry = this.#expiries.get(key);
-      // One that was written again does not expire any more.
-      const expires = expiry?.version === version ? { expiresAt: expiry.at } : {};
+      const expires = expiresAt === undefined ? {} : { expiresAt };
       const held = typeof value === "string" ? { value: JSON.parse(value) as unknown } : { bytes: base64(value) };
       yield { key: shownKey(key), ...held, ...expires };
     }

@@ -17,7 +17,8 @@ const ABOUT = [
     '  {"process":0,"type":"invoke|ok|fail|info","f":"get|put|delete|txn",\n   "key":"x","value":1,"time":12}',
   'The value of a txn is a list of the steps ["r",KEY,VALUE], ["w",KEY,VALUE], ["append",KEY,VALUE] and ' +
     '["scan",PREFIX,[[KEY,VALUE],...]]. The order of the lines is the real-time order. "fail" means that the ' +
-    'operation did not happen. "info" means that it may take effect at any later time, or never.',
+    'operation did not happen. "info" means that it may take effect at any later time, or never. ' +
+    'A put can have "ttlMs", if "time" is in milliseconds.',
   "With several arguments, checks a condition on a key in a running cluster, like `check` at the prompt.",
 ].join("\n\n");
 

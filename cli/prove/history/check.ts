@@ -3,6 +3,7 @@
 import { Problem } from "../../terminal/problem.js";
 import { entryOf } from "../cached.js";
 import { directAnomalies } from "./direct.js";
+import { expiredReads, withExpiries } from "./expiry.js";
 import type { HistoryEvent } from "./history.js";
 import { judge } from "./judge.js";
 import { keysOf, withoutUnseen } from "./keys.js";
@@ -13,9 +14,10 @@ import { smallest, type Verdict } from "./verdict.js";
 export function checkHistory(events: readonly HistoryEvent[]): Verdict {
   const start = performance.now();
   if (events.length === 0) throw new Problem("the history is empty");
-  const operations = operationsOf(events);
+  const recorded = operationsOf(events);
+  const operations = withExpiries(recorded, events);
   const keys = keysOf(operations);
-  const anomalies = directAnomalies(operations, keys);
+  const anomalies = [...directAnomalies(operations, keys), ...expiredReads(operations, keys)];
   let exact = true;
   for (const part of components(withoutUnseen(operations, keys))) {
     const judgement = judge(part, keys);
@@ -26,7 +28,7 @@ export function checkHistory(events: readonly HistoryEvent[]): Verdict {
   return {
     valid,
     anomalies: smallest(anomalies),
-    operations: operations.length,
+    operations: recorded.length,
     keys: keys.size,
     processes: new Set(operations.map(({ process }) => process)).size,
     seconds: Math.round(performance.now() - start) / 1000,

@@ -80,8 +80,8 @@ function orderShown(graph: Graph, keys: Keys, link: Link): Operation[] {
 }
 
 function shownEdge(graph: Graph, link: Link): ShownEdge {
-  const source = graph.nodes[link.source]?.invoked ?? 0;
-  const target = graph.nodes[link.target]?.invoked ?? 0;
+  const source = Math.floor(graph.nodes[link.source]?.invoked ?? 0);
+  const target = Math.floor(graph.nodes[link.target]?.invoked ?? 0);
   return { source, target, kind: link.kind, why: why(graph, link, source, target) };
 }
 

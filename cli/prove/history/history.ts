@@ -13,14 +13,14 @@ export type Micro =
 /** The request of a client. */
 export type Request =
   | { f: "get"; key: string }
-  | { f: "put"; key: string; value: unknown }
+  | { f: "put"; key: string; value: unknown; ttlMs?: number }
   | { f: "delete"; key: string }
   | { f: "txn"; value: readonly Micro[] };
 
 /**
  * One line. Each process has at most one request under way: an `invoke`, then one of `ok` (it happened), `fail` (it
  * certainly did not and never will) and `info` (unknown: it may take effect at any later time, or never). The
- * value of an `ok` holds what was read. Real time is the order of the lines; `time` may not go back, and is for people.
+ * value of an `ok` holds what was read. Real time is the order of the lines; `time` may not go back. Only expiry is judged by it.
  */
 export type HistoryEvent = {
   process: number;
@@ -29,6 +29,8 @@ export type HistoryEvent = {
   /** Not for `txn`, whose steps name their keys. */
   key?: string;
   value?: unknown;
+  /** The time to live of a `put`. `time` must then be in milliseconds. */
+  ttlMs?: number;
   time: number;
 };
 

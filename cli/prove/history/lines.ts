@@ -15,7 +15,7 @@ export function mistake(line: number, says: string): Problem {
 
 /** One line. Lines are counted from 1. */
 export function parseLine(text: string, line: number): HistoryEvent {
-  const { process, type, f, key, value, time } = objectOf(text, line);
+  const { process, type, f, key, value, ttlMs, time } = objectOf(text, line);
   if (!Number.isSafeInteger(process)) throw mistake(line, `"process" must be an integer, not ${told(process)}`);
   if (typeof time !== "number") throw mistake(line, `"time" must be a number, not ${told(time)}`);
   oneOf("type", type, TYPES, line);
@@ -23,7 +23,11 @@ export function parseLine(text: string, line: number): HistoryEvent {
   const facts = { process, type, f, time } as Pick<HistoryEvent, "process" | "type" | "f" | "time">;
   if (f === "txn") return { ...facts, ...(value !== undefined && { value: steps(value, line) }) };
   if (typeof key !== "string") throw mistake(line, `"key" must be a string, not ${told(key)}`);
-  return { ...facts, key, ...(value !== undefined && { value }) };
+  const event = { ...facts, key, ...(value !== undefined && { value }) };
+  if (f !== "put" || ttlMs === undefined) return event;
+  if (typeof ttlMs !== "number" || ttlMs <= 0)
+    throw mistake(line, `"ttlMs" must be a positive number, not ${told(ttlMs)}`);
+  return { ...event, ttlMs };
 }
 
 function objectOf(text: string, line: number): Record<string, unknown> {

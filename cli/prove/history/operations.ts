@@ -17,6 +17,7 @@ export type Operation = Effect & {
   outcome: "ok" | "fail" | "info";
   invokedAt: number;
   endedAt: number | undefined;
+  ttlMs?: number | undefined;
 };
 
 type Draft = Omit<Operation, keyof Effect>;
@@ -57,9 +58,10 @@ function paired(events: readonly HistoryEvent[]): Draft[] {
 }
 
 function begun(event: HistoryEvent, line: number): Draft {
-  const { process, f, time } = event;
+  const { process, f, time, ttlMs } = event;
   const steps = stepsOf(event, line);
-  return { process, f, steps, invoked: line, ended: Infinity, outcome: "info", invokedAt: time, endedAt: undefined };
+  const span = { invoked: line, ended: Infinity, invokedAt: time, endedAt: undefined };
+  return { process, f, steps, outcome: "info", ...span, ttlMs };
 }
 
 function end(draft: Draft, invocation: HistoryEvent, event: HistoryEvent, line: number): void {

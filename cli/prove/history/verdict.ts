@@ -3,7 +3,7 @@
 import type { HistoryEvent } from "./history.js";
 import type { Operation } from "./operations.js";
 
-/** An operation as a verdict shows it. `line` is that of its invocation, counted from 1. */
+/** An operation as a verdict shows it. `line` is that of its invocation, counted from 1. An expiry is shown as a delete, with the line before it. */
 export type ShownOperation = {
   line: number;
   process: number;
@@ -54,6 +54,7 @@ const MEANINGS = {
     "a list was read in an order that contradicts another read of it, or the transaction that appended to it",
   "future read": "a read ended before the write whose value it returned began",
   "stale read": "a read returned a value that had already been replaced when the read began",
+  "expired read": "a read returned a value whose time to live had ended when the read began",
   "not linearizable": "no order of these operations that respects real time explains what was read",
   "not strictly serializable": "no serial order of these transactions that respects real time explains what was read",
   phantom: "a transaction scanned a range and missed a key that came into it",
@@ -82,7 +83,7 @@ function shown({ invoked, process, f, steps, invokedAt, endedAt, outcome }: Oper
   const facts =
     f === "txn" ? { value: steps } : { key: step?.[1] ?? "", ...(f !== "delete" && { value: step?.[2] ?? null }) };
   const end = endedAt === undefined ? {} : { endedAt };
-  return { line: invoked, process, f, ...facts, invokedAt, ...end, ended: outcome };
+  return { line: Math.floor(invoked), process, f, ...facts, invokedAt, ...end, ended: outcome };
 }
 
 /** Each name once, with the fewest operations. What needs the fewest to show it comes first, then what is worst. */

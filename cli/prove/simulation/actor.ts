@@ -61,6 +61,7 @@ export class Actor {
   epoch = 0;
   /** How far its clock is ahead. */
   skewMs: Millis = 0;
+  wasClockSet = false;
   /** How far the time of the day has gone from that clock. */
   #stepMs: Millis = 0;
   /** Decides on a crash in the present turn. */
@@ -180,6 +181,7 @@ export class Actor {
   }
 
   stepClock(byMs: Millis): void {
+    this.wasClockSet = true;
     this.skewMs += byMs;
     this.#stepMs += byMs * STEP_FACTOR;
     this.#life?.clock.stepped();

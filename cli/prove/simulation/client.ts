@@ -11,7 +11,7 @@ import {
   type Why,
 } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
-import { decisionAt, jointOf } from "../../../actors/two-phase/vote-count.js";
+import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/vote-count.js";
 import { VoteCounter } from "../../../runtime/engines/cluster/routing/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
@@ -114,17 +114,28 @@ export class SimulatedClient {
     });
   }
 
-  #begin(request: TransactRequest, then: Then): void {
-    const { txn, protocol, leader, operations, checks, insists, isShared, isLed } = request;
+  get #date(): Millis {
+    return this.#history.dateAt(shownBy(this.#cluster.agenda, 0));
+  }
+
+  /** Begins a transaction in the history. Returns it with its date, and with the instants at which its keys expire. */
+  #dated<Asked extends Joinable>(asked: Asked): Asked & { date: Millis } {
+    this.#history.begin(asked.txn, asked.operations, asked.checks, this.#date);
+    const { operations = [], date = 0 } = this.#history.transactions.get(asked.txn) ?? {};
+    return { ...asked, operations, date };
+  }
+
+  #begin(undated: TransactRequest, then: Then): void {
+    const request = this.#dated(undated);
+    const { txn, protocol, leader, operations, checks, date, insists, isShared, isLed } = request;
     const deadlineMs = this.#deadlineMs;
-    this.#history.begin(txn, operations, checks);
     const isFresh = insists !== "repeats" && !isShared;
     if (isFresh && !isLed && protocol === "2pc" && this.#cluster.takesCounts) return this.#count(request, then);
     const { decider } = this.#cluster;
     if (isFresh && !isLed && protocol === "2pc" && decider !== undefined) return this.#commitAt(decider, request, then);
     this.#unknown.set(txn, { protocol });
     const how = { onePhase: true as const, ...(isFresh && { fresh: true as const }) };
-    const about = { txn, protocol, operations, checks, deadlineMs, ...how };
+    const about = { txn, protocol, operations, checks, deadlineMs, date, ...how };
     this.#questions.ask<OutcomeReport>(
       this.#coordinatorOf(txn, protocol, leader),
       (number) => ({ kind: "begin", request: number, ...about }),
@@ -143,11 +154,11 @@ export class SimulatedClient {
   /** JOINT1. Commits several as one. If they do not fit, the first one goes alone, and the others never. */
   #join({ joined = [], ...request }: TransactRequest, then: Then): void {
     const deadlineMs = this.#deadlineMs;
-    const all = [request, ...joined];
-    for (const { txn, operations, checks } of joined) this.#history.begin(txn, operations, checks);
+    const all = [request, ...joined.map((part) => this.#dated(part))];
     for (const { txn } of all) this.#unknown.set(txn, { protocol: "2pc" });
     this.#questions.wait();
     const joint = jointOf(`${request.txn.slice(0, 10)}Z${request.txn.slice(11)}`, all, deadlineMs);
+    joint.date = this.#date;
     this.#counter.run(joint, homeOf(joint.txn, this.#cluster.coordinators), (end) => {
       if (end === "read" || end?.standing.state === "aborted") {
         for (const { txn } of all) this.#unknown.delete(txn);
@@ -251,12 +262,14 @@ export class SimulatedClient {
   #read({ replica, keys, consistency }: ReadRequest): void {
     const began = this.#history.tick();
     const deadlineMs = this.#deadlineMs;
+    const asked = this.#date;
     this.#questions.ask<Values>(
       replica,
-      (request): Read => ({ kind: "read", request, keys, consistency, deadlineMs }),
-      ({ values }) => {
+      (request): Read => ({ kind: "read", request, keys, consistency, deadlineMs, date: asked }),
+      ({ values, expiredUpTo: date = asked }) => {
         const ended = this.#history.tick();
-        const reading = { kind: "reading", replica, keys, pages: [], consistency, began, ended } as const;
+        this.#history.dateAt(date);
+        const reading = { kind: "reading", replica, keys, pages: [], consistency, date, began, ended } as const;
         if (values) this.#history.readings.push({ ...reading, values, answer: values });
         this.#next();
       },

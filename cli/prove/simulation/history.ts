@@ -1,11 +1,13 @@
 /** Records the requests and answers of simulated clients, with an order of real time. */
 
+import { withExpiry } from "../../../actors/data/timestamps.js";
 import type { Consistency } from "../../../actors/message.js";
 import type {
   Check,
   Entry,
   Key,
   KeyRange,
+  Millis,
   NodeId,
   Operation,
   Outcome,
@@ -26,6 +28,8 @@ export type Transaction = {
   txn: TxnId;
   operations: Operation[];
   checks: Check[];
+  /** EXP3. A request that is sent again keeps it, as a late copy would. */
+  date: Millis;
   began: number;
   /** When a client first got a certain answer. */
   ended: number | undefined;
@@ -38,6 +42,8 @@ export type Reading = Sight & {
   kind: "reading";
   replica: NodeId;
   consistency: Consistency;
+  /** The keys that had expired at this date were absent for it. */
+  date?: Millis;
   began: number;
   ended: number;
   /** The `values` of the answer that told it, the very object. */
@@ -53,6 +59,7 @@ export class History {
   readonly attempts = new Map<TxnId, { name: string; seen: Sight }>();
   readonly #network: { copies: boolean; rerunsAborted: boolean };
   #clock = 0;
+  #date: Millis = 0;
 
   /**
    * In an up-set an id that was refused by a replica which has failed since is run again when it is sent again, or when a
@@ -68,7 +75,13 @@ export class History {
     return this.#clock;
   }
 
-  begin(txn: TxnId, operations: Operation[], checks: Check[]): void {
+  /** The clients are one application, and share an `ExpiryClock`. Moves that clock to `date` unless it is later, and reads it. */
+  dateAt(date: Millis): Millis {
+    this.#date = Math.max(this.#date, Math.floor(date));
+    return this.#date;
+  }
+
+  begin(txn: TxnId, operations: Operation[], checks: Check[], date: Millis = 0): void {
     const known = this.transactions.get(txn);
     if (known) return this.insist(txn);
     const mayRunAgain = this.#network.rerunsAborted && this.#network.copies;
@@ -76,8 +89,9 @@ export class History {
     this.transactions.set(txn, {
       kind: "transaction",
       txn,
-      operations,
+      operations: withExpiry(operations, date),
       checks,
+      date,
       began,
       ended: undefined,
       told: undefined,

@@ -231,17 +231,45 @@ export function lifetimesOf(random: Random, { forgetful }: Setting): Lifetimes {
   return () => (random.chance(share) ? { ttlMs: random.pick(LIFETIMES_MS) } : {});
 }
 
-/** Draws clients that remove expired keys. They are as busy as the others, and there are none if nothing expires. */
+/** Draws clients that remove expired keys, and clients that share a session. They are as busy as the others, and there are none if nothing expires. */
 export function drawExpirers(random: Random, setting: Setting, clients: Clients): Clients {
   const requests = clients.flatMap((client) => client.requests);
   if (!requests.some((request) => request.kind === "transact" && request.operations.some(mayExpire))) return [];
   const spanMs = spanOf(clients);
-  return names("expirer-", random.whole(1, 2)).map((address) => {
+  const expirers = names("expirer-", random.whole(1, 2)).map((address) => {
     return {
       address,
       patienceMs: random.pick([15, 30, 300]),
       requests: drawRequests(random, setting, address, spanMs),
     };
+  });
+  const visitors = names("visitor-", 3).map((address) => {
+    return { address, patienceMs: random.pick([30, 300]), requests: drawVisits(random, setting, address, spanMs) };
+  });
+  return [...expirers, ...visitors];
+}
+
+const SESSION = "session";
+const SESSION_LIFETIMES_MS = [5, 20, 60];
+
+/** Starts, extends, adds to and reads one short-lived key, so that it often expires while a transaction is under way. */
+function drawVisits(random: Random, setting: Setting, address: string, spanMs: Millis): Request[] {
+  const count = random.whole(8, 16);
+  return names(`${address}.`, count).map((txn, index): Request => {
+    const afterMs = random.skewed(0, Math.floor((2 * spanMs) / count));
+    const replica = random.pick(setting.replicas);
+    if (random.chance(0.5)) return { kind: "read", afterMs, replica, keys: [SESSION], consistency: "linearizable" };
+    const put: Operation = { op: "put", key: SESSION, value: String(index), ttlMs: random.pick(SESSION_LIFETIMES_MS) };
+    const exists: Check = { key: SESSION, is: "exists" };
+    const deed = random.pick<Pick<Joinable, "operations" | "checks">>([
+      { operations: [put], checks: [] },
+      { operations: [put], checks: [] },
+      { operations: [put], checks: [exists] },
+      { operations: [put], checks: [exists] },
+      { operations: [put], checks: [{ key: SESSION, is: "absent" }] },
+      { operations: [{ op: "add", key: SESSION, delta: 1 }], checks: [] },
+    ]);
+    return { kind: "transact", afterMs, txn, ...led(random, setting, true), ...deed, insists: "asks" };
   });
 }
 

@@ -3,7 +3,7 @@
 import type { NodeSnapshot } from "../../../actors/node.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Settings } from "../../../actors/timeouts.js";
-import type { Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
+import type { Entry, Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
 import type { Validator } from "../../../actors/validator.js";
 import type { JournalLine } from "./journal.js";
 import type { Membership } from "./shape.js";
@@ -48,8 +48,13 @@ export type Standpoint = {
   core?: NodeSnapshot;
 };
 
-/** A key with its value and version at the standpoint. */
-export type StoredRow = [Key, Stored["value"], Stored["version"]];
+/** A key with its value, its version and any expiry at the standpoint. */
+export type StoredRow = [key: Key, value: Stored["value"], version: Stored["version"], expiresAt?: Millis];
+
+export function storedRowOf({ key, stored: { value, version, expiresAt } }: Entry): StoredRow {
+  return expiresAt === undefined ? [key, value, version] : [key, value, version, expiresAt];
+}
+
 export type Rows = { kind: "rows"; node: NodeId; rows: StoredRow[] };
 
 /** Entries with the state of a node, beside its turns. */

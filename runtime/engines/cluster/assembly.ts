@@ -9,7 +9,7 @@ import type { Result } from "../../api/operations.js";
 import { handled } from "../../async/handled-promises.js";
 import { isTraced } from "../../diagnostics/tracing.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
-import { dateBy, PausableClock, SystemClock } from "../../nodes/clock.js";
+import { PausableClock, SystemClock } from "../../nodes/clock.js";
 import type { StartHost } from "../../nodes/hosts/host.js";
 import { startsAt } from "../../nodes/hosts/machine.js";
 import { startProcess } from "../../nodes/hosts/process.js";
@@ -31,6 +31,7 @@ import { specsOf } from "./data-folder/specs.js";
 import { DecisionService } from "./decisions/decision-log.js";
 import { DoubtService, type StoreDoubts } from "./decisions/in-doubt.js";
 import { Examiners } from "./examiner/examiner.js";
+import { ExpiryClock } from "./expiry/clock.js";
 import { Expirer } from "./expiry/expirer.js";
 import { FileService } from "./files/file-service.js";
 import { FolderService } from "./folders/folder-service.js";
@@ -88,7 +89,8 @@ export class Assembly {
   /** The epoch of the router, which outlives all nodes that know it. */
   readonly #epoch = Date.now();
   readonly #epochs: Epochs;
-  readonly expirer: Expirer;
+  readonly #expiryClock = new ExpiryClock();
+  readonly #expirer: Expirer;
   readonly #examiners = new Examiners();
   #scrubTimer: NodeJS.Timeout | undefined;
   readonly #barrier = new Barrier();
@@ -130,7 +132,7 @@ export class Assembly {
     this.router = this.#routerOf(parts);
     const ask = (question: ReadQuestion) => this.router.read(question);
     const run = (transaction: Omit<Runnable, "id">) => whole.run({ id: undefined, ...transaction });
-    this.sharing = new Sharing(shape.cluster, ask);
+    this.sharing = new Sharing(shape.cluster, ask, this.#expiryClock);
     this.feed = new Feed(shape, this.router);
     this.files = this.#filesOf(parts);
     this.runner = this.#runnerOf(parts);
@@ -140,7 +142,7 @@ export class Assembly {
     const { supervisor } = this;
     this.metrics = new Metrics(supervisor, this.tally, this.router.phases, this.#stores);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
-    this.inspection = new Inspection(supervisor, shape.replicas, checkOpen);
+    this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#expiryClock);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
     this.stepping = new StepControl(supervisor, this.#clock);
     this.doubt = this.#doubtOf(parts, checkOpen);
@@ -152,7 +154,7 @@ export class Assembly {
     const { log } = options;
     // Each part is named: the compiler finds one that is not there yet.
     this.repairs = new RepairService({ ...upkeep, folder, distance, log, ask, router: this.router, doubt: this.doubt });
-    this.backups = new BackupService({ ...upkeep, folder, checkOpen });
+    this.backups = new BackupService({ ...upkeep, folder, checkOpen, expiryClock: this.#expiryClock });
     this.nodes = new NodeService({
       ...upkeep,
       parts,
@@ -166,7 +168,7 @@ export class Assembly {
     const seen = { cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
     this.decisions = new DecisionService({ ask, run, runner: this.runner, ...seen, checkOpen });
     this.folders = this.#foldersOf(parts);
-    this.expirer = new Expirer({ ask, run, log: parts.options.log, now: () => dateBy(this.#clock) });
+    this.#expirer = new Expirer({ ask, run: (removal) => whole.run(removal), log, replicas, clock: this.#expiryClock });
   }
 
   /** What the operator is told of, without the figures that take long to count. */
@@ -200,6 +202,7 @@ export class Assembly {
       epoch: this.#epoch,
       transport: this.#transport,
       clock: this.#clock,
+      expiryClock: this.#expiryClock,
       hotKeys: HotKeys.of(this.turns),
       claims: this.#claims,
       hear: (body, node) => {
@@ -224,7 +227,7 @@ export class Assembly {
       onBegin: () => this.tracing.noteBegin(),
       isWatched: () => this.stepping.isOn || this.faults.isArmed,
       mayCount: () => distance === undefined && remembers && this.faults.none && !this.tracing.isOn && !isTraced(),
-      expirer: () => this.expirer,
+      expirer: () => this.#expirer,
     });
   }
 
@@ -260,6 +263,7 @@ export class Assembly {
         this.router.peer(node, up);
         this.validators.ballots.peer(node, up);
         if (up) this.files.attend(node);
+        if (up) this.#expirer.onNodeUp(node);
       },
       epoch: (node, epoch) => this.#epochs.remember(node, epoch),
       ...(ports && { linkRouter: (node: NodeId) => ports.newLink(node) }),
@@ -328,14 +332,14 @@ export class Assembly {
     await this.folders.begin();
     this.#operatorLog?.begin();
     this.#scrubTimer = scheduleScrub(this.supervisor, this.#examiners);
-    await this.expirer.begin();
+    await this.#expirer.begin();
   }
 
   /** Lets transactions end, answers all clients, and stops the nodes. */
   async close(): Promise<void> {
     clearTimeout(this.#scrubTimer);
     const done = handled(
-      Promise.all([this.#examiners.close(), this.expirer.close(), this.files.close(), this.folders.close()]),
+      Promise.all([this.#examiners.close(), this.#expirer.close(), this.files.close(), this.folders.close()]),
     );
     await this.nodes.close();
     this.feed.close();

@@ -7,7 +7,6 @@ import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { orEarlier } from "../../encoding/results.js";
-import { checkReadOptions } from "../../validation/requests.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
 import { withFunctionRecord } from "../idempotency.js";
@@ -48,7 +47,7 @@ export class EmbeddedEngine implements ClusterEngine {
       constraints,
       turns,
       count: (...args) => this.#count(...args),
-      listKeys: (...args) => this.#listKeys(...args),
+      listKeys: (...args) => this.#inner.inspection.keys(...args),
       commitDelayMs: pausesMs("3pc", parts.distance),
     };
   }
@@ -58,16 +57,11 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
-    const { metrics, sharing, expirer } = this.#inner;
-    return metrics.timeRead(() => {
-      const read = sharing.snapshot(query, options);
-      return expirer.due.isEmpty ? read : Promise.resolve(read).then((snapshot) => expirer.due.hide(snapshot));
-    });
+    const { metrics, sharing } = this.#inner;
+    return metrics.timeRead(() => sharing.snapshot(query, options));
   }
 
   async #count(prefix?: Key, options?: ReadOptions): Promise<number> {
-    const { expirer } = this.#inner;
-    if (expirer.due.size > 0) await expirer.caughtUp(checkReadOptions(options).deadlineMs);
     return this.#inner.metrics.timeRead(() => this.#inner.sharing.count(prefix, options));
   }
 
@@ -91,12 +85,6 @@ export class EmbeddedEngine implements ClusterEngine {
 
   changes(query?: ChangesQuery): Promise<ChangesPage> {
     return this.#inner.feed.page(query);
-  }
-
-  async #listKeys(prefix?: Key, limit?: number): Promise<Key[]> {
-    const { expirer, inspection } = this.#inner;
-    await expirer.caughtUp(DEFAULT_DEADLINE_MS).catch(() => undefined);
-    return inspection.keys(prefix, limit);
   }
 
   #run(transaction: Runnable): Promise<Result> {

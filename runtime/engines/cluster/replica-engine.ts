@@ -21,6 +21,7 @@ import type { SomeCalls } from "../calls/engine.js";
 import { partialEngine } from "../calls/engine.js";
 import type { ClusterEngine } from "../engine.js";
 import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
+import { ExpiryClock } from "./expiry/clock.js";
 import { FolderKeeper } from "./files/keeper.js";
 import { OpenFiles } from "./files/open-files.js";
 import type { Post } from "./machines/replica-host.js";
@@ -58,8 +59,10 @@ class View {
     const { folder, traces, log } = this.#about;
     const ignore = () => undefined;
     const tasks = new Tasks();
-    const keeping = new BackupService({ folder, shape: this.#shape, supervisor, examiners, tasks, checkOpen: ignore });
-    const inspection = new Inspection(supervisor, [self], ignore);
+    const expiryClock = reads?.expiryClock ?? new ExpiryClock();
+    const parts = { folder, shape: this.#shape, supervisor, examiners, tasks, expiryClock };
+    const keeping = new BackupService({ ...parts, checkOpen: ignore });
+    const inspection = new Inspection(supervisor, [self], ignore, expiryClock);
     const faults = new FaultInjector(supervisor, this.#shape, ignore);
     const doubt = new DoubtService(supervisor, faults, ignore, NO_STORES, log);
     const refuse = async (): Promise<never> => {

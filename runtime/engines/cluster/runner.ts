@@ -43,8 +43,8 @@ export type RunnerOptions = {
   barrier: Barrier;
   ballots(): BallotBox;
   claims: Pick<StoreClaims, "begin" | "end">;
-  /** Is told when something with a time to live was put, or may have been, and keeps what has expired out of the way. */
-  expirer(): Pick<Expirer, "clear" | "stamp" | "note">;
+  /** Is told when something with a time to live was put, or may have been. */
+  expirer(): Pick<Expirer, "stamp" | "note">;
 };
 
 export class Runner {
@@ -101,10 +101,6 @@ export class Runner {
     requireSafe(protocol, distance);
     const spreading = files.spreadFor(operations, deadlineMs);
     if (spreading) await spreading;
-    // Clear nothing for a second phase: it holds the locks that the removal would need.
-    const isCleared = operations[0]?.op === "expire" || (id !== undefined && this.#held.has(id));
-    const clearing = isCleared ? undefined : expirer.clear(asked);
-    if (clearing) await clearing;
     if (!firstPhase) this.#options.onBegin();
     const expires = operations.some(mayExpire);
     const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
@@ -116,7 +112,7 @@ export class Runner {
       );
     const result = await (id === undefined ? underFreshId(() => begin(this.freshId(protocol))) : begin(id));
     // Only now can the key be found. An unknown transaction may have committed.
-    if (result.outcome !== "aborted" && expires) expirer.note(stamped.operations, result.txn);
+    if (result.outcome !== "aborted" && expires) expirer.note(stamped.operations);
     return result;
   }
 

@@ -3,12 +3,13 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Digest } from "../../../actors/data/file.js";
 import { FIRST_KEY, prefixRange } from "../../../actors/data/key-order.js";
+import { type Data, LiveData } from "../../../actors/data/live-data.js";
 import type { InDoubt, LogEvidence } from "../../../actors/doubt.js";
 import type { HeldLocks } from "../../../actors/locks.js";
 import type { Order } from "../../../actors/message.js";
 import type { Node } from "../../../actors/node.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Address, Key, NodeId, TxnId } from "../../../actors/transaction.js";
+import type { Address, Key, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Rule, Validator } from "../../../actors/validator.js";
 import { FolderContents } from "../../../storage/contents/contents.js";
 import type { Storage } from "../../../storage/storage.js";
@@ -181,9 +182,9 @@ export class HostedNode implements NodeControl {
   }
 
   /** A commit may still be on its way here. Until then its keys are locked, so this waits for them a little. */
-  async keys(prefix: string, limit: number): Promise<Key[]> {
+  async keys(prefix: string, limit: number, date: Millis = 0): Promise<Key[]> {
     await unlocked(this.#core, () => this.#catchUp());
-    return keysIn(this.#storage, prefix, limit);
+    return keysIn(this.#storage, prefix, limit, Math.max(date, this.#core.expiredUpTo));
   }
 
   lacking(start?: Key): LackPage {
@@ -320,9 +321,10 @@ export function newestOf(storage: Storage, limit: number): LogRecord[] {
 }
 
 /** Keys in order; without a prefix, the keys of clients. */
-export function keysIn(storage: Storage, prefix: string, limit: number): Key[] {
+export function keysIn(storage: Storage, prefix: string, limit: number, date: Millis): Key[] {
   const range = prefix === "" ? { start: FIRST_KEY } : prefixRange(prefix);
-  return storage.scan(range, limit).map(({ key }) => key);
+  const stored: Data = { read: (key) => storage.get(key), scan: (...asked) => storage.scan(...asked) };
+  return new LiveData(stored, date).scan(range, limit).map(({ key }) => key);
 }
 
 /** Waits until no key is locked, for some milliseconds at most. */

@@ -5,7 +5,7 @@ import type { LogRecord } from "../../../actors/record.js";
 import type { Key, Millis, NodeId } from "../../../actors/transaction.js";
 import type { Storage } from "../../../storage/storage.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
-import type { Rows, StandpointEntry } from "../../api/cluster/recording.js";
+import { type Rows, type StandpointEntry, storedRowOf } from "../../api/cluster/recording.js";
 import type { Journal } from "../instrumentation/journal.js";
 import { filtered, type TraceFilter } from "../instrumentation/trace-filter.js";
 import type { Notice } from "./host.js";
@@ -70,9 +70,7 @@ function* rowsOf(node: NodeId, storage: Storage): Iterable<Rows> {
   let start: Key | undefined;
   for (;;) {
     const page = storage.scan({ start }, PAGE + 1);
-    const rows = page
-      .slice(0, PAGE)
-      .map(({ key, stored }): Rows["rows"][number] => [key, stored.value, stored.version]);
+    const rows = page.slice(0, PAGE).map(storedRowOf);
     if (rows.length > 0) yield { kind: "rows", node, rows };
     start = page[PAGE]?.key;
     if (start === undefined) return;

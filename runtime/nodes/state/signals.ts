@@ -11,15 +11,15 @@ import { PassingMap } from "../../../actors/collections/passing-map.js";
 import type { Node } from "../../../actors/node.js";
 import type { TurnOutput } from "../../../actors/protocol.js";
 import { type LogRecord, letsGo } from "../../../actors/record.js";
-import type { Key, Position, TxnId } from "../../../actors/transaction.js";
+import type { Key, Millis, Position, TxnId } from "../../../actors/transaction.js";
 
 const STATE = 0;
 const CHANGES = 1;
 const LOCKS = 2;
 const SKETCH = 3;
 const PLACES = 65_536;
-/** Bytes of the frontier and the frame, which stand before the cells and need more bits than they have. */
-const LARGE_BYTES = 16;
+/** Bytes of the frontier, the frame and the expiry, which stand before the cells and need more bits than they have. */
+const LARGE_BYTES = 24;
 
 const SERVING = 1;
 const OVER = 2;
@@ -32,7 +32,7 @@ export class Signals {
   constructor(shared: SharedArrayBuffer = new SharedArrayBuffer(LARGE_BYTES + 4 * (SKETCH + PLACES))) {
     this.shared = shared;
     this.#cells = new Int32Array(shared, LARGE_BYTES);
-    this.#large = new BigInt64Array(shared, 0, 2);
+    this.#large = new BigInt64Array(shared, 0, 3);
   }
 
   /** Says whether the replica serves. Once it has ended, this changes nothing. */
@@ -87,6 +87,15 @@ export class Signals {
     return Number(Atomics.load(this.#large, 1));
   }
 
+  /** EXP4. The latest expiry that the replica has found passed, or 0. */
+  get expiredUpTo(): Millis {
+    return Number(Atomics.load(this.#large, 2));
+  }
+
+  set expiredUpTo(at: Millis) {
+    Atomics.store(this.#large, 2, BigInt(Math.ceil(at)));
+  }
+
   get isQuiet(): boolean {
     return Atomics.load(this.#cells, LOCKS) === 0;
   }
@@ -110,6 +119,7 @@ export class SignalWriter {
   readonly #held = new PassingMap<TxnId, readonly number[]>();
   #released: (readonly number[])[] = [];
   #changed = false;
+  #expiredUpTo: Millis = 0;
 
   constructor(signals: Signals) {
     this.#signals = signals;
@@ -143,7 +153,10 @@ export class SignalWriter {
    * To be called after a turn. Other threads read what is on disk: only when all that has taken effect is there, up to
    * this frame, is a released key free.
    */
-  after(changed: boolean, frame: number | undefined, { serves, positions }: Pick<Node, "serves" | "positions">): void {
+  after(changed: boolean, frame: number | undefined, core: Pick<Node, "serves" | "positions" | "expiredUpTo">): void {
+    const { serves, positions, expiredUpTo } = core;
+    if (expiredUpTo !== this.#expiredUpTo) this.#signals.expiredUpTo = expiredUpTo;
+    this.#expiredUpTo = expiredUpTo;
     this.#changed ||= changed;
     if (frame !== undefined) this.#show(positions.frontier, frame);
     this.#signals.serve(serves);

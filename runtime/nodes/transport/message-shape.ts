@@ -33,7 +33,7 @@ type Kinds = { readonly [K in Message["kind"]]: Fields<Omit<Extract<Message, { k
 type Operations = { readonly [K in Operation["op"]]: Fields<Omit<Extract<Operation, { op: K }>, "op">> };
 
 const isValue: Shape = (value) => typeof value === "string" || value instanceof Uint8Array;
-const isStored = record<Stored>({ value: isValue, version: isText });
+const isStored = record<Stored>({ value: isValue, version: isText, expiresAt: optional(isNumber) });
 const isRange = record<KeyRange>({ start: optional(isText), end: optional(isText) });
 const isProtocol = isOne("2pc", "3pc");
 const isOutcome = isOne("committed", "aborted");
@@ -138,6 +138,7 @@ const KINDS: Kinds = {
     onePhase: isMark,
     fresh: isMark,
     firstPhase: isMark,
+    date: optional(isNumber),
   },
   ask: { request: isCount, txn: isText, protocol: isProtocol, settle: isFlag, gaveUp: isWhy },
   outcome: { request: isCount, txn: isText, standing: isStanding, refused: isWhy },
@@ -148,6 +149,7 @@ const KINDS: Kinds = {
     held: optional(listOf(isCheck)),
     consistency: isOne("linearizable", "committed"),
     deadlineMs: isNumber,
+    date: optional(isNumber),
   },
   values: {
     request: isCount,
@@ -158,6 +160,7 @@ const KINDS: Kinds = {
     blocked: optional(record({ key: isText, txn: isText })),
     changed: optional(record({ key: optional(isText), range: optional(isRange), detail: optional(isText) })),
     isTooLarge: optional(isFlag),
+    expiredUpTo: optional(isNumber),
     refused: isWhy,
   },
   follow: { request: isCount, since: isPosition, limit: isCount, prefix: optional(isText), deadlineMs: isNumber },
@@ -174,6 +177,7 @@ const KINDS: Kinds = {
     settler: optional(isText),
     fingerprint: optional(isNumber),
     parts: optional(parts),
+    date: optional(isNumber),
   },
   vote: {
     ...attempt,

@@ -115,31 +115,39 @@ function atPosition<Body extends { txn: string; position?: number }>(): Form<Bod
 /** The messages of a commit. */
 const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = {
   begin: {
-    own: ["request", "txn", "operations", "checks"],
+    own: ["request", "txn", "operations", "checks", "date"],
     accepts: () => true,
+    fits: (body, template) => typeof body.date === typeof template.date,
     bare: withoutLists,
     write: (body, cells) => {
       cells.push(body.request, body.txn);
       addLists(body, cells);
+      if (body.date !== undefined) cells.push(body.date);
     },
     read: (template, cells) => {
       const [request, txn] = [cells.number(), cells.text()];
-      return { ...template, request, txn, operations: cells.operations(), checks: cells.checks() };
+      const body = { ...template, request, txn, operations: cells.operations(), checks: cells.checks() };
+      if (template.date !== undefined) body.date = cells.number();
+      return body;
     },
   },
   prepare: {
-    own: ["txn", "operations", "checks", "participants", "fingerprint"],
+    own: ["txn", "operations", "checks", "participants", "fingerprint", "date"],
     accepts: () => true,
     fits: (body, template) =>
-      typeof body.fingerprint === typeof template.fingerprint && areSame(body.participants, template.participants),
+      typeof body.date === typeof template.date &&
+      typeof body.fingerprint === typeof template.fingerprint &&
+      areSame(body.participants, template.participants),
     bare: withoutLists,
     write: (body, cells) => {
       cells.push(body.txn);
       addLists(body, cells);
+      if (body.date !== undefined) cells.push(body.date);
       if (body.fingerprint !== undefined) cells.push(body.fingerprint);
     },
     read: (template, cells) => {
       const body = { ...template, txn: cells.text(), operations: cells.operations(), checks: cells.checks() };
+      if (template.date !== undefined) body.date = cells.number();
       if (template.fingerprint !== undefined) body.fingerprint = cells.number();
       return body;
     },

@@ -3,7 +3,7 @@
 import { EXPIRIES, expiryIn, expiryKey, isExpiry } from "../../../../actors/data/expiry.js";
 import { prefixRange } from "../../../../actors/data/key-order.js";
 import { VIEW_KEY } from "../../../../actors/membership/view.js";
-import type { NodeId, Operation, TxnId, Write } from "../../../../actors/transaction.js";
+import { type NodeId, type Operation, storedBy, type TxnId, type Write } from "../../../../actors/transaction.js";
 import type { SimulatedCluster } from "../cluster.js";
 import { ACCOUNTS } from "../deeds.js";
 import type { SimulatedFollower } from "../follower.js";
@@ -46,7 +46,7 @@ export function judge(
   add("agreement", [...evidence.findings, ...evidence.differences()]);
   add("truth to clients", [...history.contradictions, ...untrue(history, evidence)]);
   add("truth to clients", repeated(history, evidence));
-  const order = serialOrder(history, evidence);
+  const order = serialOrder(history, evidence, ordersExpiry(cluster));
   if (!Array.isArray(order)) add("strict serializability", [order.cycle]);
   else if (found.length === 0) {
     const { contradictions, broken } = replayed(order, seen, cluster);
@@ -62,6 +62,12 @@ export function judge(
   add("termination", unexpired(cluster));
   add("changes in order", flawsInSequence(cluster, seen, followers));
   return found;
+}
+
+/** EXP4. When an in-sync replica fails, the others go by their own clocks to tell what it may have found expired. */
+function ordersExpiry(cluster: SimulatedCluster): boolean {
+  const actors = cluster.nodes.map((node) => cluster.actor(node));
+  return actors.every(({ core }) => core?.membership() === undefined) || !actors.some(({ wasClockSet }) => wasClockSet);
 }
 
 /** Checks certain answers to clients against what the nodes recorded. */
@@ -108,12 +114,14 @@ function replayed(
   const contradictions: string[] = [];
   let broken: string[] = [];
   for (const { name, deed } of order) {
+    model.date = deed.date ?? 0;
     if (deed.kind === "reading") contradictions.push(...model.contradict(`${name} at ${deed.replica} found`, deed));
     else {
       const attempt = history.attempts.get(deed.txn);
       if (attempt) contradictions.push(...model.contradict(`the function of ${deed.txn} had read`, attempt.seen));
       const writes = evidence.writesOf(deed.txn);
       contradictions.push(...model.perform(deed.txn, carriedOut(deed.operations, writes), deed.checks));
+      model.date = 0;
       contradictions.push(...model.contradict(`${deed.txn} left`, sightOf(writes)));
       if (broken.length === 0) broken = brokenRules(model.data).map((text) => `${text}, after ${deed.txn}`);
     }
@@ -124,7 +132,7 @@ function replayed(
 
 /** The read that follows directly after these writes. */
 function sightOf(writes: readonly Write[]): Sight {
-  const values = writes.map(({ value, version }) => (value === undefined ? undefined : { value, version }));
+  const values = writes.map(storedBy);
   return { keys: writes.map(({ key }) => key), values, pages: [] };
 }
 
@@ -156,16 +164,10 @@ function rowsOf(cluster: SimulatedCluster, node: string): string {
   return JSON.stringify(storage?.keys("", EVERYTHING).map((key) => [key, storage.get(key)]));
 }
 
-/**
- * The operations with the instants that were promised. Without the expiries of what had expired before: where those stand
- * among others, nothing says.
- */
+/** The operations without the removals that found nothing to remove: where those stand among others, nothing says. */
 function carriedOut(operations: readonly Operation[], writes: readonly Write[]): Operation[] {
   const rows = new Set(writes.flatMap(({ key }) => (isExpiry(key) ? [key] : [])));
-  const instants = new Map([...rows].map(expiryIn).map(({ key, at }) => [key, at]));
-  return operations.flatMap((operation): Operation[] => {
-    if (operation.op === "expire") return rows.has(expiryKey(operation.at, operation.key)) ? [operation] : [];
-    const expiresAt = operation.op === "put" ? instants.get(operation.key) : undefined;
-    return operation.op === "put" && expiresAt !== undefined ? [{ ...operation, expiresAt }] : [operation];
-  });
+  return operations.filter(
+    (operation) => operation.op !== "expire" || rows.has(expiryKey(operation.at, operation.key)),
+  );
 }

@@ -10,15 +10,19 @@ import type {
   Expire,
   Key,
   KeyRange,
+  Millis,
   Operation,
   Stored,
   TxnId,
   Value,
 } from "../../../../actors/transaction.js";
+import { compact } from "../../../../runtime/support/defined-properties.js";
 import type { Sight } from "../history.js";
 
 export class Model {
   readonly data = new Map<Key, Stored>();
+  /** The keys that have expired at this date are absent for the next transaction or read. */
+  date: Millis = 0;
 
   /** Does a transaction that is said to have committed. Returns why it could not have. */
   perform(txn: TxnId, operations: readonly Operation[], checks: readonly Check[]): string[] {
@@ -30,7 +34,7 @@ export class Model {
 
   #holds(check: Check): boolean {
     if (check.is === "rangeUnchanged") return rangeVersion(this.#entriesIn(check.range)) === check.version;
-    const stored = this.data.get(check.key);
+    const stored = this.#get(check.key);
     switch (check.is) {
       case "exists":
         return stored !== undefined;
@@ -45,7 +49,7 @@ export class Model {
 
   /** Finds what a read saw that the model does not have. */
   contradict(who: string, { keys, values, pages }: Sight): string[] {
-    const wrongKeys = keys.flatMap((key, index) => differences(`${who} ${key}`, values[index], this.data.get(key)));
+    const wrongKeys = keys.flatMap((key, index) => differences(`${who} ${key}`, values[index], this.#get(key)));
     const wrongPages = pages.flatMap(({ range, entries }) => {
       const [were, are] = [entriesText(entries), entriesText(this.#entriesIn(range))];
       return were === are ? [] : [`${who} in ${JSON.stringify(range)} ${were}, not ${are}`];
@@ -56,7 +60,7 @@ export class Model {
   #entriesIn({ start = "", end }: KeyRange): Entry[] {
     const isBefore = (left: Key, right: Key) => Buffer.compare(Buffer.from(left), Buffer.from(right)) < 0;
     const entries = [...this.data].filter(
-      ([key]) => !isBefore(key, start) && (end === undefined || isBefore(key, end)),
+      ([key]) => this.#get(key) && !isBefore(key, start) && (end === undefined || isBefore(key, end)),
     );
     return entries
       .sort(([left], [right]) => (isBefore(left, right) ? -1 : 1))
@@ -67,10 +71,11 @@ export class Model {
     const { key } = operation;
     switch (operation.op) {
       case "put":
-        this.#put(key, { value: operation.value, version: txn });
-        return this.#letExpire(txn, operation);
+        this.#put(key, { value: operation.value, version: txn, ...compact({ expiresAt: operation.expiresAt }) });
+        return [];
       case "del":
         this.#mark(key, undefined, txn);
+        this.#unindex(key);
         this.data.delete(key);
         return [];
       case "copy":
@@ -78,16 +83,16 @@ export class Model {
       case "expire":
         return this.#expire(txn, operation);
       case "add": {
-        const sum = addTo(this.data.get(key)?.value, operation.delta);
+        const sum = addTo(this.#get(key)?.value, operation.delta);
         if (typeof sum !== "string") return [`${txn} added to ${key}, which was not a number`];
-        this.data.set(key, { value: sum, version: txn });
+        this.#put(key, { value: sum, version: txn });
         return [];
       }
     }
   }
 
   #copy(txn: TxnId, { key, source }: Extract<Operation, { op: "copy" }>): string[] {
-    const stored = this.data.get(source);
+    const stored = this.#get(source);
     if (!stored) return [`${txn} copied ${source}, which was not there`];
     this.#put(key, { value: stored.value, version: txn });
     return [];
@@ -95,7 +100,20 @@ export class Model {
 
   #put(key: Key, stored: Stored): void {
     this.#mark(key, stored.value, stored.version);
+    this.#unindex(key);
     this.data.set(key, stored);
+    if (stored.expiresAt === undefined) return;
+    this.data.set(expiryKey(stored.expiresAt, key), { value: "null", version: stored.version });
+  }
+
+  #get(key: Key): Stored | undefined {
+    const stored = this.data.get(key);
+    return (stored?.expiresAt ?? Number.POSITIVE_INFINITY) > this.date ? stored : undefined;
+  }
+
+  #unindex(key: Key): void {
+    const expiresAt = this.data.get(key)?.expiresAt;
+    if (expiresAt !== undefined) this.data.delete(expiryKey(expiresAt, key));
   }
 
   /** Marks new content of a file with the transaction that gave it, and removes the mark of the old content. */
@@ -108,26 +126,18 @@ export class Model {
     if (after !== undefined) this.data.set(markKey(after, path), { value: "null", version });
   }
 
-  #letExpire(txn: TxnId, { key, ttlMs, expiresAt }: Extract<Operation, { op: "put" }>): string[] {
-    if (expiresAt !== undefined) this.data.set(expiryKey(expiresAt, key), { value: "null", version: txn });
-    return (ttlMs === undefined) === (expiresAt === undefined)
-      ? []
-      : [`${txn} put ${key}, which expires at ${expiresAt}`];
-  }
-
   /** Only what was put to expire then, and not what was put instead of it. */
   #expire(txn: TxnId, { key, at }: Expire): string[] {
-    const row = expiryKey(at, key);
-    const due = this.data.get(row);
-    if (!due) return [`${txn} removed ${key}, which was not to expire at ${at}`];
-    if (due.version === this.data.get(key)?.version) this.data.delete(key);
-    this.data.delete(row);
+    if (this.data.get(key)?.expiresAt !== at) return [`${txn} removed ${key}, which was not to expire at ${at}`];
+    this.#unindex(key);
+    this.data.delete(key);
     return [];
   }
 }
 
 export function differences(what: string, was: Stored | undefined, should: Stored | undefined): string[] {
-  const isSame = was?.version === should?.version && was?.value === should?.value;
+  const isSame =
+    was?.version === should?.version && was?.value === should?.value && was?.expiresAt === should?.expiresAt;
   return isSame ? [] : [`${what} = ${storedText(was)}, not ${storedText(should)}`];
 }
 
@@ -136,5 +146,6 @@ function entriesText(entries: readonly Entry[]): string {
 }
 
 function storedText(stored: Stored | undefined): string {
-  return stored ? `${stored.value}@${stored.version}` : "nothing";
+  if (!stored) return "nothing";
+  return `${stored.value}@${stored.version}${stored.expiresAt === undefined ? "" : ` until ${stored.expiresAt}`}`;
 }

@@ -1,6 +1,7 @@
 /** Checks strict serializability of a run with a known version order: dependencies and real time have no cycle (Adya). */
 
-import type { Key, TxnId } from "../../../../actors/transaction.js";
+import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
+import { entryOf } from "../../cached.js";
 import type { History, Reading, Transaction } from "../history.js";
 import type { Evidence } from "./evidence.js";
 
@@ -15,9 +16,11 @@ export type Act = {
 };
 
 /** All that committed, in one order that explains everything; or why there is none. */
-export function serialOrder(history: History, evidence: Evidence): Act[] | { cycle: string } {
+export function serialOrder(history: History, evidence: Evidence, ordersExpiry = true): Act[] | { cycle: string } {
   const acts = actsOf(history, evidence);
-  const after = successors(acts);
+  const after = successors(acts, evidence);
+  const pairs = ordersExpiry ? aroundExpiries(acts, evidence) : [];
+  for (const [earlier, later] of pairs) after.get(earlier)?.add(later);
   const before = new Map(acts.map((act) => [act, 0]));
   for (const next of after.values()) for (const act of next) before.set(act, (before.get(act) ?? 0) + 1);
   const ready = acts.filter((act) => before.get(act) === 0);
@@ -51,7 +54,7 @@ function actsOf(history: History, evidence: Evidence): Act[] {
 }
 
 /** The edges of the graph: which transaction must come later, because of writes, reads and real time. */
-function successors(acts: readonly Act[]): Map<Act, Set<Act>> {
+function successors(acts: readonly Act[], evidence: Evidence): Map<Act, Set<Act>> {
   const byName = new Map(acts.map((act) => [act.name, act]));
   const overwriters = overwritersOf(acts);
   const after = new Map(acts.map((act) => [act, new Set<Act>()]));
@@ -59,11 +62,48 @@ function successors(acts: readonly Act[]): Map<Act, Set<Act>> {
   for (const act of acts) {
     for (const [key, writer] of act.found) {
       add(byName.get(writer), act);
-      for (const next of overwriters.get(`${key}@${writer}`) ?? []) add(act, next);
+      const isExpired =
+        act.deed.kind === "reading" && (act.deed.date ?? 0) >= (expiryOf(writer, key, evidence) ?? Infinity);
+      for (const next of replacersOf(key, writer, isExpired, overwriters)) add(act, next);
     }
     for (const later of acts) if ((act.ended ?? Number.POSITIVE_INFINITY) < later.began) add(act, later);
   }
   return after;
+}
+
+/** EXP1. A read that has found a value expired can come before or after its removal, but must come before the next write. */
+function replacersOf(key: Key, writer: TxnId, isExpired: boolean, overwriters: ReadonlyMap<string, Act[]>): Act[] {
+  const next = overwriters.get(`${key}@${writer}`) ?? [];
+  const isRemoval = ({ deed }: Act): boolean => deed.kind === "transaction" && deed.operations[0]?.op === "expire";
+  return next.flatMap((act) => (isExpired && isRemoval(act) ? (overwriters.get(`${key}@${act.name}`) ?? []) : [act]));
+}
+
+function expiryOf(writer: TxnId, key: Key, evidence: Evidence): Millis | undefined {
+  return evidence.writesOf(writer).find((write) => write.key === key)?.expiresAt;
+}
+
+/** An expiry acts like a write: whatever rests on the value comes before whatever has found it expired. */
+function aroundExpiries(acts: readonly Act[], evidence: Evidence): [Act, Act][] {
+  const sides = new Map<string, { before: Act[]; after: Act[] }>();
+  for (const act of acts) {
+    for (const key of readBy(act)) {
+      const writer = act.found.get(key) ?? "";
+      const expiresAt = expiryOf(writer, key, evidence);
+      if (expiresAt === undefined) continue;
+      const side = entryOf(sides, `${key}@${writer}`, () => ({ before: [], after: [] }));
+      side[(act.deed.date ?? 0) < expiresAt ? "before" : "after"].push(act);
+    }
+  }
+  return [...sides.values()].flatMap(({ before, after }) =>
+    before.flatMap((earlier) => after.map((later): [Act, Act] => [earlier, later])),
+  );
+}
+
+/** The keys whose values decide what an act returns or writes. */
+function readBy({ deed, found }: Act): Key[] {
+  if (deed.kind === "reading") return [...found.keys()];
+  const checked = deed.checks.flatMap((check) => ("key" in check ? [check.key] : []));
+  return [...checked, ...deed.operations.flatMap(({ op, key }) => (op === "add" ? [key] : []))];
 }
 
 /** The next writers of a key, by the key and its writer. */

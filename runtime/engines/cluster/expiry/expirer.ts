@@ -1,122 +1,94 @@
-/** Removes keys whose time to live is over, by transactions of the cluster. */
+/** Removes expired keys in the background, one portion at a time. No read depends on it, because replicas hide expired keys. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import { dueAt, EXPIRIES, expiryIn, expiryKey } from "../../../../actors/data/expiry.js";
+import { dueAt, EXPIRIES, expiryIn, expiryKey, removalId } from "../../../../actors/data/expiry.js";
 import { afterKey } from "../../../../actors/data/key-order.js";
 import { withExpiry } from "../../../../actors/data/timestamps.js";
-import type { Check, Expire, Key, KeyRange, Millis, Operation, TxnId } from "../../../../actors/transaction.js";
-import { ERRORS } from "../../../api/error-codes.js";
+import type { Expire, Key, KeyRange, Millis, NodeId, Operation, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import type { Result } from "../../../api/operations.js";
 import { Rounds } from "../../../async/background-loop.js";
+import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import { within } from "../../../async/deadline.js";
 import { type LoopHealth, Outages } from "../../../diagnostics/outages.js";
+import { newId } from "../../../encoding/ids.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
-import { type Due, DueKeys } from "./due-keys.js";
+import type { ExpiryClock } from "./clock.js";
+
+type Removal = { id: TxnId; protocol: undefined; operations: Expire[]; checks: []; deadlineMs: Millis };
 
 export type ExpirerOptions = {
   ask(question: ReadQuestion): Promise<ReadAnswer>;
-  /** Runs a transaction under a new id. */
-  run(transaction: { protocol: undefined; operations: Expire[]; checks: []; deadlineMs: number }): Promise<Result>;
-  /** The clock by which keys expire. */
-  now(): Millis;
+  run(removal: Removal): Promise<Result>;
+  clock: ExpiryClock;
+  replicas: readonly NodeId[];
   log?: Log | undefined;
 };
-
-/** A transaction that is about to begin. */
-type Clearing = { operations: readonly Operation[]; checks: readonly Check[]; deadlineMs: Millis };
 
 /** The shortest pause between two rounds, so that keys which expire close to each other go together. */
 const PAUSE_MS = 250;
 /** The longest pause: a put with an unknown outcome may commit at any time without notice. */
 const LONGEST_PAUSE_MS = 60_000;
-/** How long before its end a key is known. */
-const AHEAD_MS = 1000;
-/** Expiries in one read. */
-const PAGE = 10_000;
-/** Expiries to know of at a time: they take memory. */
-const KNOWN_MOST = 1_000_000;
-/** Keys that one transaction removes, unless one of them is locked, and transactions at a time. */
-const TOGETHER = 512;
-const AT_A_TIME = 3;
-const WITHIN_MS = 5000;
-/** How long a transaction waits for the removal of its own keys while that fails. */
-const CLEAR_MS = 1000;
-/** How long the start waits to learn what has expired meanwhile. */
-const FIRST_LOOK_MS = 1000;
-const LOOK_MS = 10;
-const LOOK_AT_CLOCK_MS = 1000;
+const BACKOFF: Backoff = { firstMs: PAUSE_MS, maxMs: 30_000 };
+/** The most keys in one transaction, and so in memory. */
+const PORTION = 1000;
+/** The aborts after which a round gives up. It takes about eleven to pass one locked key of a full portion. */
+const ABORTS_MOST = 32;
+const DEADLINE_MS = 5000;
+/** How long the start waits for the replicas to say which expiries they have found passed. */
+const START_MS = 5000;
+const WATCH_CLOCK_MS = 1000;
 
 export class Expirer {
   readonly #options: ExpirerOptions;
   readonly #rounds = new Rounds(() => this.#round());
   readonly #health: LoopHealth;
-  readonly due: DueKeys;
-  /** By how much the time of the day is ahead of a clock that never jumps. */
+  /** Where in the index the next portion begins. It outlasts a round that gives up, so locked keys do not hold up the keys behind them. */
+  #cursor: Key | undefined = EXPIRIES.start;
+  /** Failed rounds in a row, and when the backoff after the last one ends. */
+  #failures = 0;
+  #retryAt: Millis = 0;
+  /** The date of the last round that found nothing due. */
+  #emptyAt: Millis | undefined;
+  /** By how much the time of day is ahead of a clock that never jumps. */
   #aheadMs = 0;
   #watch: NodeJS.Timeout | undefined;
-  /** Why the latest removal has not committed. */
-  #refusal: AyesError | undefined;
   #closed = false;
 
   constructor(options: ExpirerOptions) {
     this.#options = options;
     this.#health = Outages.inLog(options.log).loop("expired keys cannot be removed");
-    this.due = new DueKeys(options.now);
   }
 
-  /** To be called at the start. Resolves when keys that have expired while nothing ran are hidden. */
+  /** Resolves when the clock is beyond every expiry that a read of an earlier run has found passed. */
   async begin(): Promise<void> {
     this.#rounds.wake(PAUSE_MS);
-    this.#watch = setInterval(() => this.#lookAtClock(), LOOK_AT_CLOCK_MS).unref();
-    // Leave a failure to the first round: no replica may answer yet.
-    const found = this.#find().catch(() => undefined);
-    await within(FIRST_LOOK_MS, found, { ref: false });
+    this.#watch = setInterval(() => this.#watchClock(), WATCH_CLOCK_MS).unref();
+    await within(START_MS, Promise.all(this.#options.replicas.map((node) => this.#consult(node))), { ref: false });
   }
 
-  /** Turns times to live into instants, by the clock that also finds what is due: those of nodes may differ from it. */
-  stamp(operations: Operation[]): Operation[] {
-    return withExpiry(operations, this.#options.now());
-  }
-
-  /** To be called with stamped operations, when a transaction has put something that expires, or may have. */
-  note(operations: readonly Operation[], version: TxnId): void {
-    const now = this.#options.now();
-    for (const operation of operations) {
-      if (operation.op !== "put" || operation.expiresAt === undefined) continue;
-      const { key, expiresAt: at } = operation;
-      if (at <= now + AHEAD_MS && this.due.size < KNOWN_MOST) this.due.add([{ op: "expire", key, at, version }]);
-    }
+  /** Ends the backoff, because the removals may have failed for lack of this node. */
+  onNodeUp(node: NodeId): void {
+    if (this.#watch === undefined || this.#closed) return;
+    if (this.#options.replicas.includes(node)) void this.#consult(node);
+    if (this.#failures === 0) return;
+    this.#retryAt = 0;
+    this.#failures = 0;
     this.#rounds.wake(PAUSE_MS);
   }
 
-  /**
-   * Removes what has expired of the keys of a transaction, which may want them to be absent, or add to them. Undefined when
-   * there is none.
-   */
-  clear({ operations, checks, deadlineMs }: Clearing): Promise<void> | undefined {
-    if (this.due.size === 0) return undefined;
-    const keys = [...operations, ...checks].flatMap((about) => ("key" in about ? [about.key] : []));
-    const due = this.due.over(this.#options.now(), new Set(keys));
-    return due.length === 0 ? undefined : this.#insist(due, Math.min(CLEAR_MS, deadlineMs / 2));
+  /** Turns times to live into instants. The clock rounds down, so they count from the next millisecond and never end early. */
+  stamp(operations: Operation[]): Operation[] {
+    return withExpiry(operations, this.#options.clock.now() + 1);
   }
 
-  /** Waits until all that is due at the call was removed. Where keys expire all the time, something is always due. */
-  async caughtUp(withinMs: Millis): Promise<void> {
-    const until = performance.now() + withinMs;
-    const now = this.#options.now();
-    for (let over = this.due.over(now); over.length > 0; over = this.due.over(now)) {
-      for (const due of over) {
-        while (this.due.has(due) && performance.now() < until) await sleep(LOOK_MS);
-      }
-      const left = over.filter((due) => this.due.has(due)).length;
-      if (left > 0)
-        throw new AyesError("timeout", `${left} keys expired at about the same time and are still being removed`, {
-          next: "try again in a moment",
-        });
-    }
+  /** Takes the stamped operations of a transaction that has committed, or may have. */
+  note(operations: readonly Operation[]): void {
+    let first = Number.POSITIVE_INFINITY;
+    for (const operation of operations)
+      if (operation.op === "put") first = Math.min(first, operation.expiresAt ?? first);
+    this.#rounds.wake(pauseFor(first - this.#options.clock.now()));
   }
 
   /** Resolves when no round is under way, and none will begin. */
@@ -126,104 +98,100 @@ export class Expirer {
     await this.#rounds.close();
   }
 
-  /** Begins a round when the time of the day has jumped, as it does for a machine that slept. */
-  #lookAtClock(): void {
-    const aheadMs = this.#options.now() - performance.now();
-    if (Math.abs(aheadMs - this.#aheadMs) > LOOK_AT_CLOCK_MS) this.#rounds.wake(0);
+  /** EXP4. Any answer of a replica advances the clock. A replica that cannot answer now does so with its first read. */
+  async #consult(replica: NodeId): Promise<void> {
+    await this.#options
+      .ask({ keys: [], consistency: "committed", replica, deadlineMs: START_MS })
+      .catch(() => undefined);
+  }
+
+  /** Begins a round when the time of day has jumped, as it does for a machine that slept, or when the clock stands still. */
+  #watchClock(): void {
+    const aheadMs = Date.now() - performance.now();
+    const stoodMs = this.#options.clock.now() - Date.now();
+    if (Math.max(Math.abs(aheadMs - this.#aheadMs), stoodMs) > WATCH_CLOCK_MS) this.#rounds.wake(0);
     this.#aheadMs = aheadMs;
   }
 
-  /** Removes all that is due. What fails is tried again, and is never done twice. */
+  /** Resolves with the time until the next round. */
   async #round(): Promise<Millis> {
-    this.due.tidy();
     const startedAt = performance.now();
-    this.#refusal = undefined;
+    if (startedAt < this.#retryAt) return this.#retryAt - startedAt;
     try {
-      await this.#find();
-      const isWhole = await this.#removeAll(this.due.over(this.#options.now()));
-      const restMs = isWhole && this.due.size === 0 ? await this.#restMs() : PAUSE_MS;
-      if (isWhole || !this.#refusal) this.#health.reset();
-      else this.#health.failed(this.#refusal, startedAt);
-      return restMs;
+      const isWhole = await this.#removeDue();
+      const pauseMs = isWhole ? await this.#pauseMs() : this.#backOff();
+      if (isWhole) this.#failures = 0;
+      this.#health.reset();
+      return pauseMs;
     } catch (error) {
       if (!this.#closed) this.#health.failed(error, startedAt);
-      // There is no backoff: a round also finds the keys that reads must hide, and these must not be read after their end.
-      return PAUSE_MS;
+      return this.#backOff();
     }
   }
 
-  /** Looks up all that is due soon, so that nobody reads it after its end. */
-  async #find(): Promise<void> {
-    let { start, end } = dueAt(this.#options.now() + AHEAD_MS);
-    for (let isMore = true; isMore && this.due.size < KNOWN_MOST && !this.#closed; ) {
-      const page = await this.#look({ start, end }, PAGE, "committed");
-      this.due.add(page.due);
-      isMore = page.next !== undefined;
-      start = page.next;
-    }
+  #backOff(): Millis {
+    this.#failures += 1;
+    const delayMs = backoffMs(BACKOFF, this.#failures);
+    this.#retryAt = performance.now() + delayMs;
+    return delayMs;
   }
 
-  /** How long until the next key expires. The read is linearizable, since one replica may lack a put. */
-  async #restMs(): Promise<Millis> {
-    const [next] = (await this.#look(EXPIRIES, 1, "linearizable")).due;
-    if (!next) return LONGEST_PAUSE_MS;
-    return Math.min(Math.max(next.at - this.#options.now() - AHEAD_MS / 2, PAUSE_MS), LONGEST_PAUSE_MS);
-  }
-
-  async #look(
-    range: KeyRange,
-    limit: number,
-    consistency: ReadQuestion["consistency"],
-  ): Promise<{ due: Due[]; next: Key | undefined }> {
-    const ranges = [{ range, limit, reverse: false }];
-    const question = { keys: [], ranges, consistency, replica: undefined, deadlineMs: WITHIN_MS };
-    const [page] = (await this.#options.ask(question)).pages;
-    const entries = page?.entries ?? [];
-    const last = page?.more ? entries.at(-1)?.key : undefined;
-    const due = entries.map(({ key, stored }) => ({ ...expiryIn(key), version: stored.version }));
-    return { due, next: last === undefined ? undefined : afterKey(last) };
-  }
-
-  /** Tries again when a removal aborts: it may have met one of many keys, which then aborts for another key. */
-  async #insist(due: readonly Due[], withinMs: Millis): Promise<void> {
-    const until = performance.now() + withinMs;
-    while (!(await this.#removeAll(due.filter((one) => this.due.has(one)))) && performance.now() < until) {
-      await sleep(LOOK_MS);
-    }
-  }
-
-  /** Removes any number of expiries. Those of one key lock it, so they go one transaction after the other. */
-  async #removeAll(due: Due[]): Promise<boolean> {
-    let isWhole = true;
-    const work = async () => {
-      while (due.length > 0 && !this.#closed) {
-        let end = TOGETHER;
-        while (end < due.length && due[end]?.key === due[end - 1]?.key) end += 1;
-        const share = due.splice(0, end);
-        while (share.length > 0 && !this.#closed) isWhole = (await this.#remove(share.splice(0, TOGETHER))) && isWhole;
+  /** Removes the keys that are due. Resolves with false if all its removals met locked keys. Throws any other failure. */
+  async #removeDue(): Promise<boolean> {
+    const { end } = dueAt(this.#options.clock.now());
+    let [limit, aborts, commits] = [PORTION, 0, 0];
+    while (!this.#closed && aborts < ABORTS_MOST) {
+      const due = await this.#first({ start: this.#cursor, end }, limit, "committed");
+      const last = due.at(-1);
+      if (!last) {
+        this.#cursor = EXPIRIES.start;
+        break;
       }
-    };
-    await Promise.all(Array.from({ length: AT_A_TIME }, work));
-    return isWhole;
+      const isRemoved = await this.#remove(due);
+      if (isRemoved || due.length === 1) this.#cursor = afterKey(expiryKey(last.at, last.key));
+      limit = isRemoved ? Math.min(PORTION, 2 * limit) : Math.ceil(due.length / 2);
+      if (isRemoved) commits += 1;
+      else aborts += 1;
+    }
+    return commits > 0 || aborts === 0;
   }
 
-  /** Removes these keys. False when some are still there; a locked key does not keep the others for long. */
-  async #remove(due: readonly Due[]): Promise<boolean> {
-    // Puts of a key that end in the same millisecond share a row.
-    const rows = new Map(due.map(({ key, at }) => [expiryKey(at, key), { op: "expire", key, at } as const]));
+  /** Resolves with false if a smaller portion may succeed: a key is locked, or the disk has room only for a small transaction. */
+  async #remove(operations: Expire[]): Promise<boolean> {
+    const id = removalId(newId());
     const result = await this.#options.run({
+      id,
       protocol: undefined,
-      operations: [...rows.values()],
+      operations,
       checks: [],
-      deadlineMs: WITHIN_MS,
+      deadlineMs: DEADLINE_MS,
     });
-    const { outcome } = result;
-    if (outcome === "committed") this.due.remove(due);
-    else if (ERRORS[result.why.code].kind !== "conflict") this.#refusal = AyesError.ofResult(result);
-    const keys = [...new Set(due.map(({ key }) => key))];
-    if (outcome === "committed" || keys.length === 1) return outcome === "committed";
-    const middle = due.findIndex(({ key }) => key === keys[Math.ceil(keys.length / 2)]);
-    const halves = [due.slice(0, middle), due.slice(middle)];
-    return !(await Promise.all(halves.map((half) => this.#remove(half)))).includes(false);
+    if (result.outcome === "committed") return true;
+    const { code } = result.why;
+    if (code === "conflict" || (code === "disk-full" && operations.length > 1)) return false;
+    throw AyesError.ofResult(result);
   }
+
+  /** The time until the next key expires. The read is linearizable, because one replica may lack a put. */
+  async #pauseMs(): Promise<Millis> {
+    const { clock } = this.#options;
+    const date = clock.now();
+    const [next] = await this.#first(EXPIRIES, 1, "linearizable");
+    const restMs = (next?.at ?? Number.POSITIVE_INFINITY) - date;
+    // The clock is released only in a second round, when the other replicas have applied the last removal too.
+    if (restMs > 0 && this.#emptyAt === date) clock.release(date);
+    this.#emptyAt = restMs > 0 ? date : undefined;
+    return clock.now() > Date.now() ? PAUSE_MS : pauseFor(restMs);
+  }
+
+  async #first(range: KeyRange, limit: number, consistency: ReadQuestion["consistency"]): Promise<Expire[]> {
+    const ranges = [{ range, limit, reverse: false }];
+    const question = { keys: [], ranges, consistency, replica: undefined, deadlineMs: DEADLINE_MS };
+    const [page] = (await this.#options.ask(question)).pages;
+    return (page?.entries ?? []).map(({ key }) => expiryIn(key));
+  }
+}
+
+function pauseFor(restMs: Millis): Millis {
+  return Math.min(Math.max(restMs, PAUSE_MS), LONGEST_PAUSE_MS);
 }

@@ -6,11 +6,12 @@ import { ALWAYS } from "../../../../actors/validator.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
-import type { Heading, Standpoint, StoredRow } from "../../../api/cluster/recording.js";
+import { type Heading, type Standpoint, type StoredRow, storedRowOf } from "../../../api/cluster/recording.js";
 import { released } from "../../../nodes/instrumentation/journal.js";
 import { replayAnswers } from "../../../nodes/instrumentation/recorded-world.js";
 import { ROUTER } from "../../../nodes/node-spec.js";
 import { worldOf } from "../../../nodes/state/world.js";
+import { compact } from "../../../support/defined-properties.js";
 import { textOf } from "../tracing/recording-format.js";
 import { comparableText, upgraded } from "./comparison.js";
 
@@ -39,7 +40,7 @@ export class RecordedLife {
     this.epoch = epoch;
     this.#turn = turn;
     this.#lazy = [...lazy];
-    const writes = rows.map(([key, value, version]) => ({ key, value, version }));
+    const writes = rows.map(([key, value, version, expiresAt]) => ({ key, value, version, ...compact({ expiresAt }) }));
     this.#storage.commit({ records, writes, reach });
     const { members = { nodes: [...new Set([...coordinators, ...replicas])], replicas } } = begun;
     const founders = membership === "up-set" ? members.replicas : undefined;
@@ -102,7 +103,7 @@ export class RecordedLife {
 }
 
 function contentsOf(storage: MemoryStorage): Contents {
-  const rows = storage.scan({}, EVERYTHING).map(({ key, stored }): StoredRow => [key, stored.value, stored.version]);
+  const rows = storage.scan({}, EVERYTHING).map(storedRowOf);
   return { records: [...storage.replay()], rows };
 }
 

@@ -5,6 +5,7 @@ import { PausableClock, SystemClock } from "../../../nodes/clock.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
 import { PortTransport } from "../../../nodes/transport/transport.js";
 import { HotKeys } from "../../hot-keys.js";
+import { ExpiryClock } from "../expiry/clock.js";
 import { Feed } from "../reads/change-feed.js";
 import { Sharing } from "../reads/sharing.js";
 import { Router } from "../routing/router.js";
@@ -14,6 +15,7 @@ export const READER = "reader";
 
 export class OwnReads {
   readonly ports = new PortTransport((envelope) => this.router.receive(envelope));
+  readonly expiryClock = new ExpiryClock();
   readonly router: Router;
   readonly sharing: Sharing;
   readonly #feed: Feed;
@@ -23,8 +25,8 @@ export class OwnReads {
     const shape = { cluster, coordinators: [], replicas: [self], membership: "all" } as const;
     const clock = new PausableClock(new SystemClock());
     const links = { address: READER, epoch: Date.now(), transport: this.ports };
-    this.router = new Router({ ...shape, ...links, clock, hotKeys: new HotKeys() });
-    this.sharing = new Sharing(cluster, (question) => this.router.read(question));
+    this.router = new Router({ ...shape, ...links, clock, expiryClock: this.expiryClock, hotKeys: new HotKeys() });
+    this.sharing = new Sharing(cluster, (question) => this.router.read(question), this.expiryClock);
     this.#feed = new Feed(shape, this.router);
     this.calls = {
       snapshot: async (query, options) => this.sharing.snapshot(query, options),

@@ -10,17 +10,20 @@ import type { Host } from "../../../nodes/hosts/host.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { checkPrefix } from "../../../validation/keys.js";
 import { checkLimit, checkNode } from "../../../validation/requests.js";
+import type { ExpiryClock } from "../expiry/clock.js";
 
 export class Inspection {
   readonly #supervisor: Supervisor;
   readonly #replicas: readonly NodeId[];
   readonly #requireOpen: () => void;
+  readonly #clock: ExpiryClock;
 
   /** `requireOpen` throws after the cluster was closed. */
-  constructor(supervisor: Supervisor, replicas: readonly NodeId[], requireOpen: () => void) {
+  constructor(supervisor: Supervisor, replicas: readonly NodeId[], requireOpen: () => void, clock: ExpiryClock) {
     this.#supervisor = supervisor;
     this.#replicas = replicas;
     this.#requireOpen = requireOpen;
+    this.#clock = clock;
   }
 
   /** Lists keys of one replica. */
@@ -30,7 +33,8 @@ export class Inspection {
     const most = checkLimit(limit);
     const [replica] = this.#upReplicas();
     if (replica === undefined) throw new AyesError("unavailable", "no replica is up");
-    const keys = await this.#up(replica).control.call((control) => control.keys(start, most));
+    const date = this.#clock.now();
+    const keys = await this.#up(replica).control.call((control) => control.keys(start, most, date));
     return keys.map(shownKey);
   }
 

@@ -20,16 +20,21 @@
  * A replica that does not serve any more must not be read where the others go on without it. Its signals say so before
  * the supervisor reports its death to them, and the look ends with whether it still serves. Then in 4 all still
  * wait for its promise. A replica that comes back has new signals, with the counts of its promises, before it serves.
+ *
+ * Only the replica itself finds a key expired, because it has to refuse the transactions that still rest on that key (EXP4). So a
+ * look that meets an expired key gives no answer.
  */
 
 import { type Seen, see } from "../../../../actors/readers.js";
-import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
+import type { Entry, Key, NodeId, Position, Stored } from "../../../../actors/transaction.js";
 import { SnapshotOvertaken } from "../../../../storage/lmdb/page-reader.js";
 import { StoreReader } from "../../../../storage/reader.js";
 import { placeOf, Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
+import { dateIn } from "../expiry/clock.js";
 
-export type Readable = { node: NodeId; folder: string; signals: SharedArrayBuffer };
+/** `clock` is the shared memory of the `ExpiryClock`. */
+export type Readable = { node: NodeId; folder: string; signals: SharedArrayBuffer; clock: BigInt64Array };
 
 type Looked = Seen & { waited: boolean; position: Position };
 
@@ -44,16 +49,28 @@ export class ReplicaView {
   readonly #signals: Signals;
   #reader: StoreReader | undefined;
   readonly #sight = {
-    read: (key: Key) => this.#reader?.get(key),
-    scan: (...asked: Parameters<StoreReader["scan"]>) => this.#reader?.scan(...asked) ?? [],
+    read: (key: Key): Stored | undefined => {
+      const stored = this.#reader?.get(key);
+      if (stored) this.#note(stored);
+      return stored;
+    },
+    scan: (...asked: Parameters<StoreReader["scan"]>): Entry[] => {
+      const entries = this.#reader?.scan(...asked) ?? [];
+      for (const { stored } of entries) this.#note(stored);
+      return entries;
+    },
   };
+  readonly #clock: BigInt64Array;
+  /** The earliest expiry among the keys of the current look. */
+  #soonest: number | undefined;
   /** The count of changes that the reader's moment contains. */
   #changes: number | undefined;
   /** All commits up to here are in that moment; later ones come behind it. */
   #position: Position = 0;
   #resting: NodeJS.Timeout | undefined;
 
-  constructor({ node, folder, signals }: Readable) {
+  constructor({ node, folder, signals, clock }: Readable) {
+    this.#clock = clock;
     this.node = node;
     this.#folder = folder;
     this.#signals = new Signals(signals);
@@ -82,13 +99,25 @@ export class ReplicaView {
       // A concluded key is free when its data is on disk. Until then the replica itself shows it, also to those that would
       // not wait for a decision. Ranges that they read may be some milliseconds behind.
       if ((isLinearizable || !question.ranges) && !isFree()) return undefined;
-      if (!this.#renew(changes)) return undefined;
-      const seen: Seen = see(question, this.#sight);
-      if (isLinearizable && !isFree()) return undefined;
+      const seen = this.#see(question, changes);
+      if (!seen || (isLinearizable && !isFree())) return undefined;
       if (isLinearizable && this.#signals.changes !== changes) continue;
       return this.isServing ? lookedAt(seen, this.#position) : undefined;
     }
     return undefined;
+  }
+
+  /** Undefined if the reader has not caught up, or if a key has expired. */
+  #see(question: ReadQuestion, changes: number): Seen | undefined {
+    if (!this.#renew(changes)) return undefined;
+    this.#soonest = undefined;
+    const seen = see(question, this.#sight);
+    if (this.#soonest === undefined) return seen;
+    return this.#soonest > Math.max(dateIn(this.#clock), this.#signals.expiredUpTo) ? seen : undefined;
+  }
+
+  #note({ expiresAt }: Stored): void {
+    if (expiresAt !== undefined) this.#soonest = Math.min(expiresAt, this.#soonest ?? expiresAt);
   }
 
   close(): void {

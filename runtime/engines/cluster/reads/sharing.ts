@@ -16,6 +16,7 @@ import { Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkReadOptions } from "../../../validation/requests.js";
+import type { ExpiryClock } from "../expiry/clock.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
 
@@ -32,11 +33,12 @@ export class Sharing {
   readonly #ask: (question: ReadQuestion) => Promise<ReadAnswer>;
   /** The reads of the main thread itself. */
   readonly #reads: DirectReads;
-  readonly #directory = new ReadableReplicas();
+  readonly #directory: ReadableReplicas;
   readonly #ports = new Set<MessagePort>();
   #isClosed = false;
 
-  constructor(cluster: string, ask: (question: ReadQuestion) => Promise<ReadAnswer>) {
+  constructor(cluster: string, ask: (question: ReadQuestion) => Promise<ReadAnswer>, clock: ExpiryClock) {
+    this.#directory = new ReadableReplicas(clock);
     this.#cluster = cluster;
     this.#ask = ask;
     this.#reads = new DirectReads(cluster);
@@ -123,6 +125,11 @@ export type ReplicaListener = {
 export class ReadableReplicas {
   readonly #audiences = new Set<ReplicaListener>();
   readonly #readables = new Map<NodeId, Readable>();
+  readonly #clock: ExpiryClock;
+
+  constructor(clock: ExpiryClock) {
+    this.#clock = clock;
+  }
 
   /**
    * Starts nodes as `start` does, and gives replicas signals. Those of a dead replica say so before its exit is
@@ -139,7 +146,7 @@ export class ReadableReplicas {
         {
           ...events,
           ready: (epoch) => {
-            this.#add({ node, folder, signals: shared });
+            this.#add({ node, folder, signals: shared, clock: this.#clock.shared });
             events.ready(epoch);
           },
           exit: (exit) => {

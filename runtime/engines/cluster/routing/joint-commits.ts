@@ -19,7 +19,7 @@ export type AskTerms = Omit<Ask, "kind" | "request" | "txn" | "protocol">;
 /** `isUnseen`: the coordinator of its id does not know it, and has not forgotten it. */
 export type Joinable = Demand & { isUnseen?: true };
 
-type Ground<Of> = Pick<RouterOptions, "replicas" | "register" | "membership"> & {
+type Ground<Of> = Pick<RouterOptions, "replicas" | "register" | "membership" | "expiryClock"> & {
   clock: Pick<Clock, "now">;
   counter: VoteCounter;
   homeOf(txn: TxnId): NodeId;
@@ -92,6 +92,7 @@ function commit<Of extends Joinable>(
   const { counter, homeOf } = ground;
   const txn = newId();
   const joint = jointOf(txn, asked, Math.min(...asked.map(({ deadlineMs }) => deadlineMs)));
+  joint.date = ground.expiryClock.now();
   return new Promise((resolve) => {
     counter.run(joint, homeOf(txn), (end) => {
       if (!end) for (const part of asked) unsettled.set(part.txn, txn);

@@ -30,6 +30,7 @@ import { DiskLag } from "../../../nodes/state/slow-disks.js";
 import type { Transport } from "../../../nodes/transport/transport.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import type { HotKeys } from "../../hot-keys.js";
+import type { ExpiryClock } from "../expiry/clock.js";
 import { AdditionLine } from "../key-queues/additions.js";
 import { Coordinators } from "./coordinators.js";
 import { type AskTerms, type Joinable, jointCommits } from "./joint-commits.js";
@@ -50,6 +51,8 @@ export type RouterOptions = {
   register?: true;
   transport: Transport;
   clock: Clock;
+  /** EXP3. Gives every transaction and every read its date. */
+  expiryClock: Pick<ExpiryClock, "now" | "advanceTo">;
   hotKeys: HotKeys;
   /** Messages that are no answers: questions about a vote, or about the decision of a store. */
   hear?(body: Message, node: NodeId): void;
@@ -132,6 +135,7 @@ export class Router {
   #begin(posed: Posed): Promise<Result> {
     const { mayCount: _, isUnseen: __, ...question } = posed;
     const { txn, protocol } = question;
+    question.date = this.#options.expiryClock.now();
     if (question.decider !== undefined) return this.#promise(question);
     const isShort = this.#needsNoCoordinator(posed);
     const only = isShort && this.#options.replicas.length === 1 ? this.#options.replicas[0] : undefined;
@@ -208,8 +212,10 @@ export class Router {
    * counts.
    */
   async read({ replica: named, ...read }: ReadQuestion): Promise<ReadAnswer> {
-    const [answer, replica] = await this.#replicas.ask(named, { kind: "read", ...read }).catch(refuse);
+    const date = this.#options.expiryClock.now();
+    const [answer, replica] = await this.#replicas.ask(named, { kind: "read", date, ...read }).catch(refuse);
     const values = answer as Values;
+    this.#options.expiryClock.advanceTo(values.expiredUpTo ?? 0);
     const asked = { operations: [], checks: read.held ?? [] };
     if (values.changed) this.#options.hotKeys.note(asked, values.changed.key);
     return readOf(values, replica);

@@ -23,6 +23,8 @@ export type Beginning = {
   /** The program that wrote it. */
   version: string;
   takenAt: number;
+  /** The date by the `ExpiryClock`. Backups of 0.2.0 and earlier have none, and have their expiries only in the rows of the index. */
+  date?: number;
   shape: Shape;
   /** The highest position and incarnation in the cluster. */
   clock: Position;

@@ -5,6 +5,7 @@ import type { Shape } from "../../../../api/cluster/shape.js";
 import { Semaphore } from "../../../../async/semaphore.js";
 import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
 import type { Examiners } from "../../examiner/examiner.js";
+import type { ExpiryClock } from "../../expiry/clock.js";
 import { waitUntilServing } from "../../status/serving-replicas.js";
 import type { Tasks } from "../../tasks.js";
 import { compactNode, oneByOne } from "../compaction.js";
@@ -18,6 +19,7 @@ export type BackupServiceOptions = {
   supervisor: Supervisor;
   examiners: Examiners;
   tasks: Tasks;
+  expiryClock: ExpiryClock;
   /** Throws when the cluster is closed. */
   checkOpen(): void;
 };

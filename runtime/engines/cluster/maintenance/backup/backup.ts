@@ -10,20 +10,23 @@ import { AyesError } from "../../../../api/errors.js";
 import type { Content } from "../../../../encoding/file-contents.js";
 import { FOLDER_ROWS } from "../../../../participants/folder/row.js";
 import { VERSION } from "../../../../support/version.js";
+import type { ExpiryClock } from "../../expiry/clock.js";
 import { FolderKeeper } from "../../files/keeper.js";
 import { VerifiedContent } from "../../files/verified.js";
 import { readRules } from "../../validators/validators.js";
 import { BACKUP_FORMAT, type BackupEntry, type Beginning } from "./backup-format.js";
 import { type Moment, type MomentParts, takeMoment } from "./cluster-snapshot.js";
 
-export type BackupParts = MomentParts & { folder: string; task: Task };
+export type BackupParts = MomentParts & { folder: string; task: Task; expiryClock: ExpiryClock };
 
 export async function* backupOf(parts: BackupParts): AsyncGenerator<BackupEntry> {
+  // A later date could hide a key whose time to live was extended after the moment.
+  const date = parts.expiryClock.now();
   const moment = await takeMoment(parts);
   try {
     const { examiner, size, committed } = moment;
     parts.task.of = size;
-    yield beginningOf(moment, parts);
+    yield { ...beginningOf(moment, parts), date };
     const contents = new Map<string, Content>();
     let rows = 0;
     for (let page = await examiner.settled(committed); page; page = await examiner.settled(committed)) {

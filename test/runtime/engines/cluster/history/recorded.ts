@@ -1,6 +1,5 @@
 /** A recording in memory, a run to record, and the same run again. */
 
-import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { type Difference, type NodeReport, Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
@@ -52,6 +51,7 @@ export async function work(
   await cluster.put(`${name}/soon`, 1, { ttlMs: 20 });
   await cluster.scan({ prefix: `${name}/` });
   await cluster.transaction(async (it) => it.put(`${name}/sum`, (await it.scan({ prefix: name })).entries.length));
-  await until("it has expired and was removed", async () => !(await cluster.keys()).includes(`${name}/soon`));
-  await watch.return();
+  for await (const { changes } of watch) {
+    if (changes.some(({ key, value }) => key === `${name}/soon` && value === undefined)) break;
+  }
 }

@@ -12,7 +12,11 @@ const turnOf = (record: LogRecord, ...keys: string[]) => {
 t.test("a key is free, and a position reached, when its data is on disk", async (t) => {
   const signals = new Signals();
   const writer = new SignalWriter(signals);
-  const at = (frontier: number) => ({ serves: true, positions: { clock: frontier, begin: 0, frontier } });
+  const at = (frontier: number) => ({
+    serves: true,
+    expiredUpTo: 0,
+    positions: { clock: frontier, begin: 0, frontier },
+  });
   const isFree = () => signals.areFree([placeOf("k")]);
   writer.after(false, 1, at(1));
   writer.before(turnOf(prepared("t1")));
@@ -32,7 +36,7 @@ t.test(
   async (t) => {
     const signals = new Signals();
     const writer = new SignalWriter(signals);
-    const at = { serves: true, positions: { clock: 1, begin: 0, frontier: 1 } };
+    const at = { serves: true, expiredUpTo: 0, positions: { clock: 1, begin: 0, frontier: 1 } };
     writer.before(turnOf(concluded("t1"), "k"));
     t.notOk(signals.areFree([placeOf("k")]));
     t.equal(signals.changes, 0);

@@ -24,6 +24,7 @@ t.test("a part that is sent again begins only when the whole is settled", async 
   });
   const commits = jointCommits({
     ...{ replicas, clock, counter, membership: "all" as const, homeOf: () => "c1", needsNoCoordinator: () => true },
+    expiryClock: { now: () => 0, advanceTo: () => undefined },
     resultOf: ({ txn }, node) => ({ outcome: "unknown", txn, why: { code: "timeout", node } }),
     begin: async ({ txn }) => {
       said.push(`begin ${txn}`);

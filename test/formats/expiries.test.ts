@@ -1,0 +1,84 @@
+/** The keys in a folder and a backup of 0.2.0, which kept an expiry apart from its value, expire when they should. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expiryIn, isExpiry } from "../../actors/data/expiry.js";
+import { type Cluster, open } from "../../runtime/client.js";
+import { readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { openEnvironment, transact } from "../../storage/lmdb/environment.js";
+import { ExpiryMigration } from "../../storage/lmdb/expiry-migration.js";
+import { exportOf, setDate } from "../runtime/engines/cluster/expiry/dates.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
+import { BULK, LATER, SOON } from "./expiries.js";
+import { FORMATS, unpack } from "./golden.js";
+
+const BACKUP = join(FORMATS, "0.2.0", "expiries.ayes");
+type Expiries = Record<string, number | undefined>;
+
+const SETTLED = { "k/extended": LATER, "k/kept": undefined, "k/plain": SOON, "k/shortened": SOON };
+const IN_BACKUP: Expiries = { ...SETTLED, "k/late-extended": SOON, "k/late-kept": SOON };
+const IN_FOLDER: Expiries = { ...SETTLED, "k/late": SOON, "k/late-extended": LATER, "k/late-kept": undefined };
+
+const withoutBulk = (all: Expiries): Expiries =>
+  Object.fromEntries(Object.entries(all).filter(([key]) => key.startsWith("k/")));
+
+async function expectExpiries(t: Test, cluster: Cluster, expected: Expiries): Promise<void> {
+  t.match(await cluster.verify(), { whole: true, differences: [] });
+  t.same(withoutBulk(await exportOf(cluster.backup())), expected);
+  const indexed: string[] = [];
+  for await (const entry of readBackup(cluster.backup())) {
+    const keys = entry.kind === "rows" ? entry.rows.map(({ key }) => Buffer.from(key).toString()) : [];
+    indexed.push(...keys.filter(isExpiry).map((row) => expiryIn(row).key));
+  }
+  const lasting = (date: number): string[] =>
+    Object.keys(expected)
+      .filter((key) => (expected[key] ?? Infinity) > date)
+      .sort();
+  t.equal(indexed.length, BULK + Object.keys(expected).length - lasting(LATER).length, "no stale row is left");
+  // No removal can commit now, so only the migrated values can hide the keys.
+  await cluster.crash("c1", { restart: false });
+  for (const date of [SOON - 1, SOON, LATER]) {
+    setDate(t, date);
+    for (const replica of ["n1", "n2"]) {
+      const { entries } = await cluster.scan({ prefix: "k/" }, { replica });
+      t.same(
+        entries.map(({ key }) => key),
+        lasting(date),
+      );
+      t.equal(await cluster.count("b/", { replica }), date < SOON ? BULK : 0);
+    }
+  }
+}
+
+for (const isInterrupted of [false, true]) {
+  t.test(
+    `a folder with a transaction that one replica has missed${isInterrupted ? ", after half a migration" : ""}`,
+    async (t) => {
+      const data = temporaryFolder(t);
+      unpack(join(FORMATS, "0.2.0", "expiries.json.gz"), data);
+      if (isInterrupted) {
+        const folder = join(data, "nodes", "n1");
+        const tables = openEnvironment(folder, "write");
+        transact(tables, () => t.equal(new ExpiryMigration(folder, tables).step(), false));
+        await tables.root.close();
+      }
+      await using cluster = await open({ data, chaos: true });
+      t.equal((await cluster.get("k/late", { replica: "n2", deadlineMs: 60_000 })).value, 1);
+      t.match(readFileSync(join(data, "nodes", "n2", "node.json"), "utf8"), /"format":4/, "0.2.0 refuses the folder");
+      await expectExpiries(t, cluster, IN_FOLDER);
+    },
+  );
+}
+
+t.test("a backup", async (t) => {
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    yield readFileSync(BACKUP);
+  }
+  t.same(withoutBulk(await exportOf(bytes())), IN_BACKUP, "its export has the expiry of each last write");
+  const data = join(temporaryFolder(t), "restored");
+  await restore(BACKUP, data, {}, { what: "restore", done: 0, of: 0 });
+  await using cluster = await open({ data, chaos: true });
+  await expectExpiries(t, cluster, IN_BACKUP);
+});
