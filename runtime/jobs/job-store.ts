@@ -358,7 +358,7 @@ export type QueueStats = QueueStatus &
     blocked?: { count: number; groups: number; oldestMs: number; by: string };
   };
 
-/** Describes the jobs that were completed in the last five minutes, from the newest 1,000 that are still kept. */
+/** Describes the jobs that were completed in the last five minutes and are still kept. The medians are of the newest 1,000. */
 export type RecentJobs = {
   donePerMinute: number;
   /** The median time from being due to the start of the last attempt. Absent if no job was completed. */

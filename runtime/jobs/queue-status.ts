@@ -23,14 +23,28 @@ export const NO_STATS: Omit<QueueStats, "queue"> = {
 /** A done job. `ageMs` is the time since it finished. */
 export type DoneSample = { ageMs: number; keepMs: number; waitMs: number; runMs: number };
 
-export function recentOf(newest: readonly DoneSample[], sampleSize: number): RecentJobs {
-  // Jobs that are older than their `keepMs` have been deleted, so the rate is that of a shorter time.
-  const keptMs = Math.min(RECENT_MS, Math.max(0, ...newest.map(({ keepMs }) => keepMs)));
-  const recent = newest.filter(({ ageMs }) => ageMs < keptMs);
+/** Jobs that are older than their `keepMs` have been deleted, so the period can be shorter than `RECENT_MS`. */
+export function periodOf(newest: readonly DoneSample[]): number {
+  return Math.min(RECENT_MS, keepMsOf(newest));
+}
+
+export function keepMsOf(newest: readonly DoneSample[]): number {
+  return Math.max(0, ...newest.map(({ keepMs }) => keepMs));
+}
+
+/** Whether the period can have more done jobs than the sample. The job store must then count them. */
+export function isPartial(newest: readonly DoneSample[], sampleSize: number): boolean {
+  const periodMs = periodOf(newest);
+  return newest.length >= sampleSize && newest.every(({ ageMs }) => ageMs < periodMs);
+}
+
+/** `counted` is the number of done jobs in the period, if the sample is partial. */
+export function recentOf(newest: readonly DoneSample[], counted = 0): RecentJobs {
+  const periodMs = periodOf(newest);
+  const recent = newest.filter(({ ageMs }) => ageMs < periodMs);
   if (recent.length === 0) return { donePerMinute: 0 };
-  const windowMs = recent.length < sampleSize ? keptMs : Math.max(1, ...recent.map(({ ageMs }) => ageMs));
   return {
-    donePerMinute: (recent.length * 60_000) / windowMs,
+    donePerMinute: (Math.max(counted, recent.length) * 60_000) / periodMs,
     waitMs: medianOf(recent.map(({ waitMs }) => waitMs)),
     runMs: medianOf(recent.map(({ runMs }) => runMs)),
   };

@@ -1,9 +1,20 @@
 /** The statistics of the queues that are stored as keys. Unlike `jobCounts`, it reads a limited number of rows of each queue. */
 
+import { LIMITS } from "../../api/limits.js";
+import type { Snapshot, SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { KeyAccess, QueueStats } from "../job-store.js";
 import { entriesOf } from "../key-requests.js";
-import { type DoneSample, NO_STATUS, RECENT_MS, recentOf, sampleSizeFor, sortedByQueue } from "../queue-status.js";
+import {
+  type DoneSample,
+  isPartial,
+  NO_STATUS,
+  periodOf,
+  RECENT_MS,
+  recentOf,
+  sampleSizeFor,
+  sortedByQueue,
+} from "../queue-status.js";
 import { CONCURRENCY, type Counting, laterJobs, queuesUnder, splitWaiting, statusOf } from "./counts.js";
 import type { FinishedRow } from "./history.js";
 import { blockedJobs, take } from "./inspection.js";
@@ -28,7 +39,8 @@ export async function queueStats(keys: Counting): Promise<QueueStats[]> {
       ? await statusOf(keys, queue)
       : { status: { queue, ...NO_STATUS }, isAllReady: true };
     const later = isAllReady || status.waiting === 0 ? undefined : await laterJobs(keys, queue, MAX_ROWS);
-    const recent = recentOf(withDone.has(queue) ? await samplesOf(keys, queue, size) : [], size);
+    const sample = withDone.has(queue) ? await samplesOf(keys, queue, size) : [];
+    const recent = recentOf(sample, isPartial(sample, size) ? await countRecent(keys, queue, periodOf(sample)) : 0);
     const blocked = status.failed > 0 && !isAllReady && (await blockedOf(keys, queue));
     stats.push({ ...status, ...splitWaiting(status.waiting, later), recent, ...(blocked && { blocked }) });
   });
@@ -73,6 +85,25 @@ async function samplesOf(keys: Counting, queue: string, size: number): Promise<D
     if (samples.push(sampleOf(value)) === size) break;
   }
   return samples;
+}
+
+/** The records are nearly in the order in which their jobs finished, so only a few of them are read to find where the period begins. */
+async function countRecent(keys: Counting, queue: string, periodMs: number): Promise<number> {
+  let count = 0;
+  for (let scan: SnapshotScan | undefined = { prefix: allOf("done", queue), reverse: true }; scan; ) {
+    const { pages }: Snapshot = await keys.snapshot({ scans: [{ ...scan, limit: LIMITS.pageEntries, values: false }] });
+    const names = (pages[0]?.entries ?? []).map(({ key }) => key);
+    let [recent, old] = [0, names.length];
+    // The last record is tried first, because most pages of a busy queue are recent as a whole.
+    for (let index = old - 1; recent < old; index = (recent + old) >> 1) {
+      const [entry] = (await keys.snapshot({ keys: names.slice(index, index + 1) })).entries;
+      if (entry?.value !== undefined && sampleOf(entry.value as FinishedRow).ageMs < periodMs) recent = index + 1;
+      else old = index;
+    }
+    count += recent;
+    scan = recent === names.length ? pages[0]?.next : undefined;
+  }
+  return count;
 }
 
 function sampleOf({ row: { sentAt, dueAt = 0, startedAt = sentAt }, finishedAt, keptUntil }: FinishedRow): DoneSample {

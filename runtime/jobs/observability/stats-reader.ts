@@ -4,9 +4,9 @@ import type { Store } from "../../api/store.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import type { QueueStats } from "../job-store.js";
 import { pausedQueues } from "../pausing.js";
-import { NO_STATS, sortedByQueue, withSchedules } from "../queue-status.js";
+import { NO_STATS, RECENT_MS, sortedByQueue, withSchedules } from "../queue-status.js";
 
-/** With fewer unfinished jobs and fewer queues than this, each call counts them again. */
+/** With fewer unfinished or recent jobs and fewer queues than this, each call counts them again. */
 const MANY_JOBS = 50_000;
 const MANY_QUEUES = 500;
 /** Otherwise a result is reused for this many times as long as it took, so that counting keeps a connection busy for 2% of the time. */
@@ -46,9 +46,13 @@ export class StatsReader {
     const startedAt = performance.now();
     this.#last = await withSchedules(this.#count(), this.#keys, NO_STATS);
     const now = performance.now();
-    const jobs = this.#last.reduce((sum, { waiting, running, failed }) => sum + waiting + running + failed, 0);
+    const jobs = this.#last.reduce((sum, stats) => sum + countedIn(stats), 0);
     if ((jobs >= MANY_JOBS || this.#last.length >= MANY_QUEUES) && startedAt > this.#changedAt)
       this.#validUntil = now + Math.min(MAX_REST_MS, (now - startedAt) * REST_FACTOR);
     return this.#last;
   }
+}
+
+function countedIn({ waiting, running, failed, recent }: QueueStats): number {
+  return waiting + running + failed + (recent.donePerMinute * RECENT_MS) / 60_000;
 }

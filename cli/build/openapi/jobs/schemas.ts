@@ -137,5 +137,5 @@ export const QueueOverview = QueueStatus.extend({
       waitMs: z.number().optional().describe("The median time from being due to the start of the last attempt."),
       runMs: z.number().optional().describe("The median duration of the last attempt."),
     })
-    .describe("The jobs that were completed in the last five minutes, from the newest 1,000 that are still kept."),
+    .describe("The jobs that were completed in the last five minutes. The medians are of the newest 1,000."),
 });

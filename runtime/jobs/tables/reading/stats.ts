@@ -7,7 +7,17 @@ import type { Script } from "../../../participants/database/jobs/script.js";
 import { columns, groupBy, inStage, type Sql } from "../../../participants/database/jobs/sql.js";
 import type { QueueStats } from "../../job-store.js";
 import { chunksOf } from "../../key-requests.js";
-import { type DoneSample, NO_STATS, RECENT_MS, recentOf, sampleSizeFor, sortedByQueue } from "../../queue-status.js";
+import {
+  type DoneSample,
+  isPartial,
+  keepMsOf,
+  NO_STATS,
+  periodOf,
+  RECENT_MS,
+  recentOf,
+  sampleSizeFor,
+  sortedByQueue,
+} from "../../queue-status.js";
 import { kindOf } from "./summaries.js";
 
 const READY_SINCE = q`case when due_at > sent_at then due_at else sent_at end`;
@@ -46,7 +56,11 @@ export function* gatheringStats(sql: Sql): Script<QueueStats[]> {
   const size = sampleSizeFor(active.length);
   for (const some of chunksOf(active, QUEUES_PER_SAMPLE)) {
     const samples = groupBy(yield sql.onPrimary(samplesIn(sql, some, size)), ([queue]) => String(queue));
-    for (const [queue, rows] of samples) statsOf(queue).recent = recentOf(rows.map(sampleIn), size);
+    for (const [queue, rows] of samples) {
+      const sample = rows.map(sampleIn);
+      const counted = isPartial(sample, size) ? yield sql.onPrimary(recentCountIn(sql, queue, sample)) : [];
+      statsOf(queue).recent = recentOf(sample, Number(counted[0]?.[0] ?? 0));
+    }
   }
   return sortedByQueue(queues.values());
 }
@@ -107,6 +121,13 @@ function samplesIn(sql: Sql, queues: readonly string[], size: number): Fragment 
     return q`select * from (select queue, sent_at, due_at, started_at, finished_at, kept_until ${newest}) s`;
   });
   return q`select ${selected} from (${listOf(parts, " union all ")}) samples where ${ageMs} < ${RECENT_MS}`;
+}
+
+/** Done jobs are indexed by the end of their retention, so the jobs of the period are one range of the index. */
+function recentCountIn(sql: Sql, queue: string, sample: readonly DoneSample[]): Fragment {
+  const keptLongerMs = sql.value(keepMsOf(sample) - periodOf(sample));
+  const recent = q`${inStage(sql, STAGE.done, queue)} and sort_rank = 0 and sort_at > ${sql.now} + ${keptLongerMs}`;
+  return q`select ${columns(q`count(*)`)} ${recent}`;
 }
 
 function sampleIn(row: Row): DoneSample {

@@ -102,11 +102,19 @@ t.test("keys beyond the rows that are examined count as delayed", async (t) => {
   t.match(await queueStatsOf(app), [{ queue: "mails", waiting: 5101, ready: 1, delayed: 5100, retrying: 0 }]);
 });
 
-t.test("a full sample gives the rate of the time that it spans", async (t) => {
-  const sample = Array.from({ length: 1000 }, (_, n) => ({ ageMs: n + 1, keepMs: HOUR_MS, waitMs: n, runMs: 2 }));
-  t.strictSame(recentOf(sample, 1000), { donePerMinute: 60_000, waitMs: 500, runMs: 2 });
-  t.strictSame(recentOf([{ ageMs: HOUR_MS / 2, keepMs: HOUR_MS, waitMs: 1, runMs: 1 }], 1000), { donePerMinute: 0 });
+t.test("a job that was done long ago is no throughput", async (t) => {
+  t.strictSame(recentOf([{ ageMs: HOUR_MS / 2, keepMs: HOUR_MS, waitMs: 1, runMs: 1 }]), { donePerMinute: 0 });
 });
+
+const burst: Tried = async (t, [app]) => {
+  const queue = app.queue("mails");
+  // One transaction of etcd has room for only some dozen jobs.
+  for (let sent = 0; sent < 1050; sent += 25) await queue.sendMany(Array.from({ length: 25 }, (_, data) => ({ data })));
+  await queue.drain(() => undefined, { concurrency: 200 });
+  t.match(await queueStatsOf(app), [{ recent: { donePerMinute: 210 } }]);
+};
+
+everywhere(t, "the throughput is that of five minutes, also for more jobs than the sample holds", burst, DATABASES);
 
 t.test("with join", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start({ max_prepared_transactions: 0 });
