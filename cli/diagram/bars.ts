@@ -17,10 +17,13 @@ export type LockBar = { lane: string; keys: readonly string[]; begins: RowNumber
 /** A participant that has promised, and cannot learn the outcome before `missing` is back. */
 export type WaitBar = { lane: string; missing: string; begins: RowNumber; ends: RowNumber; isOver: boolean };
 
-/** A wait ends with the record that ends it. */
+/** A wait ends with the record or the crash that ends it. */
 export function waitBar({ lane, missing, begins, ends }: Wait, rows: readonly Row[]): WaitBar {
   const first = rows.findIndex((row) => row.is === "waits" && row.point === begins);
-  const last = ends === undefined ? -1 : rows.findLastIndex((row) => row.is === "record" && row.point === ends);
+  const last =
+    ends === undefined
+      ? -1
+      : rows.findLastIndex(({ is, point }) => (is === "record" || is === "life") && point === ends);
   return { lane, missing, begins: first, ends: last < 0 ? rows.length - 1 : last, isOver: last >= 0 };
 }
 

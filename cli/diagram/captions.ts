@@ -1,15 +1,16 @@
 /** Derives the caption of a frame from its protocol events: what each node received, logged and sent. */
 
 import type { Message } from "../../actors/message.js";
+import { REGISTER } from "../../actors/two-phase/register.js";
 import { listed } from "../../runtime/support/text.js";
 import { CLIENT, type PlayedTrace } from "./causality.js";
-import type { Arrow, Break, Diagram, Mark } from "./diagram.js";
+import type { Arrow, Break, Diagram, Fold, Mark } from "./diagram.js";
 import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
 import { isFinalReply, meaningOf } from "./meanings.js";
 import { sceneAt } from "./scene.js";
 import { cutsIn, cutText } from "./suspicions.js";
-import { ALL_TO_ALL, foldLabel, messageLabel, recordLabel, roleOf } from "./terms.js";
+import { ALL_TO_ALL, messageLabel, recordLabel, roleOf } from "./terms.js";
 
 /** `says` is what happens, and `means` explains it. */
 export type Caption = { says: string; means: string };
@@ -25,9 +26,7 @@ export function captionOf(film: Film, number: number): Caption {
   const moment = moments[number - 1];
   const within = ({ row }: { row: number }) => moment !== undefined && moment.first <= row && row <= moment.last;
   const fold = diagram.folds.find((one) => within(one) && one.ms > LONG_MS);
-  if (fold) {
-    return { says: `Nothing changes: ${foldLabel(fold)}.`, means: meaningOf({ is: "fold", of: fold }, diagram) };
-  }
+  if (fold) return foldCaption(fold, diagram);
   const life = diagram.breaks.find(within);
   if (life) return lifeCaption(life, film, number);
   const ending = flights.filter(({ arrives }) => arrives === number).map(({ arrow }) => arrow);
@@ -99,6 +98,15 @@ function lifeCaption(life: Break, film: Film, number: number): Caption {
     return { says, means: meaningOf({ is: "life", of: life }, diagram) };
   }
   return { says, means: "No running participant knows the decision, and none may decide alone. The protocol blocks." };
+}
+
+function foldCaption(fold: Fold, diagram: Diagram): Caption {
+  const { senders, body, often } = fold;
+  const subject = listed(senders.map((lane) => (lane === CLIENT ? "The client" : lane)));
+  return {
+    says: `${subject} ${senders.length > 1 ? "send" : "sends"} ${messageName(body)} ${often}, and nothing changes.`,
+    means: meaningOf({ is: "fold", of: fold }, diagram),
+  };
 }
 
 function lossCaption(dropped: readonly Arrow[]): Caption {
@@ -221,7 +229,11 @@ function explanationOf({ received, written, sent }: Events, diagram: Diagram): s
   const outcome = written.find(({ record }) => "outcome" in record);
   if (outcome) return meaningOf({ is: "record", of: outcome }, diagram);
   const decisive = sent.find(
-    ({ body }) => body.kind === "state-request" || (body.kind === "vote" && body.vote === "no"),
+    ({ body, source }) =>
+      body.kind === "state-request" ||
+      body.kind === "claim" ||
+      source === REGISTER ||
+      (body.kind === "vote" && body.vote === "no"),
   );
   const mark =
     written.find(({ record }) => record.kind !== "regrouped") ?? (sent.length === 0 ? written[0] : undefined);

@@ -49,8 +49,16 @@ export type Break = { lane: string; row: RowNumber; state: Life["state"]; up: bo
 /** An event to which rows belong: a turn of a node, its crash or restart. Numbers are in causal order. */
 export type Turn = { number: number; lane: string };
 
-/** Rows that say what earlier ones have said already. */
-export type Fold = { row: RowNumber; left: number; ms: number; says: string };
+/** Rows that say what earlier ones have said already. Most of them are `body` from the `senders`, and `often` says how many. */
+export type Fold = {
+  row: RowNumber;
+  left: number;
+  ms: number;
+  says: string;
+  senders: string[];
+  body: Message;
+  often: string;
+};
 
 export type Diagram = {
   trace: PlayedTrace;

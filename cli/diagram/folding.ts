@@ -5,6 +5,7 @@ import type { Step } from "../../runtime/api/cluster/tracing.js";
 import type { Arrow, Diagram, Fold } from "./diagram.js";
 import type { RowNumber } from "./rows.js";
 import { spanText } from "./spans.js";
+import { messageLabel } from "./terms.js";
 
 /** Fewer repetitions stay. */
 const FEW = 3;
@@ -23,14 +24,10 @@ export function folded(diagram: Diagram): Diagram {
   const rows = Array.from({ length: diagram.rows }, (_, row) => row);
   const kept = rows.filter((row) => !within.has(row) || last.has(row));
   const place = (row: RowNumber) => kept.findLastIndex((one) => one <= row);
-  const folds = runs.map(
-    (run): Fold => ({
-      row: place(run.at(-1) ?? 0),
-      left: run.length,
-      ms: msOf(run, diagram),
-      says: saysOf(run, diagram),
-    }),
-  );
+  const folds = runs.flatMap((run): Fold[] => {
+    const repeated = repetitionOf(run, diagram);
+    return repeated ? [{ row: place(run.at(-1) ?? 0), left: run.length, ms: msOf(run, diagram), ...repeated }] : [];
+  });
   return {
     ...moved(diagram, within, place),
     rows: kept.length,
@@ -93,21 +90,26 @@ function msOf(run: readonly RowNumber[], { times }: Diagram): number {
   return (times[run.at(-1) ?? 0] ?? 0) - (times[run[0] ?? 0] ?? 0);
 }
 
-/** `asked 105 more times in 36 s`. */
-function saysOf(run: readonly RowNumber[], diagram: Diagram): string {
+/** Describes the most frequent message of a run, as in `asked 105 more times in 36 s`. */
+function repetitionOf(run: readonly RowNumber[], diagram: Diagram): Omit<Fold, "row" | "left" | "ms"> | undefined {
   const { arrows, trace } = diagram;
   const within = new Set(run);
-  const counts = new Map<string, number>();
-  // Answers follow from questions.
-  for (const { row, body } of arrows) {
-    if (within.has(row) && body.kind !== "undecided") counts.set(body.kind, (counts.get(body.kind) ?? 0) + 1);
+  const byLabel = new Map<string, Arrow[]>();
+  for (const arrow of arrows.filter(({ row }) => within.has(row))) {
+    const label = messageLabel(arrow.body);
+    byLabel.set(label, [...(byLabel.get(label) ?? []), arrow]);
   }
-  const [kind, count] = [...counts].sort(([, one], [, other]) => other - one)[0] ?? ["undecided", run.length];
+  // Answers follow from questions.
+  const weightOf = (copies: readonly Arrow[]) => (copies[0]?.body.kind === "undecided" ? 0 : copies.length);
+  const [copies = []] = [...byLabel.values()].sort((one, other) => weightOf(other) - weightOf(one));
+  const [body, count] = [copies[0]?.body, copies.length];
+  if (!body) return undefined;
   const ms = msOf(run, diagram);
   // Steps are left out of the long wait, not of the moments around it.
   const isCut = trace.omitted !== undefined && ms > LONG_MS;
-  const many = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"} in ${spanText(ms)}`;
-  return kind === "inquire" ? `asked ${many}` : `${kind} sent ${many}`;
+  const often = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"} in ${spanText(ms)}`;
+  const says = body.kind === "inquire" ? `asked ${often}` : `${messageLabel(body)} sent ${often}`;
+  return { says, senders: [...new Set(copies.map(({ source }) => source))].sort(), body, often };
 }
 
 function moved(diagram: Diagram, left: ReadonlySet<RowNumber>, place: (row: RowNumber) => RowNumber): Diagram {

@@ -3,6 +3,7 @@
 import type { Message } from "../../actors/message.js";
 import type { Concluded, Decided } from "../../actors/record.js";
 import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
+import { REGISTER } from "../../actors/two-phase/register.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
 import { listed } from "../../runtime/support/text.js";
 import type { PhaseName } from "./bars.js";
@@ -14,7 +15,6 @@ import { DECISIONS, reasonText } from "./terms.js";
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
   begin: "The coordinator will run the commit protocol for this transaction.",
   prepare: "In the voting phase, the coordinator asks each participant whether it can commit.",
-  claim: "The external decision log keeps the first decision that it receives, and every node obeys that decision.",
   ack: "An acknowledgement means that the participant has the commit on disk and will not ask again.",
   outcome: "This is the reply to the client.",
   ask: "The client has no reply, so it asks for the outcome.",
@@ -40,7 +40,8 @@ const RECORDS: Readonly<Record<string, string>> = {
   prepared:
     "A prepared participant has its writes in its write-ahead log and keeps its keys locked. It is in doubt until it learns the decision.",
   precommitted: "A pre-committed node knows that all participants voted yes, and still knows it after a crash.",
-  claimed: "The coordinator proposes a commit to the external decision log, and will propose it again after a crash.",
+  claimed:
+    "The coordinator only proposes a commit, and will propose it again after a crash. In the external decision log, the first write decides.",
   regrouped: "Each node logs which nodes have not failed. After a total failure, only the last survivors may decide.",
   forced: "An operator has made a heuristic decision in place of the coordinator.",
   mismatched: "The heuristic decision differs from the real outcome.",
@@ -85,7 +86,13 @@ export function isFinalReply(body: Message): boolean {
   return body.kind === "outcome" && (body.standing.state === "committed" || body.standing.state === "aborted");
 }
 
-function messageMeaning({ body, source, row }: Arrow, { breaks, coordinator }: Diagram): string {
+function messageMeaning(arrow: Arrow, diagram: Diagram): string {
+  const { body, source, row } = arrow;
+  const { breaks, coordinator } = diagram;
+  if (body.kind === "claim") return claimMeaning(arrow, diagram);
+  if (body.kind === "decide" && source === REGISTER) {
+    return `The first write decides. It was ${body.outcome === "committed" ? "a commit" : "an abort"}, so the decision log gives that answer to every proposal.`;
+  }
   if (isFinalReply(body))
     return "The reply tells the client the outcome. It is final, even if a participant has not learned it yet.";
   if (body.kind === "vote") return conflictMeaning(body) ?? VOTES[body.vote];
@@ -96,6 +103,14 @@ function messageMeaning({ body, source, row }: Arrow, { breaks, coordinator }: D
     return "The commit record is in its log, so the coordinator can finish the commit. The player omits duplicate messages.";
   }
   return "The decision is final, so any node that knows it may pass it on or repeat it.";
+}
+
+function claimMeaning({ source, target }: Arrow, { coordinator }: Diagram): string {
+  if (target !== REGISTER)
+    return "The coordinator asks for an abort. A replica that has already prepared or decided says so instead.";
+  const rule = "In the external decision log, the first write decides, and every node obeys it.";
+  if (source === coordinator) return rule;
+  return `${source} has no decision from the coordinator. After a timeout or a crash of the coordinator, it proposes an abort. ${rule}`;
 }
 
 function conflictMeaning(body: Message): string | undefined {
@@ -137,8 +152,16 @@ function recordMeaning(mark: Mark, diagram: Diagram): string {
 }
 
 function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagram): string {
+  const isObeyed = diagram.arrows.some(({ body, source, target, row }) => {
+    return body.kind === "decide" && source === REGISTER && target === mark.lane && row < mark.row;
+  });
+  if (isObeyed) {
+    return `The external decision log holds the ${DECISIONS[record.outcome]}, because the first write decides. The coordinator obeys it.`;
+  }
   if (record.outcome === "aborted") {
-    const flush = mark.forced ? "" : " An abort need not be flushed: without a commit record, an abort is presumed.";
+    const hasRegister = diagram.lanes.some(({ id }) => id === REGISTER);
+    const flush =
+      mark.forced || hasRegister ? "" : " An abort need not be flushed: without a commit record, an abort is presumed.";
     return abortReason(mark, record, diagram) + flush;
   }
   if (diagram.costs.protocol === "3pc") return threePhaseCommitMeaning(mark, diagram);

@@ -126,7 +126,7 @@ function prepared(nodes: readonly string[]): string {
 
 /** Tells of a block that is over. */
 function waited(waits: readonly Wait[]): string {
-  const over = waits.flatMap(({ lane, begins, ends }) => (ends ? [{ lane, ms: ends.at - begins.at }] : []));
+  const over = waits.flatMap(({ lane, begins, ends }) => (ends?.step ? [{ lane, ms: ends.at - begins.at }] : []));
   if (over.length === 0) return "";
   const lanes = new Set(over.map(({ lane }) => lane));
   const span = spanText(Math.max(...over.map(({ ms }) => ms)));

@@ -6,6 +6,7 @@ import { fitted, wrapped } from "./fitting.js";
 import { folded } from "./folding.js";
 import { headOf } from "./heading.js";
 import { durationText } from "./spans.js";
+import { inTextbookTerms } from "./terms.js";
 
 const INK = "#1c2430";
 const GROUND = "#ffffff";
@@ -60,7 +61,7 @@ const LANE = 176;
 const LEAST = 820;
 
 export function svgOf(whole: Diagram): string {
-  const diagram = folded(whole);
+  const diagram = inTextbookTerms(folded(whole));
   const drawing = drawingOf(diagram, LANE);
   const wide = Math.max(TIMES + drawing.width + MARGIN, LEAST);
   const [title = "", sentence = "", ...others] = headOf(diagram);

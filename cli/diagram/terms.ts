@@ -1,4 +1,4 @@
-/** The textbook's names for messages, log records and roles, as the player and the dashboard's diagrams show them. */
+/** The textbook's names for messages, log records and roles, as the prompt and the dashboard show them. */
 
 import type { Message, OutcomeReport } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
@@ -7,7 +7,7 @@ import { REGISTER } from "../../actors/two-phase/register.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import { CLIENT } from "./causality.js";
-import type { Diagram, Fold } from "./diagram.js";
+import type { Diagram } from "./diagram.js";
 
 export type Role = "client" | "coordinator" | "participant" | "decision log";
 
@@ -56,15 +56,18 @@ function replyLabel(report: OutcomeReport): string {
   return isTurnedAway(report) ? "refused" : "unknown";
 }
 
-export function recordLabel(record: LogRecord): string {
-  switch (record.kind) {
+/** The part of a record that its name depends on. */
+export type NamedRecord = { kind: LogRecord["kind"]; outcome?: Outcome };
+
+export function recordLabel({ kind, outcome = "aborted" }: NamedRecord): string {
+  switch (kind) {
     case "prepared":
       return "prepare";
     case "precommitted":
       return "pre-commit";
     case "decided":
     case "concluded":
-      return DECISIONS[record.outcome];
+      return DECISIONS[outcome];
     case "ended":
       return "end";
     case "regrouped":
@@ -73,7 +76,7 @@ export function recordLabel(record: LogRecord): string {
     case "claimed":
       return "proposal";
     case "forced":
-      return `heuristic ${DECISIONS[record.outcome]}`;
+      return `heuristic ${DECISIONS[outcome]}`;
     case "mismatched":
       return "mismatch";
     case "forgotten":
@@ -100,16 +103,11 @@ export function reasonText(why: Why): string {
     .replace(/^(.+) did not vote in time/, "the votes of $1 did not arrive in time");
 }
 
-export function foldLabel({ says }: Fold): string {
-  return says.replace(/^\S+ sent/, "sent");
-}
-
-/** A pipe or a wide terminal keeps the names that `ayes log` and the journal use. */
+/** Replaces the journal's names of messages and records. */
 export function inTextbookTerms(diagram: Diagram): Diagram {
   return {
     ...diagram,
     arrows: diagram.arrows.map((arrow) => ({ ...arrow, note: messageLabel(arrow.body) })),
     marks: diagram.marks.map((mark) => ({ ...mark, note: recordLabel(mark.record) })),
-    folds: diagram.folds.map((fold) => ({ ...fold, says: foldLabel(fold) })),
   };
 }

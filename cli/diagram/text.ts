@@ -11,25 +11,20 @@ import { inTextbookTerms } from "./terms.js";
 /** `┃` while a participant keeps keys locked, `█` while it is blocked, `╎` while it is down. */
 const LANE = { free: "│", locked: "┃", blocked: "█", down: "╎" } as const;
 const TIME_WIDTH = 9;
-const COLUMN = { least: 14, most: 24 } as const;
+const COLUMN = { least: 14, most: 20 } as const;
+/** A lane, a dash and the head of an arrow. */
+const AROUND_LABEL = 3;
 
 type Centre = (lane: string) => number;
 type Line = { row: RowNumber; draw(canvas: string[], centre: Centre): void };
 
 /** Draws at most `columns` characters wide. Where lanes do not fit it is a list. */
-export function textOf(whole: Diagram, columns = 100, isTerminal = false): string {
-  const diagram = folded(whole);
+export function textOf(whole: Diagram, columns = 100): string {
+  const diagram = inTextbookTerms(folded(whole));
   const column = Math.floor((columns - TIME_WIDTH) / Math.max(1, diagram.lanes.length));
-  const labelled = isTerminal && column < COLUMN.most ? withShortLabels(diagram) : diagram;
-  const body = column < COLUMN.least ? listed(diagram) : lanesText(labelled, Math.min(COLUMN.most, column), columns);
+  const needed = Math.max(COLUMN.least, ...diagram.arrows.map(({ note }) => note.length + AROUND_LABEL));
+  const body = column < needed ? listed(diagram) : lanesText(diagram, Math.min(COLUMN.most, column), columns);
   return [...headOf(diagram), "", ...body, "", ...signsText(diagram)].join("\n");
-}
-
-/** The player's labels fit between narrow lanes, except one. "Committable" is the textbook's other word for it. */
-function withShortLabels(diagram: Diagram): Diagram {
-  const short = inTextbookTerms(diagram);
-  const arrows = short.arrows.map((arrow) => ({ ...arrow, note: arrow.note.replace("PRE-COMMITTED", "COMMITTABLE") }));
-  return { ...short, arrows };
 }
 
 function lanesText(diagram: Diagram, column: number, columns: number): string[] {
@@ -111,8 +106,7 @@ function drawArrow({ source, target, note }: Arrow): Line["draw"] {
     if (from === to) return writeFree(canvas, from, `↺ ${note}`);
     const [left, right] = [Math.min(from, to) + 1, Math.max(from, to) - 1];
     for (let x = left; x <= right; x += 1) canvas[x] = "─";
-    const label = fitted(note, right - left - 3);
-    write(canvas, left + Math.max(1, Math.floor((right - left + 1 - label.length) / 2)), label, label.length);
+    write(canvas, left + Math.max(1, Math.floor((right - left + 1 - note.length) / 2)), note, note.length);
     if (from < to) canvas[right] = "▶";
     else canvas[left] = "◀";
   };
@@ -122,8 +116,7 @@ function drawArrow({ source, target, note }: Arrow): Line["draw"] {
 function drawTaken({ source, target, note }: Arrow): Line["draw"] {
   return (canvas, centre) => {
     const [from, to] = [centre(source), centre(target)];
-    const label = fitted(note, Math.abs(to - from) - 5);
-    const text = from < to ? `…${label}─▶` : `◀─${label}…`;
+    const text = from < to ? `…${note}─▶` : `◀─${note}…`;
     write(canvas, from < to ? to - text.length : to + 1, text, text.length);
   };
 }
@@ -134,8 +127,7 @@ function drawSent({ source, target, note, isLost }: Arrow): Line["draw"] {
     const [from, to] = [centre(source), centre(target)];
     const [left, right] = [Math.min(from, to) + 1, Math.max(from, to) - 1];
     canvas.fill("╌", left, right + 1);
-    const label = fitted(note, right - left - 3);
-    write(canvas, from < to ? left + 1 : right - label.length, label, label.length);
+    write(canvas, from < to ? left + 1 : right - note.length, note, note.length);
     canvas[from < to ? right : left] = isLost ? "✗" : "…";
   };
 }
@@ -180,12 +172,6 @@ function writeFree(canvas: string[], at: number, text: string): void {
 
 function write(canvas: string[], at: number, text: string, most: number): void {
   for (const [index, sign] of [...text].slice(0, most).entries()) if (at + index >= 0) canvas[at + index] = sign;
-}
-
-/** A short label may use the space around it. */
-function fitted(text: string, most: number): string {
-  if (text.length <= COLUMN.least - 3) return text;
-  return most < 3 ? "" : cut(text, most);
 }
 
 function cut(text: string, most: number): string {

@@ -12,6 +12,7 @@ export const BLOCKING: Lab = {
   title: "Two-phase commit blocks",
   about: "If the coordinator crashes after all participants have voted yes, they stay in doubt until it returns.",
   cluster: { coordinators: 2, protocol: "2pc" },
+  experiment: { says: "Kill the coordinator while COMMIT is in flight", protocol: "2pc" },
   steps: [
     {
       say:

@@ -7,6 +7,7 @@ export const COOPERATIVE: Lab = {
   title: "Cooperative termination: one peer knows",
   about: "Two-phase commit blocks only if no running node knows the outcome. A node that knows it can tell the others.",
   cluster: { coordinators: 1, protocol: "2pc" },
+  experiment: { says: "Deliver COMMIT to one participant, and kill the coordinator", protocol: "2pc" },
   steps: [
     {
       say:

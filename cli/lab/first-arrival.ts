@@ -10,7 +10,9 @@ export const FIRST_ARRIVAL: Lab = {
   title: "First arrival wins",
   about:
     "The first transaction locks a key until it is decided. A later one aborts instead of waiting, so there is no deadlock.",
-  cluster: { coordinators: 1, protocol: "2pc" },
+  // No message is lost here, so the questions of participants that wait for the person would only distract.
+  cluster: { coordinators: 1, protocol: "2pc", settings: { inquireAfterMs: 600_000, resendAfterMs: 600_000 } },
+  experiment: { says: "Decide which request reaches each replica first", protocol: "2pc", race: true },
   steps: [
     {
       say:

@@ -3,7 +3,7 @@
 import { AyesError } from "../../runtime/api/errors.js";
 import { newId } from "../../runtime/encoding/ids.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
-import { NODES } from "./lab.js";
+import { type Experiment, NODES } from "./lab.js";
 import { LABS } from "./labs.js";
 import { type StepResult, Tour, type TourOptions } from "./tour.js";
 
@@ -18,6 +18,7 @@ export type LabState = {
   taken: StepResult[];
   /** Text of the next step. Missing when the tour is over. */
   next?: string;
+  experiment?: Experiment;
   /** Whether its cluster is starting, or a step is under way: the next one must wait. */
   busy: boolean;
   over: boolean;
@@ -136,5 +137,10 @@ function stateOf({ id, tour, busy }: { id: string; tour: Tour; busy: boolean }):
   const { lab, taken, isOver, hasFailed } = tour;
   const next = isOver ? undefined : lab.steps[taken.length]?.say;
   const about = { id, lab: lab.name, steps: lab.steps.length, taken, busy, over: isOver, failed: hasFailed };
-  return { ...about, nodes: lab.nodes ?? ["c1", ...NODES], ...(next !== undefined && { next }) };
+  return {
+    ...about,
+    ...(lab.experiment && { experiment: lab.experiment }),
+    nodes: lab.nodes ?? ["c1", ...NODES],
+    ...(next !== undefined && { next }),
+  };
 }

@@ -18,13 +18,18 @@ export type LabStep = {
   picture?: string;
 };
 
+/** `race` starts the playground with two clients. */
+export type Experiment = { says: string; protocol: "2pc" | "3pc"; race?: true };
+
 export type Lab = {
   name: string;
   title: string;
   /** Lesson of the tour, in one or two sentences. */
   about: string;
   /** Without a cluster it is simulated. */
-  cluster?: Pick<OpenOptions, "coordinators" | "protocol" | "replicas">;
+  cluster?: Pick<OpenOptions, "coordinators" | "protocol" | "replicas" | "settings">;
+  /** What to try in the playground afterwards, if the playground can do it. */
+  experiment?: Experiment;
   /** The nodes that are shown before the first step, with the coordinator first. Default: c1 and `NODES`. */
   nodes?: readonly string[];
   steps: readonly LabStep[];

@@ -8,6 +8,7 @@ export const NONBLOCKING: Lab = {
   about:
     "An extra round (pre-commit) tells every participant that all voted yes, so the survivors can decide if the coordinator crashes.",
   cluster: { coordinators: 1, protocol: "3pc" },
+  experiment: { says: "Kill the coordinator after the votes", protocol: "3pc" },
   steps: [
     {
       say:

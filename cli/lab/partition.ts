@@ -27,6 +27,10 @@ export const PARTITION: Lab = {
   about:
     "The protocol must know which nodes have failed. If a network partition looks like a crash, the two sides can decide differently.",
   nodes: ["n1", "n2"],
+  experiment: {
+    says: "Cut the coordinator's links after the votes, and see two-phase commit block instead of split",
+    protocol: "2pc",
+  },
   steps: [
     {
       say: "The model checker visits every state of two nodes whose failure detector is always right. Here is one run: both commit.",

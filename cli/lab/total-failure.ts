@@ -15,6 +15,7 @@ export const TOTAL_FAILURE: Lab = {
   title: "All fail, and the last to fail decides",
   about: "A node that failed early cannot know what the others decided without it. Only the last node to fail knows.",
   cluster: { coordinators: 1, protocol: "3pc" },
+  experiment: { says: "Kill all nodes after the votes, and restart them one by one", protocol: "3pc" },
   steps: [
     {
       say:

@@ -45,7 +45,11 @@ function textOf(film: Film): string {
 /** What the picture of a step must teach. */
 const LESSONS: Readonly<Record<string, readonly [step: number, RegExp][]>> = {
   partition: [[2, /is cut.*n1 wrongly believes that n2 is dead.*n2 wrongly believes.*Split/s]],
-  register: [[1, /The protocol blocks/]],
+  register: [
+    [1, /The protocol blocks/],
+    [2, /After a timeout or a crash.*The first write decides\. It was a commit/s],
+    [3, /After a timeout or a crash.*The external decision log holds the abort/s],
+  ],
   "total-failure": [[1, /(Participant n\d crashes.*){3}Coordinator c1 crashes/s]],
   "first-arrival": [[2, /seat: locked by Ann.*"seat" is locked by Ann, which arrived first/s]],
 };
@@ -67,7 +71,7 @@ for (const lab of LABS) {
       // The runs of the model checker share one id, but not their outcome.
       const last = lab.cluster ? films.findLast(({ diagram }) => diagram.txn === txn) : film;
       t.same(errorsIn(film, last?.diagram.end.outcome ?? ""), [], "every frame is true", { text: textOf(film) });
-      t.notMatch(textOf(film), /veto/);
+      t.notMatch(textOf(film), lab.name === "first-arrival" ? /veto|OUTCOME|DON'T KNOW|nothing changes/ : /veto/);
     }
     for (const [step, lesson] of LESSONS[lab.name] ?? []) t.match(textOf(films[step - 1] as Film), lesson);
   });

@@ -53,7 +53,7 @@ export const TRACE = {
 } satisfies Family<TraceStatement, TraceReply>;
 
 function traceText(view: View, trace: Trace): Shown {
-  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS, view.terminal)), view.columns) };
+  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS)), view.columns) };
 }
 
 function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = false): Shown {
@@ -66,7 +66,16 @@ function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = fa
     const took = tookMs === undefined ? "-" : `${tookMs.toFixed(1)} ms`;
     return [txn, outcome, why?.code ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
   });
-  const header = ["transaction", "outcome", "why", "protocol", "took", "messages", "forced", "keys"];
+  const header = [
+    "transaction",
+    "outcome",
+    "why",
+    "protocol",
+    "took",
+    "messages",
+    view.terminal ? "flushed" : "forced",
+    "keys",
+  ];
   // A person sees the end of a list first.
   return { result: harmlessTable(view, header, view.terminal ? rows.reverse() : rows) };
 }

@@ -49,7 +49,12 @@ t.test("on a cluster", async (t) => {
   // On a busy computer nodes ask each other as well, which costs messages.
   t.match(picture.out, /\nmessages \d+ \(4n = 12\)/);
   t.match(picture.out, /client +c1 +n1 +n2 +n3/);
-  t.match(picture.out, /■ decided committed/);
+  t.match(picture.out, /PREPARE.*■ prepare.*YES.*■ commit.*COMMIT.*ACK/s);
+  const drawn = diagramOf(await cluster.tracing.trace(txn));
+  for (const text of [...[40, 80, 100, 160].map((columns) => textOf(drawn, columns)), svgOf(drawn)]) {
+    t.match(text, /PREPARE.*YES.*COMMIT/s);
+    t.notMatch(text, /decided? committed|concluded|vote yes/, "the words do not depend on the width");
+  }
   t.notMatch(picture.out, contains("\u001b"), "nothing in it reaches the terminal as a command");
   const list = await run(undefined, {});
   t.match(list.out, /aborted\tvetoed\t2pc/);

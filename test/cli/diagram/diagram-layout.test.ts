@@ -129,6 +129,25 @@ t.test("one that learns the outcome from another was not blocked; one that had t
   t.match(waited.told("c1", "n1", "n2").waits, [{ lane: "n1", isOver: true }]);
 });
 
+t.test("a node that is down is not blocked", async (t) => {
+  const participants = ["n1", "n2"];
+  const prepared = (protocol: string) => {
+    const story = new Story();
+    for (const node of participants)
+      story.says("c1", node, { kind: "prepare", protocol, participants }).writes(node, PROMISE);
+    return story;
+  };
+  const survivor = prepared("3pc").becomes("c1", "down").becomes("n1", "down");
+  t.same(survivor.writes("n2", { kind: "concluded", outcome: "aborted" }).told("c1", ...participants).waits, []);
+  const earlier = prepared("2pc").becomes("n1", "down").becomes("c1", "down");
+  t.match(earlier.told("c1", ...participants).waits, [{ lane: "n2", isOver: false }]);
+  const later = prepared("2pc").becomes("c1", "down").becomes("n1", "down");
+  t.match(later.told("c1", ...participants).waits, [
+    { lane: "n1", isOver: true },
+    { lane: "n2", isOver: false },
+  ]);
+});
+
 t.test("a message that arrives when its sender is down is not drawn from there", async (t) => {
   const story = new Story().says("c1", "n1", { kind: "prepare", protocol: "2pc", participants: ["n1"] });
   const told = { kind: "decide", outcome: "committed" };

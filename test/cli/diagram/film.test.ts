@@ -184,7 +184,7 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
     "Participants n1, n2 and n3 send “OUTCOME?”.",
     "Participants n1, n2 and n3 receive “OUTCOME?” and send DON'T KNOW.",
     "Participants n1, n2 and n3 receive DON'T KNOW.",
-    /^Nothing changes: asked 81 more times in 8/,
+    /^n1, n2 and n3 send “OUTCOME\?” 81 more times in 8.* s, and nothing changes\.$/,
     "Coordinator c1 restarts and reads its write-ahead log.",
     "Coordinator c1 is up again.",
     "Coordinator c1 sends COMMIT to n1, n2 and n3.",
@@ -203,7 +203,7 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
 
 t.test("what a coordinator had not let go when it died is not on its way while others are blocked", async (t) => {
   const film = filmOf(folded(recovered(true)));
-  const wait = captionsOf(film).findIndex((says) => says.startsWith("Nothing changes"));
+  const wait = captionsOf(film).findIndex((says) => says.endsWith("nothing changes."));
   t.same(sceneAt(film, wait).underWay, []);
 });
 

@@ -94,6 +94,8 @@ const EXPLANATIONS: readonly [RegExp, (truth: Truth) => boolean][] = [
   [/become visible/, anyNode((now, past) => has(now, "commit") && has(past, "prepare"))],
   [/is dropped/, anyNode((now, past) => has(now, "abort") && has(past, "prepare"))],
   [/abort need not be flushed/, anyNode(unflushedAbort)],
+  [/presume/, ({ nodes }) => !nodes.includes("register")],
+  [/first write decides/, ({ nodes }) => nodes.includes("register")],
   [/One NO/, anyNode((now, past) => has(now, "abort") && past.received.some(isVote("no")))],
   [/prepared participant/, anyNode((now) => has(now, "prepare"))],
   [/acknowledged the commit/, (truth) => truth.nodes.filter((node) => !has(truth.past(node), "commit")).length === 0],
@@ -227,7 +229,11 @@ function isTrue(sentence: string, truth: Truth): boolean {
   if (elected) return truth.now(elected).sent.some(isKind("state-request"));
   const reply = /^The (?:client|voter) receives (“.*?”)/.exec(sentence)?.[1];
   if (reply) return truth.nodes.some((node) => truth.past(node).sent.some(MESSAGES[reply] ?? (() => false)));
-  if (/^(The (client|voter) sends|The network loses|Nothing changes:) /.test(sentence)) return true;
+  if (/^(The (client|voter) sends|The network loses) /.test(sentence)) return true;
+  const [, senders, label = ""] =
+    /^(.+?) sends? (.+?) (?:over )?\d+ more times? in .*, and nothing changes\.$/.exec(sentence) ?? [];
+  const hasSent = (node: string) => truth.past(node).sent.some(MESSAGES[label] ?? (() => false));
+  if (senders) return senders.split(/, | and /).every(hasSent);
   const [, names, rest] = SUBJECT.exec(sentence.replace("The decision log", "Participant register")) ?? [];
   if (names === undefined || rest === undefined) return false;
   return names.split(/, | and /).every((node) => rest.split(VERBS).every((deed) => isDone(deed, node, truth)));

@@ -312,5 +312,5 @@ t.test("a trace has a lane for each store", async (t) => {
   const latest = async () => (await shop.tracing.traces())[0];
   await until("all steps are known", async () => (await latest())?.outcome === "committed");
   t.match(await latest(), { txn, protocol: "2pc", keys: ["sold"] });
-  t.match(textOf(diagramOf(await shop.tracing.trace(txn)), 120), /store orders[\s\S]*vote yes[\s\S]*begin[\s\S]*ack/);
+  t.match(textOf(diagramOf(await shop.tracing.trace(txn)), 120), /store orders[\s\S]*YES[\s\S]*transaction[\s\S]*ACK/);
 });
