@@ -44,6 +44,7 @@ import { addStatements } from "./commands/statements.js";
 import { addStatus } from "./commands/status.js";
 import { addTop } from "./commands/top.js";
 import { addTrace } from "./commands/trace.js";
+import { withUrlOption } from "./commands/url-synonyms.js";
 import { addWatch } from "./commands/watch.js";
 import { addCompat } from "./compat/compat.js";
 import { Printer } from "./statements/printer.js";
@@ -130,9 +131,10 @@ function groupCommands(program: Command): void {
 export async function runCommand(words: readonly string[]): Promise<number> {
   let code: number = EXIT.done;
   try {
-    await createProgram((result) => {
+    const program = createProgram((result) => {
       code = result;
-    }).parseAsync(words, { from: "user" });
+    });
+    await program.parseAsync(withUrlOption(program, words), { from: "user" });
     return code;
   } catch (error) {
     // Its message has been printed. Asking for help or the version is no mistake.

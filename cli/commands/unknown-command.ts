@@ -3,7 +3,7 @@
 import { COMMAND_WORDS, type CommandName, commandNamed, describe, hintFor } from "../statements/parsing/grammar.js";
 import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
-import { flagsOf, optionHint, typoHint, typosOf, URL_SYNONYMS } from "../terminal/suggestions.js";
+import { flagsOf, optionHint, typoHint, typosOf } from "../terminal/suggestions.js";
 
 const IN_A_SHELL =
   "In a shell, use `ayes tx put a 1, put b 2` for one transaction, or `ayes exec 'begin; get a; put b 2; commit'`";
@@ -38,14 +38,6 @@ function unknownOption(program: Command, words: readonly string[]): string {
   const flag = (words[0] ?? "").replace(/=.*/s, "");
   const unknown = `unknown option ${JSON.stringify(flag)}`;
   const command = program.commands.find((one) => words.includes(one.name()));
-  if (command && URL_SYNONYMS.includes(flag)) {
-    const [url, ...rest] =
-      words[0] === flag ? words.slice(1) : [(words[0] ?? "").slice(flag.length + 1), ...words.slice(1)];
-    const line = [...rest, "--url", url ?? ""].map((word) =>
-      /^[\w,./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`,
-    );
-    if (rest.includes(command.name())) return `${unknown}. Use --url, after the command:\n  ayes ${line.join(" ")}`;
-  }
   const isItsOwn = command && (flagsOf(command).includes(flag) || command.options.some(({ short }) => short === flag));
   if (isItsOwn) return `${unknown}. Put it after the name of the command: \`ayes ${command.name()} ${flag} ...\``;
   if (command) return `${unknown}${optionHint(command, flag, words)}`;

@@ -5,14 +5,7 @@ import { POINTS } from "../../runtime/api/cluster/crash-points.js";
 import type { Key } from "../../runtime/api/operations.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { CONSTRAINT_ACTIONS, KIND_WORDS } from "./families/constraint.js";
-import {
-  COMMAND_NAMES,
-  type CommandName,
-  commandNamed,
-  describe,
-  STEP_NAMES,
-  STEP_OPTIONS,
-} from "./parsing/grammar.js";
+import { type CommandName, commandNamed, describe, STEP_NAMES, STEP_OPTIONS, TYPED_WORDS } from "./parsing/grammar.js";
 import { takesOperations } from "./parsing/tokens.js";
 
 /** Sources of names. Each may ask the cluster; none may take long. */
@@ -48,10 +41,10 @@ function spaced(word: string): string {
 
 async function candidatesFor(words: readonly string[], typed: string, names: Names): Promise<readonly string[]> {
   const [first, second] = words;
-  if (first === undefined) return COMMAND_NAMES;
+  if (first === undefined) return TYPED_WORDS;
   const command = commandNamed(first);
   if (command === undefined) return [];
-  if (command === "help") return words.length === 1 ? COMMAND_NAMES : [];
+  if (command === "help") return words.length === 1 ? TYPED_WORDS : [];
   if (command === "watch" && second && !Number.isNaN(Number(second)))
     return candidatesFor(words.slice(2), typed, names);
   if (typed.startsWith("-")) return [...Object.keys(describe(command).options ?? {}), ...within(command)];

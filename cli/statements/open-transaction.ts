@@ -12,7 +12,7 @@ import { Problem } from "../terminal/problem.js";
 import type { FileStep } from "./families/files.js";
 import type { Pending, PendingPage } from "./families/reads.js";
 import type { Account, Ending, TxnOptions } from "./families/transaction.js";
-import { type Bodies, changeFile, SentContents } from "./steps.js";
+import { type Bodies, changeFile, type Interruptible, SentContents } from "./steps.js";
 
 /** Numbers of keys and files. */
 export type Size = Readonly<{ reads: number; checks: number; writes: number }>;
@@ -96,17 +96,22 @@ export class OpenTransaction {
   }
 
   /** Ends it, unless it is refused before it becomes a transaction. */
-  async commit(cluster: Cluster): Promise<{ result: Ending; account: Account }> {
+  async commit(cluster: Cluster, options: Interruptible = {}): Promise<{ result: Ending; account: Account }> {
     const account = this.#attempt.content;
-    return { result: await this.#end(cluster, account), account };
+    return { result: await this.#end(cluster, account, options), account };
   }
 
-  async #end(cluster: Cluster, { read, required, written }: Account): Promise<Ending> {
+  async #end(cluster: Cluster, { read, required, written }: Account, options: Interruptible): Promise<Ending> {
     if (this.#changed) return { outcome: "aborted", why: this.#changed };
     if (this.#hasFailed) return { outcome: "aborted", why: FAILED_STATEMENT };
     if (this.#attempt.onlyReads) return { outcome: "committed" };
     const checks = [...read, ...required];
-    return cluster.transact(written, { ...this.#options, retry: false, ...(checks.length > 0 && { checks }) });
+    return cluster.transact(written, {
+      ...this.#options,
+      ...options,
+      retry: false,
+      ...(checks.length > 0 && { checks }),
+    });
   }
 
   /** Remembers the first change that was found: later reads fail as well, also if it was undone meanwhile. */

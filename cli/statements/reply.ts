@@ -9,6 +9,7 @@ import { CONSTRAINT, type ConstraintReply } from "./families/constraint.js";
 import { DOUBT, type DoubtReply } from "./families/doubt.js";
 import { FILES, type FileReply } from "./families/files.js";
 import { HELP, type HelpReply } from "./families/help.js";
+import { LOG, type LogReply } from "./families/log.js";
 import { READS, type ReadReply } from "./families/reads.js";
 import { STATUS, type StatusReply } from "./families/status.js";
 import { STEPPING, type SteppingReply } from "./families/stepping.js";
@@ -24,6 +25,7 @@ export type Reply =
   | TransactionReply
   | TraceReply
   | StatusReply
+  | LogReply
   | BallotReply
   | DoubtReply
   | SteppingReply
@@ -50,6 +52,7 @@ const OUTPUTS: Outputs<Reply> = {
   ...TRANSACTION.outputs,
   ...TRACE.outputs,
   ...STATUS.outputs,
+  ...LOG.outputs,
   ...BALLOTS.outputs,
   ...DOUBT.outputs,
   ...STEPPING.outputs,

@@ -1,13 +1,16 @@
 /** Runs parsed statements one after the other and prints the replies; also repeats, follows and times them. */
 
-import type { AyesError } from "../../runtime/api/errors.js";
+import { once, setMaxListeners } from "node:events";
+import { AyesError } from "../../runtime/api/errors.js";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
+import { harmless } from "../terminal/view.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
+import { causeOfWrite, LONG_WAIT_MS } from "./long-waits.js";
 import type { OpenTransaction } from "./open-transaction.js";
 import { parse } from "./parsing/parse.js";
 import type { Printer } from "./printer.js";
@@ -24,7 +27,9 @@ const AGAIN_MS = 1000;
 const REMARKS = 20;
 
 const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind"][];
-const LONG_READ_MS = 1000;
+const WRITES: readonly string[] = ["step", "steps", "tx", "race", "commit"] satisfies Request["kind"][];
+/** A write answers Ctrl-C by itself, with its transaction id. The prompt waits this long for that answer. */
+const GRACE_MS = 500;
 const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
 const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
 /** Finds the statements that open or end a transaction in a text that cannot be parsed, also the spelling of SQL. */
@@ -69,6 +74,8 @@ export class Runner {
       return this.refuse(failure, typed);
     }
     this.#interrupted = new AbortController();
+    // Each transaction of a `race` listens.
+    setMaxListeners(0, this.#interrupted.signal);
     return this.runAll(statements, keepGoing, typed.place);
   }
 
@@ -128,7 +135,7 @@ export class Runner {
     return { code: worst, quit: false };
   }
 
-  /** Stops a `watch`, and the rest of the line. A transaction that was sent already goes on. */
+  /** Stops a `watch`, the wait for an answer, and the rest of the line. A transaction that was sent already goes on. */
   interrupt(): void {
     this.#interrupted.abort();
   }
@@ -153,15 +160,42 @@ export class Runner {
     return exitCode(reply);
   }
 
-  /** Tells a person why a read takes long. */
+  /** Tells a person why a statement takes long. */
   async #answerTo(statement: Request): Promise<Reply> {
-    const isRead = READS.includes(statement.kind) && this.#printer.view.terminal && !this.#printer.view.json;
-    const timer = isRead ? setTimeout(() => this.#printer.say(WAITS), LONG_READ_MS) : undefined;
+    const { terminal, json } = this.#printer.view;
+    const ended = new AbortController();
+    if (terminal && !json) void this.#explainWait(statement.kind, ended.signal);
     try {
-      return await this.session.run(statement);
+      return await (this.#atPrompt ? this.#runUntilInterrupted(statement, ended.signal) : this.session.run(statement));
     } finally {
-      clearTimeout(timer);
+      ended.abort();
     }
+  }
+
+  async #explainWait(kind: Request["kind"], ended: AbortSignal): Promise<void> {
+    if (READS.includes(kind)) {
+      await sleepUnlessAborted(LONG_WAIT_MS, ended);
+      if (!ended.aborted) this.#printer.say(WAITS);
+    } else if (WRITES.includes(kind) && this.#isInteractive) {
+      const cause = await causeOfWrite(() => this.session.cluster(), ended);
+      const advice = this.#atPrompt ? ". Ctrl-C ends the wait" : "";
+      if (cause !== undefined) this.#printer.say(harmless(`(still waiting: ${cause}${advice})`));
+    }
+  }
+
+  async #runUntilInterrupted(statement: Request, ended: AbortSignal): Promise<Reply> {
+    const { signal } = this.#interrupted;
+    this.session.interrupted = signal;
+    const interrupted = once(signal, "abort", { signal: ended }).then(() => sleepUnlessAborted(GRACE_MS, ended));
+    const reply = await Promise.race([this.session.run(statement), interrupted]);
+    if (reply) return reply;
+    // The statement may still add to the open transaction, which therefore must not commit.
+    this.session.skip(false);
+    const next = "if it changes anything, check whether it has done so";
+    return {
+      kind: "failed",
+      error: new AyesError("cancelled", "stopped waiting, but the statement may still be running", { next }),
+    };
   }
 
   #remarkSpelling(text: string, place: string | undefined): void {

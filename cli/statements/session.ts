@@ -4,6 +4,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError } from "../../runtime/api/errors.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
+import { compact } from "../../runtime/support/defined-properties.js";
 import type { Confirm } from "../terminal/confirm.js";
 import { type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
@@ -16,7 +17,16 @@ import { lastWriterOf, OpenTransaction, type Size, sizeText } from "./open-trans
 import { type CommandName, helpText } from "./parsing/grammar.js";
 import type { Reply } from "./reply.js";
 import { HANDLERS, type Statement, type Step } from "./statement.js";
-import { Bodies, changeFile, isFileStep, loadCheck, loadOperation, operationsOf, SentContents } from "./steps.js";
+import {
+  Bodies,
+  changeFile,
+  type Interruptible,
+  isFileStep,
+  loadCheck,
+  loadOperation,
+  operationsOf,
+  SentContents,
+} from "./steps.js";
 
 /** A statement for the cluster or the open transaction; the runner carries out the others. */
 export type Request = Exclude<Statement, { kind: "watch" | "follow" | "timing" | "quit" }>;
@@ -29,6 +39,8 @@ export class Session {
   readonly confirm: Confirm;
   /** Statements that wait for a person to take the steps of the protocol. */
   postponed: Postponed | undefined;
+  /** Is aborted by Ctrl-C. A write that has been sent then ends with the outcome `unknown`. */
+  interrupted: AbortSignal | undefined;
   readonly #link: Link;
   readonly #bodies: Bodies;
   #open: OpenTransaction | undefined;
@@ -120,7 +132,7 @@ export class Session {
       throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
     const cluster = await this.cluster();
     try {
-      const { result, account } = await open.commit(cluster);
+      const { result, account } = await open.commit(cluster, this.#interruptible);
       this.#end();
       const changedBy = await lastWriterOf(result, account, cluster);
       return { ...this.concluded(result), account, ...(changedBy !== undefined && { changedBy }) };
@@ -160,7 +172,8 @@ export class Session {
   async #changeFile(step: FileStep): Promise<Reply> {
     const contents = this.#newContents();
     try {
-      return this.concluded(await changeFile((await this.cluster()).files, step, contents));
+      const { files } = await this.cluster();
+      return this.concluded(await changeFile(files, step, contents, this.#interruptible));
     } finally {
       await contents.release();
     }
@@ -173,11 +186,15 @@ export class Session {
       const { operations, checks } = await this.#listOf(steps, contents);
       const cluster = await this.cluster();
       // People see what becomes of each transaction, also when a second one would fare better.
-      const how = { ...options, retry: false, ...(checks.length > 0 && { checks }) };
+      const how = { ...options, ...this.#interruptible, retry: false, ...(checks.length > 0 && { checks }) };
       return this.concluded(await cluster.transact(operations, how));
     } finally {
       await contents.release();
     }
+  }
+
+  get #interruptible(): Interruptible {
+    return compact({ signal: this.interrupted });
   }
 
   #newContents(): SentContents {
@@ -188,6 +205,10 @@ export class Session {
   concluded(result: Ending): Extract<Reply, { kind: "result" }> {
     if (result.txn !== undefined) this.remember(result.txn);
     if (result.outcome === "unknown") this.#link.failed(new AyesError(result.why.code));
+    // The library's reason speaks of an AbortSignal.
+    if ("why" in result && result.why.code === "cancelled") {
+      return { kind: "result", result: { ...result, why: { ...result.why, detail: "Ctrl-C ended the wait" } } };
+    }
     return { kind: "result", result };
   }
 

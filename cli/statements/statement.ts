@@ -6,6 +6,7 @@ import { DOUBT, type DoubtStatement } from "./families/doubt.js";
 import { FAULTS, type FaultStatement } from "./families/faults.js";
 import { FILES, type FileStatement, type FileStep } from "./families/files.js";
 import { HELP, type PromptStatement } from "./families/help.js";
+import { LOG, type LogStatement } from "./families/log.js";
 import { MEMBERS, type MemberStatement } from "./families/members.js";
 import { READS, type ReadStatement } from "./families/reads.js";
 import { STATUS, type StatusStatement } from "./families/status.js";
@@ -28,6 +29,7 @@ type AnyStatement =
   | TransactionStatement
   | TraceStatement
   | StatusStatement
+  | LogStatement
   | FaultStatement
   | MemberStatement
   | ValidatorStatement
@@ -54,6 +56,7 @@ export const COMMANDS = {
   ...TRACE.commands,
   keys,
   ...STATUS.commands,
+  ...LOG.commands,
   ...FAULTS.commands,
   ...MEMBERS.commands,
   ...VALIDATOR.commands,
@@ -72,6 +75,7 @@ export const HANDLERS: Handlers<Request> = {
   ...TRANSACTION.handlers,
   ...TRACE.handlers,
   ...STATUS.handlers,
+  ...LOG.handlers,
   ...FAULTS.handlers,
   ...MEMBERS.handlers,
   ...VALIDATOR.handlers,

@@ -96,20 +96,27 @@ export class SentContents {
   }
 }
 
+export type Interruptible = { signal?: AbortSignal };
+
 /** Calls that change files, of a cluster or within an open transaction. */
 type FileChanges<T> = {
-  write(path: string, content: Sent, options: { type?: string }): Promise<T>;
-  delete(path: string): Promise<T>;
-  rename(source: string, target: string): Promise<T>;
-  copy(source: string, target: string): Promise<T>;
+  write(path: string, content: Sent, options: Interruptible & { type?: string }): Promise<T>;
+  delete(path: string, options?: Interruptible): Promise<T>;
+  rename(source: string, target: string, options?: Interruptible): Promise<T>;
+  copy(source: string, target: string, options?: Interruptible): Promise<T>;
 };
 
 /** Changes a file as a step says. */
-export async function changeFile<T>(files: FileChanges<T>, step: FileStep, { send }: SentContents): Promise<T> {
-  if (step.kind === "rm") return files.delete(step.path);
-  if (step.kind === "mv") return files.rename(step.source, step.target);
-  if (step.kind === "cp") return files.copy(step.source, step.target);
-  return files.write(step.path, await send(step.body), typeOf(step));
+export async function changeFile<T>(
+  files: FileChanges<T>,
+  step: FileStep,
+  { send }: SentContents,
+  options?: Interruptible,
+): Promise<T> {
+  if (step.kind === "rm") return files.delete(step.path, options);
+  if (step.kind === "mv") return files.rename(step.source, step.target, options);
+  if (step.kind === "cp") return files.copy(step.source, step.target, options);
+  return files.write(step.path, await send(step.body), { ...options, ...typeOf(step) });
 }
 
 /** Turns an operation on a file into operations of a `tx`, with the checks that they need. */

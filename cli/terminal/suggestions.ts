@@ -60,7 +60,7 @@ function placeAdvice(command: Command, flag: string, words: readonly string[]): 
   if (flag === "--url" && own.includes("--host")) return `To say where ${name} listens, use --host and --port`;
   if (flag === "--url") return `${name} does not take the URL of a cluster`;
   if (!own.includes("--url")) return undefined;
-  if (URL_SYNONYMS.includes(flag)) return `Use --url ${valueIn(words, flag) ?? "URL"}`;
+  if (URL_SYNONYMS.includes(flag)) return `${flag} takes a whole URL, such as ${urlIn([])}`;
   if (flag === "--protocol")
     return `Use \`ayes tx --protocol ${valueIn(words, flag) ?? "3pc"} ...\` for one transaction, or pass --protocol to \`ayes up\``;
   if (flag === "--port" || flag === "--host") return `To connect to that cluster, use --url ${urlIn(words)}`;

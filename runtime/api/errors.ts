@@ -113,7 +113,8 @@ export class AyesError extends Error {
 export type Uncommitted = Omit<Exclude<Result, { outcome: "committed" }>, "txn"> & { txn?: string };
 
 /** Advises the caller what to do about an error. */
-export function nextAfter({ code, errorId, next = ERRORS[code].next }: Why): string {
+export function nextAfter(why: Why): string {
+  const { code, errorId, next = isUnanswered(why) ? ANSWER_IN_TIME : ERRORS[code].next } = why;
   return errorId === undefined ? next : sentences(`search the server's log for ${errorId} to find the cause`, next);
 }
 
@@ -139,6 +140,14 @@ const INTRODUCTIONS: Partial<Record<ErrorCode, string>> = {
   "storage-failed": ERRORS["storage-failed"].says,
   assertion: ERRORS.assertion.says,
 };
+
+/** Ends the reason for the no vote of a node whose person has not answered. */
+export const UNANSWERED = "did not answer in time";
+const ANSWER_IN_TIME = "try again with a longer deadline, and vote before it has passed (see `ayes ballots`)";
+
+function isUnanswered({ code, detail }: Why): boolean {
+  return code === "vetoed" && detail?.endsWith(UNANSWERED) === true;
+}
 
 const FORCED_NO = "the node was told to vote no once, by the rule no-next or the crash point vote-no";
 

@@ -40,7 +40,7 @@ if (browser) {
     ] as const) {
       const row = `[data-cause]:has-text("${cause}")`;
       await visit.press(`${action} all`, row);
-      await visit.see("dialog h2", `${action} ${count} failed jobs of mails?`);
+      await visit.see("dialog h2", `${action} ${count} dead-lettered jobs of mails?`);
       await visit.press(action, "dialog");
       await visit.miss(row);
     }

@@ -61,7 +61,7 @@ async function eventIsSent(visit: Visit): Promise<void> {
   await visit.see("dialog [role=alert]", "not JSON, so nothing was sent");
   await visit.page.getByLabel("Value, as JSON").fill('"rejected"');
   await visit.press("Send", "dialog");
-  await visit.see(".job .head", "failed and a compensation is dead-lettered");
+  await visit.see(".job .head", "dead-lettered and a compensation is dead-lettered");
 }
 
 async function causeIsFound(t: Test, visit: Visit): Promise<void> {
@@ -69,7 +69,7 @@ async function causeIsFound(t: Test, visit: Visit): Promise<void> {
   await visit.see("[data-tone=bad] h1", "2 jobs in 2 queues are dead-lettered.");
   await visit.see(".dead-letters", "the key for refunds has expired");
   await visit.open("jobs");
-  await visit.page.locator('[data-queue="checkout"] [data-name="Failed"] a').click();
+  await visit.page.locator('[data-queue="checkout"] [data-name="Dead-lettered"] a').click();
   await visit.see('[data-job="order-7"]', /the order was not approved.*"order":7/);
   await visit.page.getByRole("link", { name: "order-7" }).click();
   await visit.see(".job-notice", /cannot be retried, because its compensation has begun.*step charge is dead-lettered/);
@@ -86,7 +86,7 @@ async function causeIsFound(t: Test, visit: Visit): Promise<void> {
     "Wait for review done",
     "Attempt 2, resumed failed",
     "Dead-lettered",
-    "Undo charge failed",
+    "Undo charge dead-lettered",
     "Undo reserve held until the compensations above are done",
   ]);
   const [first = ""] = await visit.texts('[data-kind="attempt"]');
@@ -101,7 +101,7 @@ async function compensationIsRetried(visit: Visit): Promise<void> {
   await visit.see('[data-payload="Result of the step"]', "receipt-41");
   await confirmed(visit, /^Retry /, "Retry");
   await visit.page.getByRole("link", { name: "checkout / order-7" }).click();
-  await visit.see(".job .head", "failed and compensated");
+  await visit.see(".job .head", "dead-lettered and compensated");
 }
 
 async function sagaIsCleared(visit: Visit): Promise<void> {

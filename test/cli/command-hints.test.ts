@@ -1,5 +1,6 @@
 /** A wrong command or option gets advice that helps, and never the suggestion of an unrelated word. */
 
+import { withUrlOption } from "../../cli/commands/url-synonyms.js";
 import { createProgram } from "../../cli/program.js";
 import { commandNamed } from "../../cli/statements/parsing/grammar.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
@@ -80,15 +81,24 @@ t.test("an option before the command is refused if the command would ignore it",
   });
 });
 
-t.test("the options of a laboratory's client lead to the line to type", async (t) => {
-  const { err } = await runAyes(folder, "--coord http://127.0.0.1:8000 start TX1 2PC SET x 1".split(" "));
-  t.match(err, contains("\n  ayes start TX1 2PC SET x 1 --url http://127.0.0.1:8000\n"));
-  t.equal(hintOf("status --participant http://127.0.0.1:8001"), ". Use --url http://127.0.0.1:8001");
+t.test("the options of a laboratory's client are other names of --url", async (t) => {
+  const url = "http://127.0.0.1:8000";
+  const lines = {
+    [`--coord ${url} start TX1 2PC SET x 1`]: `start TX1 2PC SET x 1 --url ${url}`,
+    [`--json get x --participant=${url}`]: `--json get x --url ${url}`,
+    [`put --coord ${url} -- a --coord`]: `put --url ${url} -- a --coord`,
+    [`jobs counts --coord ${url}`]: `jobs counts --url ${url}`,
+    [`put -- --coord ${url}`]: `put -- --coord ${url}`,
+    [`up --coord ${url}`]: `up --coord ${url}`,
+  };
+  for (const [typed, meant] of Object.entries(lines))
+    t.equal(withUrlOption(program, typed.split(" ")).join(" "), meant);
+  t.equal(hintOf("status --participant B"), ". --participant takes a whole URL, such as http://127.0.0.1:7411");
 });
 
 t.test("at the prompt, every command of the shell gets advice", async (t) => {
   const names = program.commands.map((command) => command.name()).filter((name) => !commandNamed(name));
-  for (const name of names) t.throws(() => parse(name), /in a shell|`ayes up` starts/, name);
+  for (const name of names) t.throws(() => parse(name), /in a shell|`ayes up` starts|already serves/, name);
   t.throws(() => parse("kill n1"), /`crash NODE`/);
 });
 

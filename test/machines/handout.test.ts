@@ -30,6 +30,11 @@ t.test("on one computer, the nodes of the manual start without certificates", as
   const ayes = (...words: string[]) => runAyes(folder, words, { AYES_URL: `http://127.0.0.1:${ports[0]}` });
   t.match(await ayes("start", "TX1", "2PC", "SET", "x", "5"), { code: 0, out: /^committed/ });
 
+  t.match(await runAyes(folder, ["--participant", `http://127.0.0.1:${ports[1]}`, "get", "x"]), {
+    code: 0,
+    out: "5\n",
+  });
+
   const rows = textOf("docs/guides/files.md").matchAll(/^\| `ayes (\w+File .*?)` \| `(.*?)` \|/gm);
   const calls: string[] = [];
   for (const [, command = "", call = ""] of rows) {

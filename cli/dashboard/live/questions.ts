@@ -2,6 +2,7 @@
 
 import type { Operation as CoreOperation } from "../../../actors/transaction.js";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import { UNANSWERED } from "../../../runtime/api/errors.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "./ask.js";
 
@@ -90,7 +91,7 @@ function votesIn({ arrows, participants }: Diagram): Vote[] {
     const vote = arrows.find(({ body, source }) => body.kind === "vote" && source === node)?.body;
     if (vote?.kind !== "vote") return { node, said: "nothing" };
     const reason = vote.why?.detail;
-    const said = vote.vote !== "no" ? "yes" : reason?.endsWith("did not answer in time") ? "missed" : "no";
+    const said = vote.vote !== "no" ? "yes" : reason?.endsWith(UNANSWERED) ? "missed" : "no";
     return { node, said, ...(reason !== undefined && { reason }) };
   });
 }

@@ -1,4 +1,4 @@
-/** `status`, `locks` and `log`: the state of nodes, their locked keys, and their newest records. */
+/** `status` and `locks`: the state of nodes, and their locked keys. */
 
 import { validatorText } from "../../../actors/validator.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
@@ -7,17 +7,14 @@ import { Problem } from "../../terminal/problem.js";
 import { harmlessTable, table } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { wrapped } from "../../terminal/width.js";
-import { jsonLine } from "../json.js";
-import { integerOf } from "../parsing/arguments.js";
 import type { Family } from "../statement-family.js";
 import { forcedText } from "./doubt.js";
 
 export type StatusStatement =
   /** Without a node, all nodes. */
-  { kind: "status"; node?: string } | { kind: "locks" } | { kind: "log"; node: string; limit: number };
+  { kind: "status"; node?: string } | { kind: "locks" };
 
-export type StatusReply =
-  { kind: "status"; status: Status } | { kind: "locks"; locks: LockStatus[] } | { kind: "log"; records: object[] };
+export type StatusReply = { kind: "status"; status: Status } | { kind: "locks"; locks: LockStatus[] };
 
 export const STATUS = {
   commands: {
@@ -34,17 +31,6 @@ export const STATUS = {
       examples: ["locks"],
       parse: () => ({ kind: "locks" }),
     },
-    log: {
-      usage: "log NODE [N]",
-      says: "show the last N records of a node's log (20 by default)",
-      examples: ["log n1", "log n1 5"],
-      names: "node",
-      parse: (input) => {
-        const node = input.text("the node");
-        const limit = input.takeAny();
-        return { kind: "log", node, limit: limit ? integerOf(limit, "the number of records", 1) : 20 };
-      },
-    },
   },
   handlers: {
     status: async ({ node }, session) => {
@@ -52,14 +38,10 @@ export const STATUS = {
       return { kind: "status", status: node === undefined ? status : ofNode(status, node) };
     },
     locks: async (_, session) => ({ kind: "locks", locks: await (await session.cluster()).locks() }),
-    log: async ({ node, limit }, session) => {
-      return { kind: "log", records: await (await session.cluster()).log(node, limit) };
-    },
   },
   outputs: {
     status: { text: (view, { status }) => ({ result: statusText(view, status) }), json: ({ status }) => [status] },
     locks: { text: (view, { locks }) => locksText(view, locks), json: ({ locks }) => locks },
-    log: { text: (view, { records }) => logText(view, records), json: ({ records }) => records },
   },
 } satisfies Family<StatusStatement, StatusReply>;
 
@@ -167,17 +149,4 @@ function locksText(view: View, locks: readonly LockStatus[]): Shown {
   });
   const header = ["node", "held by", "writes", "reads", ...(hasFiles ? ["files"] : [])];
   return { result: harmlessTable(view, header, rows) };
-}
-
-function logText(view: View, records: readonly object[]): Shown {
-  if (records.length === 0) return { remark: "the log is empty" };
-  return { result: records.map((record) => recordText(view, record)).join("\n") };
-}
-
-/** A log record: kind and transaction first, then the rest as JSON. On a pipe, all of it as JSON. */
-function recordText(view: View, record: object): string {
-  if (!view.terminal) return jsonLine(record);
-  const { kind, txn, ...rest } = record as { kind?: unknown; txn?: unknown };
-  const head = [kind, txn].filter((part) => typeof part === "string").map((part) => String(part).padEnd(10));
-  return harmless([...head, jsonLine(rest)].join("  "));
 }

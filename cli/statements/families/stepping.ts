@@ -1,7 +1,11 @@
 /** `step`: a person takes the steps of the protocol, one by one. */
 
+import type { Message } from "../../../actors/message.js";
 import type { Held, HeldList, StepPlan } from "../../../runtime/api/cluster/stepping.js";
 import { TIMED_OUT, within } from "../../../runtime/async/deadline.js";
+import { ROUTER } from "../../../runtime/nodes/node-spec.js";
+import { CLIENT } from "../../diagram/causality.js";
+import { messageLabel, type NamedRecord, recordLabel } from "../../diagram/terms.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { type Arguments, integerOf, textOf } from "../parsing/arguments.js";
@@ -123,8 +127,8 @@ function heldText(view: View, { stepping, held, more }: HeldList): Shown {
     return [
       String(item.id),
       item.node,
-      placeOf(item),
-      item.says,
+      sourceOf(view, item),
+      view.terminal ? heldLabel(item) : item.says,
       item.after === undefined ? "" : `after ${item.after}`,
     ];
   });
@@ -138,13 +142,29 @@ function heldText(view: View, { stepping, held, more }: HeldList): Shown {
 function releasedText(view: View, released: Held | undefined): Shown {
   if (!released) return { remark: paint(view, "dim", "no step is held") };
   const { id, node, says } = released;
+  const what = view.terminal ? heldLabel(released) : says;
   const done =
     released.kind === "commit"
-      ? says.replace(/about to (force|flush)/, "flushed")
-      : `received ${says} from ${placeOf(released)}`;
+      ? what.replace(/^about to (force|flush)/, "flushed")
+      : `received ${what} from ${sourceOf(view, released)}`;
   return { result: harmless(`${id}  ${node} ${done}`) };
 }
 
-function placeOf(item: Held): string {
-  return item.kind === "message" ? item.source : "";
+/** A pipe keeps the names of the journal, which scripts may parse. */
+function sourceOf({ terminal }: View, item: Held): string {
+  if (item.kind !== "message") return "";
+  return terminal && item.source === ROUTER ? CLIENT : item.source;
+}
+
+/** Names a held message or flush as `trace` and the playground do. */
+function heldLabel(item: Held): string {
+  if (item.kind === "message") {
+    const label = messageLabel(item.body as Message);
+    return `${label}${item.body.kind === "begin" ? "" : " for"} ${item.txn}`;
+  }
+  const flushed = item.records.filter(({ forced }) => forced || item.keys.length > 0);
+  const names = flushed.map(
+    ({ txn, ...record }) => `the ${recordLabel(record as NamedRecord)} record of ${txn ?? item.node}`,
+  );
+  return `about to flush ${names.join(", ") || "its log"}`;
 }

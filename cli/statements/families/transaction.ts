@@ -2,7 +2,7 @@
 
 import type { ProtocolName } from "../../../actors/transaction.js";
 import { LOOK_UP } from "../../../runtime/api/error-codes.js";
-import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
+import { AyesError, causeOf, explain, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -165,7 +165,7 @@ export const TRANSACTION = {
       exit: ({ result }) => OUTCOMES[result.outcome].exit,
     },
     outcome: {
-      text: (view, { answer }) => endingText(view, answer),
+      text: (view, { answer }) => (isOpen(answer) ? openText(view, answer) : endingText(view, answer)),
       json: ({ answer }) => [answer],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },
@@ -221,6 +221,17 @@ function reasonText({ outcome, txn }: Ending | OutcomeAnswer, why: Why): string 
   return AyesError.ofResult({ outcome, why: advised, ...(txn !== undefined && { txn }) }).message;
 }
 
+function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
+  return outcome === "unknown" || outcome === "undecided";
+}
+
+/** The usual advice for an open outcome is to ask for it, which this user has just done. */
+function openText(view: View, answer: OutcomeAnswer): Shown {
+  const cause = "why" in answer && answer.why ? causeOf(answer.why) : "the transaction has no outcome yet";
+  const remark = `  ${cause}. See what it waits for with: ${view.prefix}status`;
+  return { ...endingText(view, answer), remark: harmless(remark) };
+}
+
 /** A line of fixed fields; for people also the reason, and what to type next. */
 function endingText(
   view: View,
@@ -235,12 +246,11 @@ function endingText(
   const why = "why" in answer ? answer.why : undefined;
   const gap = view.terminal ? "  " : " ";
   const fields = [paint(view, OUTCOMES[outcome].style, outcome), harmless(txn), ...(why ? [why.code] : [])];
-  const isOpen = outcome === "unknown" || outcome === "undecided";
   const remark = [
     changedBy === undefined
       ? why && reasonText(answer, why)
       : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again to retry.`,
-    isOpen && `check the outcome with: ${view.prefix}outcome ${txn}`,
+    isOpen(answer) && `check the outcome with: ${view.prefix}outcome ${txn}`,
     why?.winner !== undefined && `check the other transaction with: ${view.prefix}outcome ${why.winner}`,
     ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),
     ...(account && view.terminal ? accountLines(account, answer as Ending) : []),

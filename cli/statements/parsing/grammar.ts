@@ -25,12 +25,16 @@ const NAMED = new Map(WORDS.map(([word, name]) => [word.toLowerCase(), name]));
 /** Words that a mistyped command may be meant to be. */
 export const COMMAND_WORDS: readonly string[] = WORDS.map(([word]) => word).filter((word) => /[a-z]/.test(word));
 
+/** The names and aliases that `help` lists and Tab completes. */
+export const TYPED_WORDS: readonly string[] = COMMAND_WORDS.filter((word) => /^[a-z]+$/i.test(word));
+
 /** Hints for commands that other programs and textbooks have. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   participant: "`ayes up` starts the participants and their coordinator",
   coordinator: "`ayes up` starts the participants and their coordinator",
   prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
   kill: "`crash NODE` kills a node. To kill its process from a shell, find the pid with `status`",
+  dashboard: "this cluster already serves its dashboard. `status` shows the address, which you open in a browser",
   cat: "`read` shows a file",
   select: "`scan` and `get` read keys",
   insert: "`put` sets a key",
@@ -39,7 +43,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
 
 /** The commands of `ayes` that are not statements. A test compares this list with the program. */
 export const SHELL_COMMANDS: readonly string[] = [
-  "up repl exec run config folder jobs dashboard top record replay debug doctor migrate token cert verify compact",
+  "up repl exec run config folder jobs top record replay debug doctor migrate token cert verify compact",
   "backup restore export import lab tour demo room grade compat simulate explore torture compare-protocols bench completion",
 ].flatMap((names) => names.split(" "));
 
@@ -94,7 +98,10 @@ function overview(): string {
     "           get tea",
     "           status",
     "",
-    rowsText(Object.entries(GROUPS).map(([group, names]) => [group, names.join(" ")])),
+    rowsText([
+      ...Object.entries(GROUPS).map(([group, names]) => [group, names.join(" ")] as const),
+      ["Other names", COMMAND_NAMES.flatMap(aliasesOf).join(" ")],
+    ]),
     "",
     rowsText([
       ["help put", "explain one command, with examples"],

@@ -32,7 +32,7 @@ export type Held = {
       /** A flush that the node is about to make. The node sends its messages only after the flush. */
       kind: "commit";
       /** The log records to be written. */
-      records: { kind: string; txn?: string; forced: boolean }[];
+      records: { kind: string; txn?: string; outcome?: "committed" | "aborted"; forced: boolean }[];
       /** The keys whose committed values will change. */
       keys: Key[];
     }

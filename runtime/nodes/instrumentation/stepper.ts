@@ -78,7 +78,8 @@ export function shownHeld(held: HeldHere): HeldAtNode {
 
 function shownOutput({ records, writes }: Output) {
   const shown = records.map(({ record, forced }) => {
-    return { kind: record.kind, ...("txn" in record && { txn: record.txn }), forced };
+    const outcome = "outcome" in record && { outcome: record.outcome };
+    return { kind: record.kind, ...("txn" in record && { txn: record.txn }), ...outcome, forced };
   });
   const forced = records.filter((append) => append.forced || writes.length > 0).map(({ record }) => recordText(record));
   const { keys } = shownLocks(writes.map(({ key }) => key));

@@ -37,6 +37,8 @@ const AFTER = ["after-vote", "after-precommit-ack", "after-decision", "after-ack
 
 t.test("Tab offers what may stand there", async (t) => {
   t.same(await offered("st"), ["stat", "start", "status", "step"]);
+  t.same(await offered("rea"), ["read", "readFile"]);
+  t.same(await offered("readFile site/a"), ["site/a.css"]);
   t.same(await offered("get a; ro"), ["rollback"]);
   t.same(await offered("get us"), ["user/1", "user/2"]);
   const lists = ['["accounts",5]', '["accounts",6,true]', '["b"]'];
@@ -232,6 +234,28 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   await second.see(/ayes> /);
   second.type("quit\r");
   t.equal(await second.ended(), 0);
+});
+
+t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { skip: noPty }, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const person = new Terminal(folder, ["--replicas", "2"]);
+  await person.see(/ayes> /);
+  person.type("validator n2 person; tx --id lunch --deadline 600000 put lunch pizza; put after 1\r");
+  await person.see(/still waiting: a person must vote for n2, at another prompt: vote n2 lunch commit\. Ctrl-C/);
+  person.type("\u0003");
+  await person.see(/unknown {2}lunch {2}cancelled.*Ctrl-C ended the wait.*with: outcome lunch.*skipped.*ayes> /s);
+  person.type("outcome lunch\r");
+  await person.see(/undecided {2}lunch.*See what it waits for with: status.*ayes> /s);
+  person.type("get lunch --replica n1 --deadline 600000\r");
+  await person.see(/still waiting/);
+  person.type("\u0003");
+  await person.see(/stopped waiting.*ayes> /s);
+  person.type("vote n2 lunch commit; get lunch --replica n1 --deadline 600000\r");
+  await person.see(/"pizza".*ayes> /s);
+  const ended = person.ended();
+  person.type("quit\r");
+  t.equal(await ended, 0);
 });
 
 t.test("two people, one of whom changes what the other one has read", { skip: noPty }, async (t) => {

@@ -8,7 +8,7 @@ import { hrefOf } from "../../parts/route.js";
 import { Scroller } from "../../parts/scroller.js";
 import { Alert, Text } from "../../parts/text.js";
 import { JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
-import { firstLine, jobStatusOf, StatusMark, Time } from "./labels.js";
+import { firstLine, jobStatusOf, StatusMark, stateWord, Time } from "./labels.js";
 import type { Matching } from "./matching.js";
 import { BulkButtons } from "./queue-actions.js";
 import { type JobListing, jobHref, noteChange, readJobs, type ShownJob, useJobPoll } from "./requests.js";
@@ -61,7 +61,7 @@ export function JobList({ place, total }: ListProps) {
 function emptyText({ filter, matching, page }: Place): string {
   if (page > 1) return "There are no further jobs.";
   if (Object.keys(matching).length > 0) return "No jobs match this filter.";
-  return filter === "all" ? "This queue has no jobs." : `This queue has no ${filter} jobs.`;
+  return filter === "all" ? "This queue has no jobs." : `This queue has no ${stateWord(filter)} jobs.`;
 }
 
 function useSelection(): Selection {

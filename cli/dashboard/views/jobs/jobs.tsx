@@ -18,7 +18,7 @@ const STATES = [
   { state: "delayed", title: "Delayed", tone: "" },
   { state: "retrying", title: "Retrying", tone: "warn" },
   { state: "running", title: "Running", tone: "" },
-  { state: "failed", title: "Failed", tone: "bad" },
+  { state: "failed", title: "Dead-lettered", tone: "bad" },
 ] as const;
 
 export function JobsView({ subject }: { subject: string | undefined }) {

@@ -37,7 +37,13 @@ export function firstLine(text: string): string {
 }
 
 export function jobStatusOf(job: ShownJob, now: number): Status {
-  return statusOf(job, now, clockText);
+  const status = statusOf(job, now, clockText);
+  return { ...status, label: stateWord(status.label) };
+}
+
+/** The API calls the state `failed`. On a page, that word would also stand for a single attempt. */
+export function stateWord(state: string): string {
+  return state === "failed" ? "dead-lettered" : state;
 }
 
 export function StatusMark({ status: { label, detail, tone } }: { status: Status }) {

@@ -9,6 +9,7 @@ import { countText, many } from "../../parts/amounts.js";
 import { confirm } from "../../parts/confirm.js";
 import { Alert, Text } from "../../parts/text.js";
 import { CANCEL, mayChangeJobs, REMOVE, RETRY, RUN_NOW } from "./actions.js";
+import { stateWord } from "./labels.js";
 import { noteChange } from "./requests.js";
 
 type BulkRequest = { queue: string; action: BulkAction; filter: JobFilter };
@@ -105,7 +106,7 @@ function askToChange(request: BulkRequest, { count, asOf }: BulkResult): void {
       <Progress changed={changed} count={count} onClose={() => dialog.abort()} />
     </>
   );
-  const title = question(`${many(count, `${state} job`)} of ${request.queue}`);
+  const title = question(`${many(count, `${stateWord(String(state))} job`)} of ${request.queue}`);
   confirm({ title, body, yes, no: "Close", act: () => act().finally(noteChange) });
 }
 

@@ -10,7 +10,7 @@ import { Text } from "../../parts/text.js";
 import { ActivityChart, FailureCauses } from "./failures.js";
 import { FindJob } from "./find.js";
 import { JobList } from "./job-list.js";
-import { optionalSpanText, Time, throughputText } from "./labels.js";
+import { optionalSpanText, stateWord, Time, throughputText } from "./labels.js";
 import { MatchingForm, matchingIn } from "./matching.js";
 import { PauseButton } from "./queue-actions.js";
 import { ACTIVITY_POLL_MS, POLL_MS, readActivity, readQueues, useJobPoll } from "./requests.js";
@@ -18,13 +18,13 @@ import { Schedules } from "./schedules.js";
 
 /** Each filter with the explanation that its tab has as a tooltip. */
 const FILTERS = {
-  all: "Failed jobs come first, then running, waiting and finished jobs",
+  all: "Dead-lettered jobs come first, then running, waiting and finished jobs",
   waiting: "Ready, delayed or retrying",
   ready: "Due, and waiting for a worker or for an earlier job of the same group",
   delayed: "Not due yet. This includes sagas that sleep or wait for an event",
   retrying: "An attempt has failed, and the backoff has not passed yet",
   running: "Claimed by a worker",
-  failed: "Dead-lettered",
+  failed: "Will not run again until it is retried",
   done: "Completed, and kept until keepMs has passed",
   cancelled: "Cancelled, and kept until keepMs has passed",
 } as const;
@@ -76,7 +76,7 @@ export function QueueView({ queue }: { queue: string }) {
             title={FILTERS[name]}
             aria-current={name === filter}
           >
-            {name} {counts && !isMatching && <b>{countText(countOf(counts, name))}</b>}
+            {stateWord(name)} {counts && !isMatching && <b>{countText(countOf(counts, name))}</b>}
           </a>
         ))}
       </nav>

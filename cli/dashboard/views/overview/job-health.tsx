@@ -191,7 +191,7 @@ function DeadLetter({ job: { queue, id, attempt, error = "", compensation, at } 
           <Text>{queue}</Text> / <Text>{id}</Text>
         </a>
         <span class="faint">
-          failed after {many(attempt, "attempt")}
+          dead-lettered after {many(attempt, "attempt")}
           {at !== undefined && `, ${agoText(at, now.value)}`}
           {compensation === "done" && ", and compensated"}
         </span>

@@ -10,7 +10,7 @@ import type { Consider, VerdictReport } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { type Validator, validatorText } from "../../../../actors/validator.js";
 import type { Ballot, Cast } from "../../../api/cluster/ballots.js";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, UNANSWERED } from "../../../api/errors.js";
 import { type Clock, dateBy } from "../../../nodes/clock.js";
 import { Bounded } from "../../../support/bounded-map.js";
 import { checkFlag, checkReason } from "../../../validation/requests.js";
@@ -144,7 +144,7 @@ export class BallotBox {
     const now = this.#options.clock.now();
     for (const [name, { question, node, deadlineAt }] of this.#waiting) {
       if (now < deadlineAt) continue;
-      const reason = `the person at ${node} did not answer in time`;
+      const reason = `the person at ${node} ${UNANSWERED}`;
       this.#withdraw(name, reason);
       this.#tell(question, node, false, reason);
     }

@@ -1,0 +1,45 @@
+/** Tells a person what a statement is waiting for. */
+
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { InDoubtStatus } from "../../runtime/api/operations.js";
+import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
+import { listed } from "../../runtime/support/text.js";
+
+/** A statement that takes longer than this gets an explanation. */
+export const LONG_WAIT_MS = 1000;
+/** The nodes time a transaction by their own clocks. */
+const SLACK_MS = 250;
+
+/** Resolves with the cause once it is known, or with undefined when `ended` is aborted. */
+export async function causeOfWrite(cluster: () => Promise<Cluster>, ended: AbortSignal): Promise<string | undefined> {
+  const startedAt = performance.now();
+  for (;;) {
+    await sleepUnlessAborted(LONG_WAIT_MS, ended);
+    if (ended.aborted) return undefined;
+    // The statement itself reports a cluster that is unreachable, and a database has no nodes to ask.
+    const cause = await cluster()
+      .then((found) => causeIn(found, startedAt))
+      .catch(() => undefined);
+    if (cause !== undefined && !ended.aborted) return cause;
+  }
+}
+
+async function causeIn(cluster: Cluster, startedAt: number): Promise<string | undefined> {
+  const { inDoubt, nodes } = await cluster.status();
+  const waitedMs = performance.now() - startedAt;
+  // The oldest transaction that began after the statement is most likely the statement's own.
+  const own = inDoubt.find(({ ageMs }) => ageMs <= waitedMs + SLACK_MS && ageMs >= LONG_WAIT_MS / 2);
+  if (!own) return undefined;
+  const missing = nodes.filter(({ id, state }) => state !== "up" && own.waitingFor.includes(id)).map(({ id }) => id);
+  if (missing.length > 0)
+    return `${own.txn} needs ${listed(missing)}, which ${missing.length > 1 ? "are" : "is"} unavailable`;
+  const ballot = (await cluster.ballots().catch(() => [])).find(({ txn }) => txn === own.txn);
+  if (ballot) return `a person must vote for ${ballot.node}, at another prompt: vote ${ballot.node} ${own.txn} commit`;
+  const voters = missingVotes(own);
+  return voters.length > 0 ? `${own.txn} needs the vote of ${listed(voters)}` : undefined;
+}
+
+/** The participants wait for the coordinator, and the coordinator for the nodes that have not prepared. */
+function missingVotes({ waitingFor, phases }: InDoubtStatus): string[] {
+  return waitingFor.filter((node) => phases[node] === undefined);
+}
