@@ -4,7 +4,7 @@ import { PassingMap } from "./collections/passing-map.js";
 import { TransactionMap } from "./collections/transaction-map.js";
 import { isRemovalId } from "./data/expiry.js";
 import { beginningAt, isAhead, isForgotten, isTimeOrdered } from "./forgotten-ids.js";
-import type { Env, Event, Memory, Output, Role } from "./protocol.js";
+import { assert, type Env, type Event, type Memory, type Output, type Role } from "./protocol.js";
 import type { Forgotten, Horizon, RoleName, TransactionRecord } from "./record.js";
 import type { Millis, TxnId } from "./transaction.js";
 
@@ -126,6 +126,18 @@ export class Ledger<State, Rec extends TransactionRecord> {
 
   get remembered(): number {
     return this.#finished.size;
+  }
+
+  /** Of the finished transactions, only the `changed` ones are checked. */
+  assertInvariants(changed: readonly TxnId[]): void {
+    for (const [txn, state] of this.#open) {
+      assert(this.#role.stage(state) === "open", `${txn} has no duty left, but is kept as open`);
+      assert(!this.#finished.has(txn), `${txn} is both open and finished`);
+    }
+    for (const txn of changed.filter((txn) => this.#finished.has(txn))) {
+      const stage = this.#role.stage(this.#recall(txn));
+      assert(stage === "finished", `the last record of ${txn} does not show how it has ended`);
+    }
   }
 
   #recall(txn: TxnId, env?: Env): State {

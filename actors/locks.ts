@@ -104,6 +104,32 @@ export class LockTable {
     return undefined;
   }
 
+  assertInvariants(): void {
+    for (const [txn, { writes, reads, ranges }] of this.#held) {
+      for (const key of writes) assert(this.writer(key) === txn, `${txn} has lost its write lock on ${key}`);
+      for (const key of reads) assert(this.#readers(key)?.has(txn) === true, `${txn} has lost its read lock on ${key}`);
+      assert(this.#ranges.has(txn) === ranges.length > 0, `${txn} has lost its range locks`);
+      for (const range of ranges) this.#assertNoOtherWriter(txn, range);
+    }
+    for (const [key, lock] of this.#locks) {
+      const holders = "writer" in lock ? [lock.writer] : [...lock.readers];
+      assert(holders.length > 0 && holders.every((txn) => this.holds(txn)), `the lock on ${key} has no holder`);
+    }
+    for (const txn of this.#ranges.keys()) assert(this.holds(txn), `${txn} has ended, but still locks a range`);
+  }
+
+  #assertNoOtherWriter(txn: TxnId, range: KeyRange): void {
+    for (const [key, lock] of this.#locks) {
+      const isOther = "writer" in lock && lock.writer !== txn;
+      assert(!isOther || !isWithin(key, range), `${key} is written within a range that ${txn} has locked`);
+    }
+  }
+
+  #readers(key: Key): ReadonlySet<TxnId> | undefined {
+    const lock = this.#locks.get(key);
+    return lock && "readers" in lock ? lock.readers : undefined;
+  }
+
   /** The transaction that holds this key, or a range with it, in any way. */
   #holder(key: Key): TxnId | undefined {
     const lock = this.#locks.get(key);

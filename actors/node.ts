@@ -173,6 +173,14 @@ export class Node {
     return this.#transactions.locks.list();
   }
 
+  /**
+   * Throws if the locks, the ledgers or the positions are inconsistent after a turn that has logged records of the `changed`
+   * transactions. It reads every lock, so only the simulator calls it.
+   */
+  assertInvariants(changed: readonly TxnId[]): void {
+    this.#transactions.assertInvariants(changed);
+  }
+
   snapshot(): NodeSnapshot {
     return {
       ...this.#transactions.snapshot(),

@@ -7,6 +7,7 @@
  */
 
 import { PassingMap } from "./collections/passing-map.js";
+import { assert } from "./protocol.js";
 import { type LogRecord, letsGo } from "./record.js";
 import { type Change, firstPosition, type Position, type Reach, type Span, type TxnId } from "./transaction.js";
 
@@ -126,6 +127,23 @@ export class Positions {
     if (position <= this.#upTo) return;
     if (this.#isMember) this.#upTo = position;
     else this.#ahead.add(txn);
+  }
+
+  /** The transactions that hold a proposal. */
+  get proposers(): TxnId[] {
+    return [...this.#promised.keys()];
+  }
+
+  assertInvariants(): void {
+    let previous = 0;
+    for (const [txn, position] of this.#promised) {
+      // POS4. The frontier reads only the first proposal, so that one must be the lowest.
+      assert(position > previous, `the proposal for ${txn} is not above the earlier proposals`);
+      assert(position <= this.#clock, `the proposal for ${txn} is ahead of the clock`);
+      previous = position;
+    }
+    assert(this.#after <= this.#upTo, "the span of the known changes ends before it begins");
+    assert(!this.#isMember || this.#ahead.size === 0, "a member knows changes beyond its last commit");
   }
 
   snapshot(): PositionsSnapshot {

@@ -14,7 +14,7 @@ import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport
 import { type AnyParticipant, Participation, type Protocols } from "./participation.js";
 import type { DueVote, PendingVotes } from "./pending-votes.js";
 import { Positions, type PositionsSnapshot } from "./positions.js";
-import { type Event, type Output, type Role, SILENCE, say } from "./protocol.js";
+import { assert, type Event, type Output, type Role, SILENCE, say } from "./protocol.js";
 import {
   type Concluded,
   type CoordinatorRecord,
@@ -157,6 +157,18 @@ export class Transactions {
   sizes(): { locks: number; considering: number; outcomes: number } {
     const outcomes = this.#coordinating.remembered + this.#participating.remembered;
     return { locks: this.locks.size, considering: this.#pending.size, outcomes };
+  }
+
+  assertInvariants(changed: readonly TxnId[]): void {
+    this.locks.assertInvariants();
+    this.positions.assertInvariants();
+    for (const ledger of [this.#coordinating, this.#participating]) ledger.assertInvariants(changed);
+    const { proposers } = this.positions;
+    assert(proposers.length === this.locks.list().length, "the locks and the proposals name different transactions");
+    for (const txn of proposers) {
+      assert(this.locks.holds(txn), `${txn} has a proposal, but no locks`);
+      assert(this.evidenceOf(txn).says !== "unseen", `${txn} holds locks, but is not in the ledger`);
+    }
   }
 
   snapshot(): TransactionsSnapshot {

@@ -174,7 +174,7 @@ export function isUnderway({ target, body }: Letter): boolean {
  */
 export function lettersOf({ node, disk }: Actor, sent: readonly Outgoing[], { exact }: Play): Letter[] {
   if (exact) return sent.map(({ target, body }) => ({ ...letter(node, target, body), epoch: disk.epoch }));
-  const telling = sent.filter(({ body }) => body.kind !== "undecided");
+  const telling = sent.filter(({ body }) => body.kind !== "undecided" && body.kind !== "lapsed");
   return telling.map(({ target, body }) => letter(node, target, body));
 }
 

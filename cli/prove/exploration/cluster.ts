@@ -5,12 +5,14 @@ import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import { jointOf } from "../../../actors/two-phase/vote-count.js";
+import { ALWAYS, succeed } from "../../../actors/validator.js";
 import type { Actor, Cell, Happening } from "./actor.js";
 import { Cast, CLIENT, type Consequence, letter, TOLD } from "./cast.js";
 import { emptyRegister } from "./explored-register.js";
+import { admittedOf } from "./serving-client.js";
 import { Symmetry } from "./symmetry.js";
 import type { Invariant, Transition, TransitionSystem } from "./transition-system.js";
-import { type ClientDeed, deedsOf, requests } from "./voting-client.js";
+import { type ClientDeed, deedsOf, requests, type Said } from "./voting-client.js";
 
 export type ClusterOptions = {
   participants: number;
@@ -32,8 +34,10 @@ export type ClusterOptions = {
    * VOTE1. Whether clients count the votes themselves (default: never). `mixed`: others may ask at any time how it
    * ended, and once a client has said that, or that it does not know, it sends the id again, to its coordinator (VOTE6).
    * `joint`: the same, but what clients count are votes on a whole of which the transaction is a part (JOINT4).
+   * `server`: a server counts, and the first send and a repeated one reach it in any order (VOTE7 to VOTE9). A participant
+   * then votes no only once, as it does when another transaction holds the key for a moment.
    */
-  byVotes?: "always" | "mixed" | "joint";
+  byVotes?: "always" | "mixed" | "joint" | "server";
   /** PA10. Whether clients ask only for the votes (default: never). `mixed`: and for the decision, before or after. */
   firstPhase?: "always" | "mixed";
   /** Other rules than the shipped ones. */
@@ -123,6 +127,7 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
     ];
     const whole = jointOf(WHOLE, [{ txn: this.#single, ...DEMAND }], 0);
     const counts = (txn: TxnId) => {
+      if (byVotes === "server") return [];
       if (byVotes === "joint") return txn === WHOLE ? requests(whole, replicas, COORDINATOR) : [];
       const about = { txn, ...DEMAND, deadlineMs: 0, ...(decider && { decider: DECIDER }) };
       return requests(about, replicas, COORDINATOR);
@@ -136,12 +141,21 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
     const alone = cast.first(COORDINATOR, { epoch: 0, log: [], data: [] });
     const coordinator = this.upWords.reduce((actor, up) => cast.turn(actor, up).actor, alone);
     for (let refusing = 0; refusing <= replicas.length; refusing += 1) {
-      const disks = replicas.map((_, index) => ({ epoch: 0, log: [], data: index < refusing ? [CELL] : [] }));
-      const participants = disks.map((disk, index) => cast.first(replicas[index] ?? "", disk));
+      const participants = replicas.map((node, index) => this.#participant(node, index < refusing));
       const register = cast.play.register === undefined ? [] : [cast.actorNumber(emptyRegister())];
       const actors = [coordinator, ...participants, ...register];
       yield this.#saturate({ actors, possible: sorted(possible), told: 0 }, possible);
     }
+  }
+
+  #participant(node: NodeId, refuses: boolean): number {
+    const isOnce = this.#options.byVotes === "server";
+    const first = this.cast.first(node, { epoch: 0, log: [], data: refuses && !isOnce ? [CELL] : [] });
+    const actor = this.cast.actor(first);
+    if (!refuses || !isOnce || !actor.running) return first;
+    const considering = { held: [], validator: succeed(ALWAYS, { rule: "no-next" }) };
+    const running = { ...actor.running, core: { ...actor.running.core, considering } };
+    return this.cast.actorNumber({ ...actor, running });
   }
 
   *next(state: ClusterState): Iterable<Transition<ClusterState, Deed>> {
@@ -159,14 +173,11 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
 
   *#clientDeeds(state: ClusterState): Iterable<Transition<ClusterState, Deed>> {
     for (const txn of this.#options.byVotes === "joint" ? [WHOLE] : this.txns) {
-      for (const { deed, bit, letters } of deedsOf(
-        this.cast,
-        state,
-        txn,
-        COORDINATOR,
-        this.#againFor(txn),
-        txn === WHOLE,
-      )) {
+      const deeds =
+        this.#options.byVotes === "server"
+          ? this.#serverDeeds(state, txn)
+          : deedsOf(this.cast, state, txn, COORDINATOR, this.#againFor(txn), txn === WHOLE);
+      for (const { deed, bit, letters } of deeds) {
         const told = state.told | this.cast.toldBit(txn, bit);
         const sent = letters.map((letter) => this.cast.happeningNumber(letter));
         const after = { ...state, told, possible: union(state.possible, sent) };
@@ -174,6 +185,27 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
         yield { label: deed, state: this.#options.plain ? after : this.#saturate(after, sent) };
       }
     }
+  }
+
+  #serverDeeds(state: ClusterState, txn: TxnId): Said[] {
+    const { cast } = this;
+    const wasSent = (does: "send" | "repeat"): boolean =>
+      this.lettersOfServer(does, txn).every((sent) => state.possible.includes(cast.happeningNumber(sent)));
+    const counting = wasSent("send") ? deedsOf(cast, state, txn, COORDINATOR) : [];
+    const isRunning = !cast.wasTold(state.told, txn, TOLD.givenUp | TOLD.committed);
+    const first = wasSent("send") ? (isRunning ? "running" : "ended") : "on its way";
+    const admitted = admittedOf(txn, { first, wasRepeated: wasSent("repeat") });
+    const arriving = admitted.map(
+      (does): Said => ({ deed: { on: -1, does, txn }, bit: 0, letters: this.lettersOfServer(does, txn) }),
+    );
+    return [...counting, ...arriving];
+  }
+
+  /** What a server sends to the nodes for the first send of an id, or for a repeated one. */
+  lettersOfServer(does: "send" | "repeat", txn: TxnId): Happening[] {
+    return does === "repeat"
+      ? [begin(txn)]
+      : requests({ txn, ...DEMAND, deadlineMs: 0 }, this.nodes.slice(1), COORDINATOR);
   }
 
   /** What a client sends of a transaction whose votes it has counted. */

@@ -75,7 +75,10 @@ class Rehearsal {
     const { cast, nodes } = this.#cluster;
     const possible = [...this.#possible.keys()];
     const told = cast.toldBit(txn, does === "abort" ? TOLD.givenUp | TOLD.aborted : 0);
-    const said = deedsOf(cast, { told, possible }, txn, nodes[0] ?? "").find(({ deed }) => deed.does === does);
+    const said =
+      does === "send" || does === "repeat"
+        ? { letters: this.#cluster.lettersOfServer(does, txn) }
+        : deedsOf(cast, { told, possible }, txn, nodes[0] ?? "").find(({ deed }) => deed.does === does);
     this.acts.push(
       act({ command: `${does} ${txn}`, gives: (said?.letters ?? []).map((letter) => this.#give(letter)) }),
     );

@@ -62,7 +62,7 @@ export function exploreCluster(options: ClusterOptions, progress: Progress = SIL
   const blocking = new Blocking<Way<ClusterState, ClusterDeed>>(cluster);
   const { violation, ...numbers } = explore(cluster, { progress, visit: (state, way) => blocking.visit(state, way) });
   // The theory is about one way to commit, not about several for the same id.
-  const isMixed = options.byVotes === "mixed";
+  const isMixed = options.byVotes === "mixed" || options.byVotes === "server";
   const surprise = isMixed ? undefined : blocking.surprise && { invariant: THEORY, ...blocking.surprise };
   const worst = violation ?? surprise;
   const { states, example } = blocking;

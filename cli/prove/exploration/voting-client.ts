@@ -18,8 +18,8 @@ import {
 import type { Happening } from "./actor.js";
 import { type Cast, CLIENT, letter, TOLD } from "./cast.js";
 
-/** `abort`: it tells those that have promised, once the coordinator has recorded the abort. */
-export type ClientDeed = { on: -1; does: "commit" | "give-up" | "abort"; txn: TxnId };
+/** `abort`: it tells those that have promised, once the coordinator has recorded the abort. `send` and `repeat` reach a server. */
+export type ClientDeed = { on: -1; does: "commit" | "give-up" | "abort" | "send" | "repeat"; txn: TxnId };
 
 /** A deed, what is told with it, and the letters that it sends. */
 export type Said = { deed: ClientDeed; bit: number; letters: Happening[] };

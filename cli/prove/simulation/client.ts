@@ -15,6 +15,7 @@ import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/vo
 import { VoteCounter } from "../../../runtime/engines/cluster/routing/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
+import { SimulatedServer } from "./connections.js";
 import { FunctionRun, type Ground } from "./function-run.js";
 import type { History } from "./history.js";
 import { type Asker, Questions } from "./questions.js";
@@ -37,6 +38,7 @@ export class SimulatedClient {
   readonly #deadlineMs: Millis;
   readonly #cluster: SimulatedCluster;
   readonly #history: History;
+  readonly #server: SimulatedServer;
   readonly #questions: Questions;
   #requests: Request[];
   /** Asked for but not told. */
@@ -45,10 +47,11 @@ export class SimulatedClient {
   #leader: NodeId | undefined;
   #settling = false;
 
-  constructor(plan: ClientPlan, cluster: SimulatedCluster, history: History) {
+  constructor(plan: ClientPlan, cluster: SimulatedCluster, history: History, server = new SimulatedServer(history)) {
     this.#deadlineMs = plan.deadlineMs;
     this.#cluster = cluster;
     this.#history = history;
+    this.#server = server;
     this.#requests = [...plan.requests];
     // An answer that comes late is true all the same, unless a store has forgotten what its client knows (STORE4).
     const mayBeTrue = (txn: TxnId) => cluster.decider === undefined || this.#unknown.has(txn);
@@ -96,10 +99,22 @@ export class SimulatedClient {
   }
 
   #perform(request: Request): void {
-    if (request.kind === "transact") this.#upload(request);
+    if (request.kind === "transact" && request.send) this.#serve(request);
+    else if (request.kind === "transact") this.#upload(request);
     else if (request.kind === "read") this.#read(request);
     else if (request.kind === "function") this.#run(request);
     else this.#expire(request);
+  }
+
+  #serve(request: TransactRequest): void {
+    const admission = this.#server.admit(request);
+    if (admission === "done") return this.#next();
+    if (admission === "wait") return this.#pause(() => this.#serve(request));
+    if (admission === "used") return this.#begin({ ...request, isShared: true }, () => this.#next());
+    this.#begin(request, () => {
+      this.#server.end(request.txn);
+      this.#next();
+    });
   }
 
   /** Clients that upload the same contents share them: the first one to drop them drops them for all. */

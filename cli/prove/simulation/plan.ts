@@ -5,6 +5,7 @@ import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.j
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
+import { drawConnections } from "./connections.js";
 import { drawFiles } from "./files.js";
 import { drawFaults, type Fault } from "./misfortune.js";
 import type { Weather } from "./network.js";
@@ -84,6 +85,8 @@ export function planOf(
   const spanMs = spanOf(clients);
   const endMs = Math.min(spanMs, FAULTY_MS);
   clients.push(...drawFiles(new Random(seed, "files"), setting, spanMs, membership));
+  const mayCount = protocol !== "3pc" && membership === "all" && !register && !forgetful;
+  if (mayCount) clients.push(...drawConnections(new Random(seed, "connections"), endMs));
   const nodes = [...new Set([...coordinators, ...replicas])];
   const linked = register ? [...nodes, REGISTER] : nodes;
   const drawnFor = { protocol, coordinators, replicas, partition };

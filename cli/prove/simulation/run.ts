@@ -1,6 +1,7 @@
 /** Runs one simulation: a faulty phase in which every promise holds, then a healed one in which all settles. */
 
 import type { Address, Millis, ProtocolName } from "../../../actors/transaction.js";
+import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { Seen } from "../traces.js";
 import { ContentsWatch } from "./checks/contents.js";
@@ -8,6 +9,7 @@ import { Evidence } from "./checks/evidence.js";
 import { judge, type Violation } from "./checks/judge.js";
 import { SimulatedClient } from "./client.js";
 import { SimulatedCluster } from "./cluster.js";
+import { SimulatedServer } from "./connections.js";
 import { SimulatedFollower } from "./follower.js";
 import { History } from "./history.js";
 import { Nemesis } from "./nemesis.js";
@@ -59,6 +61,7 @@ export function simulate(plan: Plan, trace?: (line: string) => void, seen?: Seen
 class Simulation {
   readonly #plan: Plan;
   readonly #history: History;
+  readonly #server: SimulatedServer;
   readonly #evidence: Evidence;
   readonly #cluster: SimulatedCluster;
   readonly #clients: SimulatedClient[];
@@ -71,6 +74,7 @@ class Simulation {
     this.#plan = plan;
     const rerunsAborted = plan.membership === "up-set";
     this.#history = new History({ copies: plan.weather.copies > 0, rerunsAborted });
+    this.#server = new SimulatedServer(this.#history);
     this.#evidence = new Evidence(plan.replicas, plan.membership);
     const chances = { world: new Random(plan.seed, "world"), losses: new Random(plan.seed, "losses") };
     const hasUploads = plan.clients.some(({ requests }) => requests.some((request) => "uploads" in request));
@@ -81,6 +85,7 @@ class Simulation {
       line: (line) => {
         this.#evidence.line(line);
         this.#contents.line(line);
+        this.#checkInvariants(line);
         lookAt(line.node);
       },
       started: lookAt,
@@ -91,7 +96,7 @@ class Simulation {
     this.#cluster.startAll();
     const { deadlineMs } = plan;
     this.#clients = plan.clients.map(
-      (client) => new SimulatedClient({ ...client, deadlineMs }, this.#cluster, this.#history),
+      (client) => new SimulatedClient({ ...client, deadlineMs }, this.#cluster, this.#history, this.#server),
     );
     const random = new Random(plan.seed, "followers");
     this.#followers = ["follower-1", "follower-2"].map((name) => new SimulatedFollower(name, this.#cluster, random));
@@ -168,7 +173,7 @@ class Simulation {
   #ask({ address, request }: { address: string; request: Request }): void {
     const { deadlineMs } = this.#plan;
     const client = { address, deadlineMs, patienceMs: SETTLE_MS, requests: [request] };
-    this.#clients.push(new SimulatedClient(client, this.#cluster, this.#history));
+    this.#clients.push(new SimulatedClient(client, this.#cluster, this.#history, this.#server));
     this.#settle(this.#cluster.agenda.now);
   }
 
@@ -192,6 +197,17 @@ class Simulation {
         `${behind.address} received no change after ${behind.since}, but the latest is ${end}`,
         "termination",
       );
+  }
+
+  #checkInvariants({ node, records }: JournalLine): void {
+    const changed = records.flatMap(({ record }) => ("txn" in record ? [record.txn] : []));
+    // Locks and positions follow from the records, so a turn without any leaves them as they were.
+    if (changed.length === 0 || !this.#cluster.nodes.includes(node)) return;
+    try {
+      this.#cluster.actor(node).core?.assertInvariants(changed);
+    } catch (error) {
+      this.#break(`${node}: ${messageOf(error)}`);
+    }
   }
 
   /** Contents that are missing when they are needed are a violation at any time. */

@@ -4,6 +4,7 @@ import { mayExpire } from "../../../actors/data/expiry.js";
 import type { Consistency } from "../../../actors/message.js";
 import type { Check, Key, Millis, NodeId, Operation, ProtocolName, TxnId } from "../../../actors/transaction.js";
 import type { Joinable } from "../../../actors/two-phase/vote-count.js";
+import type { Send } from "./connections.js";
 import type { Deed } from "./deeds.js";
 import type { Upload } from "./files.js";
 import type { Mix, Plan } from "./plan.js";
@@ -34,6 +35,8 @@ export type TransactRequest = Led & {
   isLed?: true;
   /** JOINT1. Others that commit with it, if its client counts the votes. */
   joined?: Joinable[];
+  /** VOTE7. The request goes through a server, which decides whether the votes are counted. */
+  send?: Send;
 };
 export type ReadRequest = { kind: "read"; afterMs: Millis; replica: NodeId; keys: Key[]; consistency: Consistency };
 /** A transaction function. Each attempt is a transaction of its own. */

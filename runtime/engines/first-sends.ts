@@ -1,0 +1,86 @@
+/**
+ * Tells the first send of a transaction id from a repeated one, because the votes may be counted only under an id that no
+ * other request has used (VOTE7 to VOTE9).
+ *
+ * A server gives each connection a random name, and the client puts that name into the ids that it makes. So the server needs
+ * no memory of old ids, and no id from before its restart can look new. This class performs no I/O, so that the simulator
+ * and the explorer can run it.
+ */
+
+import { PassingMap } from "../../actors/collections/passing-map.js";
+import { isTimeOrdered } from "../../actors/forgotten-ids.js";
+import type { TxnId } from "../../actors/transaction.js";
+import { programIn } from "../encoding/ids.js";
+
+/** `overtaken` holds the ids that were used or asked about elsewhere before they arrived on this connection. */
+type Connection = { newest: TxnId; overtaken: Set<TxnId> };
+
+/** A client has at most this many calls in flight. Beyond it, a coordinator leads all writes of the connection. */
+const OVERTAKEN_MOST = 4096;
+
+export class FirstSends {
+  readonly #connections = new Map<string, Connection>();
+  /** The first sends in progress. One that has `arrived` on its connection has not reached the runner yet. */
+  readonly #sends = new PassingMap<TxnId, "arrived" | "running">();
+
+  connect(name: string): void {
+    this.#connections.set(name, { newest: "", overtaken: new Set() });
+  }
+
+  disconnect(name: string): void {
+    this.#connections.delete(name);
+  }
+
+  /** VOTE7, VOTE8. Takes note of a send on a connection. The caller must refuse a `late` one, and `discard` a `first` one afterwards. */
+  arrive(name: string, txn: TxnId): "first" | "late" | "repeated" {
+    const connection = this.#connections.get(name);
+    if (!connection || programIn(txn) !== name || txn <= connection.newest || !isTimeOrdered(txn)) return "repeated";
+    connection.newest = txn;
+    if (connection.overtaken.delete(txn)) return "late";
+    this.#sends.set(txn, "arrived");
+    return "first";
+  }
+
+  /** Forgets a first send that was refused before it reached the runner. */
+  discard(txn: TxnId): void {
+    if (this.#sends.get(txn) === "arrived") this.#sends.delete(txn);
+  }
+
+  /** Takes note of an id that this process has just made. The caller must `end` it. */
+  beginOwn(txn: TxnId): void {
+    this.#sends.set(txn, "running");
+  }
+
+  /** VOTE9. Says how a send may run. The caller must `end` a `new` one, and ask again after `wait`. */
+  begin(txn: TxnId): "new" | "used" | "wait" {
+    const state = this.#sends.get(txn);
+    if (state === "running") return "wait";
+    if (state === "arrived") {
+      this.#sends.set(txn, "running");
+      return "new";
+    }
+    this.#overtake(txn);
+    return "used";
+  }
+
+  end(txn: TxnId): void {
+    this.#sends.delete(txn);
+  }
+
+  /** VOTE8. Takes note of a question about an id. Returns whether its first send is in progress, which the nodes may not know yet. */
+  ask(txn: TxnId): boolean {
+    this.#overtake(txn);
+    return this.#sends.has(txn);
+  }
+
+  #overtake(txn: TxnId): void {
+    const name = programIn(txn);
+    const connection = this.#connections.get(name);
+    if (!connection || txn <= connection.newest) return;
+    connection.overtaken.add(txn);
+    if (connection.overtaken.size > OVERTAKEN_MOST) this.disconnect(name);
+  }
+}
+
+/** The servers and the clusters of a process share this instance. The names of connections are random, so they do not collide. */
+export const firstSends: FirstSends = new FirstSends();
