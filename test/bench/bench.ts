@@ -18,6 +18,7 @@ import { jobRows, stressRows } from "./jobs/jobs.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { machineRows } from "./machines.js";
 import { openingRows } from "./opening.js";
+import { serverRows } from "./servers.js";
 
 const { values } = parseArgs({
   options: {
@@ -26,7 +27,6 @@ const { values } = parseArgs({
     json: { type: "boolean", default: false },
     part: { type: "string" },
     beside: { type: "string" },
-    peers: { type: "boolean", default: false },
   },
 });
 const PART = values.part ?? (values.beside === undefined ? "all" : "commits");
@@ -58,7 +58,8 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
 const NAMED: typeof USUAL = {
   sleeping: () => sleepingRows(ROUNDS),
   workers: () => workerRows(ROUNDS),
-  commits: () => commitRows(ROUNDS, FOR_MS, values.beside, values.peers),
+  commits: () => commitRows(ROUNDS, FOR_MS, values.beside),
+  servers: () => serverRows(ROUNDS, FOR_MS, values.beside),
   machines: () => machineRows(ROUNDS),
   opening: () => openingRows(ROUNDS),
 };

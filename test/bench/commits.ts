@@ -1,25 +1,16 @@
-/**
- * The commit path: this build beside another one, and beside programs that keep three copies of a value, in turn in one run.
- * All of them flush before they answer.
- */
+/** The commit path of an embedded cluster, compared with another build of Ayes. The builds take turns in one run. */
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Row } from "./applications.js";
 import type { Measured, Request, Workload } from "./build-process.js";
 import { median } from "./median.js";
-import { type Peer, startPeers } from "./peers.js";
 
 const HERE = fileURLToPath(new URL("../../runtime/client.js", import.meta.url));
 /** Two builds in one process would share what the store's library keeps for a process, and slow each other down. */
 const PROCESS = new URL("./build-process.js", import.meta.url);
-/** The disk still writes what a peer has left. */
-const REST_MS = 2000;
-/** The workloads that the peers run too. */
-const PEER_CONCURRENCY: Partial<Record<Workload, number>> = { put: 1, "64 puts": 64 };
 /** The speed of a shared disk drifts within seconds, so the builds take turns in slices of this length. */
 const SLICE_MS = 300;
 /** Code that has rested is compiled again, so the first slices of a workload do not count. */
@@ -41,33 +32,21 @@ const ROWS: readonly [name: string, workload: Workload, figure: keyof Measured][
 ];
 
 /** `beside` is the folder of another checkout that is built. A row fails if this build is worse than that one. */
-export async function commitRows(rounds: number, forMs: number, beside?: string, withPeers = false): Promise<Row[]> {
+export async function commitRows(rounds: number, forMs: number, beside?: string): Promise<Row[]> {
   const clients = [HERE, ...(beside === undefined ? [] : [resolve(beside, "dist/runtime/client.js")])];
-  const peers = withPeers ? await startPeers() : [];
   const builds: ChildProcess[] = [];
   for (const client of clients) builds.push(await started(client));
   const seen = new Map<Workload, Measured[][]>();
-  const others = new Map<Peer, number[]>(peers.map((peer) => [peer, []]));
   for (const workload of new Set(ROWS.map(([, workload]) => workload))) {
     const slices = workload === "reopen" ? 3 * rounds : Math.ceil((rounds * forMs) / SLICE_MS);
     seen.set(workload, await inTurns(builds, workload, slices));
-    const concurrency = PEER_CONCURRENCY[workload];
-    if (concurrency) for (const [peer, rates] of others) rates.push(await rateOf(peer, concurrency, rounds, forMs));
   }
   for (const build of builds) build.send("end");
-  for (const peer of peers) await peer.stop();
   const figures = (workload: Workload, figure: keyof Measured, build: number) =>
     (seen.get(workload) ?? []).flatMap((slice) => slice[build]?.[figure] ?? []);
-  const [alone, busy] = [median(figures("put", "rate", 0)), median(figures("64 puts", "rate", 0))];
-  return [
-    ...ROWS.map(([name, workload, figure]) =>
-      rowOf(name, figures(workload, figure, 0), figures(workload, figure, 1), figure === "rate" ? ">=" : "<="),
-    ),
-    ...[...others].flatMap(([{ name }, rates]) => [
-      rowOf(`puts/s, one at a time / ${name}`, [alone], rates.slice(0, 1)),
-      rowOf(`puts/s, 64 at a time / ${name}`, [busy], rates.slice(1)),
-    ]),
-  ];
+  return ROWS.map(([name, workload, figure]) =>
+    rowOf(name, figures(workload, figure, 0), figures(workload, figure, 1), figure === "rate" ? ">=" : "<="),
+  );
 }
 
 /** For each slice, the figures of each build. The builds take turns in going first. */
@@ -85,13 +64,6 @@ async function inTurns(builds: readonly ChildProcess[], workload: Workload, slic
   return all.slice(warmUp);
 }
 
-async function rateOf(peer: Peer, concurrency: number, rounds: number, forMs: number): Promise<number> {
-  const rates: number[] = [];
-  for (let round = 0; round < rounds; round += 1) rates.push(await peer.rate(concurrency, forMs));
-  await sleep(REST_MS);
-  return median(rates);
-}
-
 async function started(client: string): Promise<ChildProcess> {
   const build = fork(PROCESS, [client]);
   await once(build, "message");
@@ -105,11 +77,10 @@ async function measured(build: ChildProcess, request: Request): Promise<Measured
 }
 
 /** The ratio is the median of the ratios of the slices, because the two figures of one slice share the state of the machine. */
-function rowOf(name: string, ours: number[], theirs: number[], better?: ">=" | "<="): Row {
+function rowOf(name: string, ours: number[], theirs: number[], better: ">=" | "<="): Row {
   if (theirs.length === 0) return { name, value: median(ours), bound: "", holds: true, of: "" };
   const value = median(ours.map((figure, slice) => figure / (theirs[slice] ?? Number.NaN)));
   const of = `${shown(median(ours))} compared with ${shown(median(theirs))}`;
-  if (!better) return { name, value, bound: "", holds: true, of };
   const limit = better === ">=" ? 1 - NOISE : 1 + NOISE;
   return { name, value, bound: `${better} ${limit}`, holds: better === ">=" ? value >= limit : value <= limit, of };
 }

@@ -1,65 +1,19 @@
-/** Programs that keep a value on three servers of their own, each of which flushes before it answers. Absent ones are left out. */
+/** Other systems that keep a value on three servers, each of which flushes its writes. */
 
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { Pool } from "pg";
-import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
-import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
-import { NO_REDIS, RedisServer } from "../servers/redis-server.js";
+import { EtcdServer } from "../servers/etcd-server.js";
+import { PostgresServer } from "../servers/postgres-server.js";
+import { RedisServer } from "../servers/redis-server.js";
 
-export type Peer = {
-  name: string;
-  /** Values written per second by so many clients, each with one under way. */
-  rate(clients: number, forMs: number): Promise<number>;
-  stop(): Promise<void>;
-};
+export type Peer = { put(key: string): Promise<unknown>; stop(): Promise<void> };
 
-const VALUE = "v".repeat(98);
-const KEYS = 100_000;
-/** Has no divisor in common with the number of keys, so that each comes once before any comes again. */
-const STEP = 7919;
-
-export async function startPeers(): Promise<Peer[]> {
-  // Each server waits for the end of this process.
-  process.setMaxListeners(20);
-  const starts = [
-    ["PREPARE on three PostgreSQL", NO_POSTGRES, startPostgres],
-    ["etcd", NO_ETCD, startEtcd],
-    ["SET on three Redis", NO_REDIS, startRedis],
-  ] as const;
-  const peers: Peer[] = [];
-  for (const [name, missing, start] of starts) {
-    if (missing) console.error(`${name} is not measured: ${missing}`);
-    else peers.push(peerOf(name, await start()));
-  }
-  return peers;
-}
-
-type Started = { put(key: string): Promise<unknown>; stop(): Promise<void> };
-
-function peerOf(name: string, { put, stop }: Started): Peer {
-  let next = 0;
-  return {
-    name,
-    stop,
-    async rate(clients, forMs) {
-      const start = performance.now();
-      let done = 0;
-      // No two clients write one key at a time: servers that know nothing of each other would wait in a circle.
-      const client = async () => {
-        for (; performance.now() - start < forMs; done += 1) {
-          next += 1;
-          await put(`key/${(next * STEP) % KEYS}`);
-        }
-      };
-      await Promise.all(Array.from({ length: clients }, client));
-      return (done * 1000) / (performance.now() - start);
-    },
-  };
-}
+/** With its quotes, it has 100 bytes as JSON. */
+export const VALUE = "v".repeat(98);
 
 /** Two-phase commit by hand: nothing is written down that could finish it after a crash. */
-async function startPostgres(): Promise<Started> {
+export async function startPostgres(): Promise<Peer> {
   const settings = { fsync: "on", max_prepared_transactions: 400, max_connections: 100 };
   const servers = await Promise.all([1, 2, 3].map(() => PostgresServer.start(settings)));
   const pools = servers.map(({ options }) => new Pool({ ...options, max: 70, idleTimeoutMillis: 0 }));
@@ -84,7 +38,7 @@ async function startPostgres(): Promise<Started> {
 }
 
 /** Over gRPC, as its own clients do: its gateway for JSON is slower. */
-async function startEtcd(): Promise<Started> {
+export async function startEtcd(): Promise<Peer> {
   const server = await EtcdServer.start(3, { flushes: true });
   const [address = ""] = server.url().slice("etcd://".length).split(/[,/]/);
   const session = connectHttp2(`http://${address}`);
@@ -125,40 +79,55 @@ function putRequest(key: string): Buffer {
   return Buffer.concat([header, message]);
 }
 
-/** Three servers that know nothing of each other: what is written to one of them alone stays there. */
-async function startRedis(): Promise<Started> {
-  const servers = await Promise.all([1, 2, 3].map(() => RedisServer.start()));
-  const lines = servers.map(({ socket }) => new RedisLine(connect(socket)));
+/** A primary and two replicas. `WAIT` blocks its connection, so each writing client has its own. The reads share one pipeline. */
+export async function startRedis(): Promise<Peer & { get(key: string): Promise<unknown> }> {
+  const primary = await RedisServer.start();
+  const servers = [primary, ...(await Promise.all([1, 2].map(() => RedisServer.start(primary))))];
+  const reader = new RedisConnection(primary.port);
+  const idle: RedisConnection[] = [];
   return {
-    put: (key) => Promise.all(lines.map((line) => line.set(key))),
+    async put(key) {
+      const connection = idle.pop() ?? new RedisConnection(primary.port);
+      const [set, replicas] = await Promise.all(connection.send(["SET", key, VALUE], ["WAIT", "2", "0"]));
+      if (set !== "+OK" || replicas !== ":2") throw new Error(`Redis answers ${set} and ${replicas}`);
+      idle.push(connection);
+    },
+    async get(key) {
+      const [value] = reader.send(["GET", key]);
+      if ((await value) !== VALUE) throw new Error(`Redis has lost ${key}`);
+    },
     async stop() {
-      for (const line of lines) line.close();
+      for (const connection of [reader, ...idle]) connection.close();
       await Promise.all(servers.map((server) => server.stop()));
     },
   };
 }
 
-/** Answers come in the order of the questions. */
-class RedisLine {
+/** Replies come in the order of the commands. The commands of one tick leave in one write, as with automatic pipelining. */
+class RedisConnection {
   readonly #socket: Socket;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting: ((reply: string) => void)[] = [];
 
-  constructor(socket: Socket) {
-    this.#socket = socket;
+  constructor(port: number) {
+    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
     let rest = "";
-    socket.on("data", (chunk) => {
-      const answers = (rest + chunk).split("\r\n");
-      rest = answers.pop() ?? "";
-      for (const answer of answers) {
-        if (answer !== "+OK") socket.destroy(new Error(`Redis answers ${answer}`));
-        this.#waiting.shift()?.();
-      }
+    this.#socket.on("data", (chunk) => {
+      const lines = (rest + chunk).split("\r\n");
+      rest = lines.pop() ?? "";
+      // The length of a value stands on a line of its own.
+      for (const line of lines) if (!/^\$\d/.test(line)) this.#waiting.shift()?.(line);
     });
   }
 
-  set(key: string): Promise<void> {
-    this.#socket.write(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${VALUE.length}\r\n${VALUE}\r\n`);
-    return new Promise((resolve) => this.#waiting.push(resolve));
+  send(...commands: readonly string[][]): Promise<string>[] {
+    if (!this.#socket.writableCorked) {
+      this.#socket.cork();
+      process.nextTick(() => this.#socket.uncork());
+    }
+    return commands.map((words) => {
+      this.#socket.write(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`);
+      return new Promise((resolve) => this.#waiting.push(resolve));
+    });
   }
 
   close(): void {

@@ -18,7 +18,8 @@ export class RedisServer extends ServerProcess {
     this.port = port;
   }
 
-  static async start(): Promise<RedisServer> {
+  /** With `primary`, the server starts as a replica of that one. */
+  static async start(primary?: RedisServer): Promise<RedisServer> {
     const [port = 0] = await freePorts(1);
     const server = new RedisServer(port);
     const settings = {
@@ -29,8 +30,10 @@ export class RedisServer extends ServerProcess {
       save: "",
       appendonly: "yes",
       appendfsync: "always",
+      "repl-diskless-sync-delay": "0",
     };
     const words = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
+    if (primary) words.push("--replicaof", "127.0.0.1", String(primary.port));
     await server.startWith({
       program: "/bin/sh",
       // It speaks on its standard output.
