@@ -28,3 +28,22 @@ export async function withinOrThrow<T>(ms: number, work: Promise<T>, timedOut: (
   if (value === TIMED_OUT) throw timedOut();
   return value;
 }
+
+/** A point in time on the monotonic clock, which several waits share. */
+export class Deadline {
+  readonly #at: number;
+
+  constructor(withinMs: number) {
+    this.#at = performance.now() + withinMs;
+  }
+
+  /** The time that remains. It is negative after the deadline. */
+  get leftMs(): number {
+    return this.#at - performance.now();
+  }
+
+  /** The time that remains, as a valid `deadlineMs` of a request: a whole number, and at least 1. */
+  get deadlineMs(): number {
+    return Math.max(1, Math.floor(this.leftMs));
+  }
+}

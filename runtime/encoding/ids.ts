@@ -76,6 +76,12 @@ export function programIn(id: string): string {
   return id.slice(...NAME);
 }
 
+/** A new id that carries a name from `newProgram`. Later ones sort after earlier ones, and respect `passId`. */
+export function newIdNamed(name: string): string {
+  const id = newId();
+  return id.slice(0, NAME[0]) + name + id.slice(NAME[1]);
+}
+
 /** Makes ids that name this program. Later ones sort after earlier ones. */
 export function namedIds(program: string): () => string {
   let count = "0000000";

@@ -7,6 +7,7 @@ import { AyesError, isTransient, reasonOf, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
 import type { Check, Key, Range, Result, TransactOptions } from "../api/operations.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
+import { Deadline } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
 
 type Transact = (options?: TransactOptions) => Promise<Result>;
@@ -73,12 +74,12 @@ export async function persist(
   options: TransactOptions | undefined,
   nameAfter: (failed: Exclude<Result, { outcome: "committed" }>) => Promise<{ id?: string } | undefined>,
 ): Promise<Result> {
-  const until = performance.now() + (options?.deadlineMs ?? DEFAULT_DEADLINE_MS);
+  const deadline = new Deadline(options?.deadlineMs ?? DEFAULT_DEADLINE_MS);
   let result = await send(options);
   for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
     const name = await nameAfter(result);
     const pause = retryBackoffMs(tries);
-    const deadlineMs = Math.floor(until - performance.now() - pause);
+    const deadlineMs = Math.floor(deadline.leftMs - pause);
     if (!name || deadlineMs < 1) return result;
     await sleep(pause);
     try {

@@ -7,6 +7,9 @@ const COORDINATOR = "actors/two-phase/coordinator.js";
 const EARLIER = "actors/two-phase/earlier-runs.js";
 const JOINT = "actors/two-phase/joint-ballot.js";
 const STATE = "actors/two-phase/coordinator-state.js";
+const FIRST_SENDS = "runtime/engines/first-sends.js";
+const SERVER = "test/runtime/engines/remote/first-sends.test.js";
+const SERVER_EXPLORER = "test/cli/prove/exploration/exploration-server.test.js";
 const EXPLORER = "test/cli/prove/exploration/exploration-by-votes.test.js";
 
 export const BY_VOTES_MUTANTS: readonly Mutant[] = [
@@ -79,6 +82,43 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     name: "by votes: promises decide, though their abort may have been forgotten",
     test: "test/actors/by-votes.test.js",
     patches: [{ file: BY_VOTES, find: ' && promised.memory === "unseen"', put: "" }],
+  },
+  ...[SERVER_EXPLORER, undefined].flatMap((test): Mutant[] => [
+    {
+      name: `server: a late first send is counted${test ? ", for the explorer" : ""}`,
+      ...(test && { test }),
+      patches: [{ file: FIRST_SENDS, find: "if (connection.overtaken.delete(txn))", put: "if (false)" }],
+    },
+    {
+      name: `server: a repeated send does not wait for the first${test ? ", for the explorer" : ""}`,
+      ...(test && { test }),
+      patches: [{ file: FIRST_SENDS, find: 'if (state === "running")', put: "if (false)" }],
+    },
+  ]),
+  {
+    name: "server: a question does not stop a late first send",
+    patches: [
+      {
+        file: FIRST_SENDS,
+        find: "this.#overtake(txn);\n        return this.#sends.has",
+        put: "return this.#sends.has",
+      },
+    ],
+  },
+  {
+    name: "server: an id that was sent before on this connection is new",
+    test: SERVER,
+    patches: [{ file: FIRST_SENDS, find: "|| txn <= connection.newest || !is", put: "|| !is" }],
+  },
+  {
+    name: "server: an id of another connection is new",
+    test: SERVER,
+    patches: [{ file: FIRST_SENDS, find: "|| programIn(txn) !== name ", put: "" }],
+  },
+  {
+    name: "server: a first send that waits in the server is not found",
+    test: SERVER,
+    patches: [{ file: FIRST_SENDS, find: "return this.#sends.has(txn)", put: "return false" }],
   },
   {
     name: "joint: a part is run again while the whole is in doubt",

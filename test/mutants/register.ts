@@ -87,7 +87,7 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
     test: "test/runtime/engines/commit/store-claims.test.js",
     patches: [
       {
-        file: "runtime/engines/cluster/routing/last-resource-decisions.js",
+        file: "runtime/engines/cluster/commit/last-resource-decisions.js",
         find: "settling?.silent.size === 0",
         put: "settling",
       },

@@ -12,7 +12,7 @@ import {
 } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/vote-count.js";
-import { VoteCounter } from "../../../runtime/engines/cluster/routing/vote-counter.js";
+import { VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
 import { SimulatedServer } from "./connections.js";

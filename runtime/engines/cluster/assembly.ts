@@ -1,6 +1,5 @@
 /** Assembles an embedded cluster: its parts, how they know each other, and in which order they begin and end. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "../../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
 import { isFull } from "../../../storage/lmdb/space.js";
@@ -25,6 +24,9 @@ import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
 import type { ReadQuestion } from "../../validation/reads.js";
 import { HotKeys } from "../hot-keys.js";
+import { Commits } from "./commit/commits.js";
+import { StoreClaims } from "./commit/last-resource-decisions.js";
+import type { ClusterFacts } from "./commit/variant.js";
 import { writeShape } from "./data-folder/cluster-file.js";
 import { Epochs } from "./data-folder/epochs.js";
 import { specsOf } from "./data-folder/specs.js";
@@ -51,9 +53,10 @@ import { Feed } from "./reads/change-feed.js";
 import { Inspection } from "./reads/inspection.js";
 import { Sharing } from "./reads/sharing.js";
 import { Barrier } from "./routing/barrier.js";
-import { StoreClaims } from "./routing/last-resource-decisions.js";
+import { Reads } from "./routing/reads.js";
 import { Router } from "./routing/router.js";
 import { type Runnable, Runner } from "./runner.js";
+import { drain } from "./status/drain.js";
 import { waitUntilServing } from "./status/serving-replicas.js";
 import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
@@ -65,12 +68,9 @@ import { readRules, Validators } from "./validators/validators.js";
 
 /** How long `open` waits until the replicas of an up-set have agreed which of them serve. */
 export const SERVING_WITHIN_MS = 5000;
-/** How often opening and closing look for open transactions. */
-const DRAIN_LOOK_MS = 5;
-/** How long opening and closing may wait for them, and by how much longer where disks are slow. */
+/** How long opening and closing may wait for open transactions. */
 const RECOVERED_WITHIN_MS = 1000;
 const DRAIN_WITHIN_MS = 5000;
-const DRAIN_LAG_MOST_MS = 10_000;
 
 /** The cluster as a whole, for its parts. */
 export type Whole = {
@@ -98,6 +98,8 @@ export class Assembly {
   readonly #stores: StoreReports;
   readonly supervisor: Supervisor;
   readonly router: Router;
+  readonly #reads: Reads;
+  readonly #commits: Commits;
   readonly feed: Feed;
   readonly repairs: RepairService;
   readonly backups: BackupService;
@@ -123,49 +125,42 @@ export class Assembly {
   constructor(parts: Parts, whole: Whole) {
     this.#parts = parts;
     this.#whole = whole;
-    const { folder, shape, options } = parts;
+    const { folder, shape, distance, options } = parts;
     this.#operatorLog = options.log && new OperatorLog(options.log, () => this.#look());
     this.#transport = this.#transportOf(parts);
-    const { replicas } = shape;
-    this.#claims = new StoreClaims({ replicas, tell: (node, decide) => this.router.tell(node, decide) });
-    this.#stores = new StoreReports(this.#claims);
     this.router = this.#routerOf(parts);
-    const ask = (question: ReadQuestion) => this.router.read(question);
+    const tell = this.router.tell.bind(this.router);
+    this.#claims = new StoreClaims({ replicas: shape.replicas, tell });
+    this.#stores = new StoreReports(this.#claims);
+    this.#reads = new Reads(this.router, HotKeys.of(this.turns));
+    this.#commits = this.#commitsOf();
+    const ask = (question: ReadQuestion) => this.#reads.read(question);
     const run = (transaction: Omit<Runnable, "id">) => whole.run({ id: undefined, ...transaction });
     this.sharing = new Sharing(shape.cluster, ask, this.#expiryClock);
-    this.feed = new Feed(shape, this.router);
+    this.feed = new Feed(shape, this.#reads);
     this.files = this.#filesOf(parts);
     this.runner = this.#runnerOf(parts);
     this.#epochs = new Epochs(folder);
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
-    this.metrics = new Metrics(supervisor, this.tally, this.router.phases, this.#stores);
+    this.metrics = new Metrics(supervisor, this.tally, this.#commits.counter.phases, this.#stores);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#expiryClock);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
     this.stepping = new StepControl(supervisor, this.#clock);
     this.doubt = this.#doubtOf(parts, checkOpen);
-    const tell = this.router.tell.bind(this.router);
     this.validators = new Validators({ folder, shape, supervisor, clock: this.#clock, tell });
     const [examiners, barrier] = [this.#examiners, this.#barrier];
     const upkeep = { shape, supervisor, examiners, barrier, tasks: new Tasks(), files: this.files };
-    const { distance } = parts;
-    const { log } = options;
+    const [log, commits] = [options.log, this.#commits];
     // Each part is named: the compiler finds one that is not there yet.
-    this.repairs = new RepairService({ ...upkeep, folder, distance, log, ask, router: this.router, doubt: this.doubt });
+    this.repairs = new RepairService({ ...upkeep, folder, distance, log, ask, commits, doubt: this.doubt });
     this.backups = new BackupService({ ...upkeep, folder, checkOpen, expiryClock: this.#expiryClock });
-    this.nodes = new NodeService({
-      ...upkeep,
-      parts,
-      epochs: this.#epochs,
-      validators: this.validators,
-      stepping: this.stepping,
-      checkOpen,
-    });
+    const [{ validators, stepping }, { replicas }] = [this, shape];
+    this.nodes = new NodeService({ ...upkeep, parts, epochs: this.#epochs, validators, stepping, checkOpen });
     this.constraints = new Constraints({ ask, run });
-    const { cluster } = shape;
-    const seen = { cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
+    const seen = { cluster: shape.cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
     this.decisions = new DecisionService({ ask, run, runner: this.runner, ...seen, checkOpen });
     this.folders = this.#foldersOf(parts);
     this.#expirer = new Expirer({ ask, run: (removal) => whole.run(removal), log, replicas, clock: this.#expiryClock });
@@ -196,28 +191,40 @@ export class Assembly {
   }
 
   #routerOf({ shape }: Parts): Router {
-    return new Router({
-      ...shape,
-      address: ROUTER,
-      epoch: this.#epoch,
-      transport: this.#transport,
-      clock: this.#clock,
-      expiryClock: this.#expiryClock,
-      hotKeys: HotKeys.of(this.turns),
-      claims: this.#claims,
-      hear: (body, node) => {
+    const links = { address: ROUTER, epoch: this.#epoch, transport: this.#transport };
+    const router = new Router({ members: shape, clock: this.#clock, expiryClock: this.#expiryClock, ...links });
+    router.listen({
+      onMessage: (body, node) => {
         if (body.kind === "inquire" || body.kind === "ack") this.#claims.hear(body, node);
         else if (body.kind === "consider" || body.kind === "lapsed") this.validators.hear(body, node);
       },
     });
+    return router;
   }
 
-  #runnerOf({ shape, distance, options: { settings } }: Parts): Runner {
-    const remembers = (settings?.retainedOutcomes ?? REMEMBERED_LEAST) >= REMEMBERED_LEAST;
+  #commitsOf(): Commits {
+    const hotKeys = HotKeys.of(this.turns);
+    return new Commits({ router: this.router, hotKeys, claims: this.#claims, clusterFacts: () => this.#facts() });
+  }
+
+  #facts(): ClusterFacts {
+    const { shape, distance, options } = this.#parts;
+    return {
+      replicas: shape.replicas.length,
+      hasDecisionLog: shape.register === true,
+      isStepped: this.stepping.isOn || this.faults.isArmed,
+      isObserved: !this.faults.none || this.tracing.isOn || isTraced(),
+      areReplicasReady: distance === undefined && shape.replicas.every((node) => this.router.isReady(node)),
+      retainsOutcomes: (options.settings?.retainedOutcomes ?? REMEMBERED_LEAST) >= REMEMBERED_LEAST,
+    };
+  }
+
+  #runnerOf({ shape, distance }: Parts): Runner {
     return new Runner({
       shape,
       distance,
       router: this.router,
+      commits: this.#commits,
       claims: this.#claims,
       files: this.files,
       tally: this.tally,
@@ -225,8 +232,6 @@ export class Assembly {
       barrier: this.#barrier,
       ballots: () => this.validators.ballots,
       onBegin: () => this.tracing.noteBegin(),
-      isWatched: () => this.stepping.isOn || this.faults.isArmed,
-      mayCount: () => distance === undefined && remembers && this.faults.none && !this.tracing.isOn && !isTraced(),
       expirer: () => this.#expirer,
     });
   }
@@ -290,7 +295,7 @@ export class Assembly {
     return new FolderService({
       data: folder,
       cluster: shape.cluster,
-      ask: (question) => this.router.read(question),
+      ask: (question) => this.#reads.read(question),
       run: (transaction) => this.#whole.run(transaction),
       freshId: (protocol) => this.runner.freshId(protocol),
       check: (operations, options) => this.runner.check(operations, options),
@@ -326,7 +331,7 @@ export class Assembly {
     }
     if (shape.membership === "up-set") await waitUntilServing(this.supervisor, SERVING_WITHIN_MS);
     // Keys that the last run has left promised would make the first transactions abort.
-    await this.#drain(RECOVERED_WITHIN_MS);
+    await drain(this, RECOVERED_WITHIN_MS);
     const isNews = !shape.complete || shape.version !== VERSION;
     if (isNews) writeNews(folder, { ...shape, version: VERSION, complete: true });
     await this.folders.begin();
@@ -345,7 +350,7 @@ export class Assembly {
     this.feed.close();
     this.turns.close();
     this.validators.ballots.close();
-    if (this.faults.none && !this.stepping.isOn) await this.#drain(DRAIN_WITHIN_MS);
+    if (this.faults.none && !this.stepping.isOn) await drain(this, DRAIN_WITHIN_MS);
     this.router.close();
     this.sharing.close();
     this.metrics.close();
@@ -356,29 +361,6 @@ export class Assembly {
     await done;
     this.#transport.close();
     for (const work of this.#parts.cleanUp) work();
-  }
-
-  /**
-   * Resolves when no client waits and no node is in doubt; at once when a node is down, since what waits for it goes on
-   * when the cluster is opened again; and in any case after this time, or more where disks are slow.
-   */
-  async #drain(withinMs: number): Promise<void> {
-    const beganAt = performance.now();
-    const leftMs = () => {
-      const lagMs = Math.min(this.router.diskLag.lagMs, DRAIN_LAG_MOST_MS);
-      return beganAt + withinMs + lagMs - performance.now();
-    };
-    for (; leftMs() > 0; await sleep(DRAIN_LOOK_MS)) {
-      const children = this.supervisor.children();
-      if (children.some(({ state }) => state !== "up")) return;
-      // A watch waits for the next change without end.
-      if (this.router.asked > this.feed.asking) continue;
-      const asked = children.map(async ({ host }) => {
-        const doubts = await host?.control.call((control) => control.doubts(), leftMs()).catch(() => undefined);
-        return doubts === undefined || doubts.inDoubt.length > 0;
-      });
-      if (!(await Promise.all(asked)).includes(true)) return;
-    }
   }
 }
 

@@ -6,15 +6,18 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
-import { orEarlier } from "../../encoding/results.js";
+import { Deadline } from "../../async/deadline.js";
+import { orEarlier, refuse } from "../../encoding/results.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
+import { firstSends } from "../first-sends.js";
 import { withFunctionRecord } from "../idempotency.js";
 import { Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
 import { pausesMs } from "./machines/options.js";
 import type { Parts } from "./parts.js";
+import { lookUpOutcome } from "./routing/outcomes.js";
 import type { Runnable } from "./runner.js";
 
 export class EmbeddedEngine implements ClusterEngine {
@@ -75,10 +78,9 @@ export class EmbeddedEngine implements ClusterEngine {
       const { turns } = this.#inner;
       const key = turns.disturbed(transaction);
       if (key === undefined) return this.#run(transaction);
-      const until = performance.now() + transaction.deadlineMs;
+      const deadline = new Deadline(transaction.deadlineMs);
       const ticket = await turns.take(key, Math.ceil(transaction.deadlineMs / 2), { reads: false });
-      const deadlineMs = Math.max(1, Math.floor(until - performance.now()));
-      return this.#run({ ...transaction, deadlineMs }).finally(() => turns.end(ticket ?? ""));
+      return this.#run({ ...transaction, deadlineMs: deadline.deadlineMs }).finally(() => turns.end(ticket ?? ""));
     };
     return options?.id === undefined ? run() : orEarlier(run, () => this.#outcome(options.id as string));
   }
@@ -92,11 +94,14 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
-    return withFunctionRecord(await this.#outcome(txn), this);
+    const isInProgress = firstSends.ask(checkId(txn));
+    const answer = await withFunctionRecord(await this.#outcome(txn), this);
+    // VOTE8. A first send may still wait in this process, where no node can see it.
+    return isInProgress && answer.outcome === "not-found" ? { outcome: "undecided", txn } : answer;
   }
 
   async #outcome(txn: string): Promise<OutcomeAnswer> {
-    return this.#opened.router.outcome(checkId(txn), DEFAULT_DEADLINE_MS);
+    return lookUpOutcome(this.#opened.router, checkId(txn), DEFAULT_DEADLINE_MS).catch(refuse);
   }
 
   close(): Promise<void> {

@@ -11,7 +11,7 @@ import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
 import { STORE_METRICS } from "../../participants/recovery/metrics.js";
 import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
-import type { VoteCounter } from "./routing/vote-counter.js";
+import type { VoteCounter } from "./commit/vote-counter.js";
 
 export type ClusterSeen = {
   status: Status;

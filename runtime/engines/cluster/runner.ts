@@ -1,11 +1,13 @@
-/** Runs transactions: those of clients, once they are checked, and those of the cluster itself. */
+/** Runs the transactions of clients and of the cluster itself: checks each one, gives it an id, and passes it to `commit/commits.ts`. */
 
 import { mayExpire } from "../../../actors/data/expiry.js";
-import type { Operation as CoreOperation, ProtocolName } from "../../../actors/transaction.js";
+import type { Operation as CoreOperation, ProtocolName, TxnId } from "../../../actors/transaction.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { Deadline } from "../../async/deadline.js";
+import { poll } from "../../async/polling.js";
 import { isTraced } from "../../diagnostics/tracing.js";
 import type { Tally } from "../../diagnostics/transaction-counts.js";
 import { isUnused, newId, takeUnused } from "../../encoding/ids.js";
@@ -13,32 +15,32 @@ import { notBegun, underFreshId } from "../../encoding/results.js";
 import type { Distance } from "../../nodes/hosts/distance.js";
 import type { Spans } from "../../nodes/instrumentation/spans.js";
 import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
+import { firstSends } from "../first-sends.js";
+import type { Commits } from "./commit/commits.js";
+import type { StoreClaims } from "./commit/last-resource-decisions.js";
+import type { Write } from "./commit/write.js";
 import { ONLY_3PC } from "./data-folder/cluster-file.js";
 import { withDecision } from "./decisions/decision-log.js";
 import type { Expirer } from "./expiry/expirer.js";
 import type { FileService } from "./files/file-service.js";
 import { pausesMs, requireSafe } from "./machines/options.js";
 import type { Barrier } from "./routing/barrier.js";
-import type { StoreClaims } from "./routing/last-resource-decisions.js";
-import type { Demand, Router } from "./routing/router.js";
+import type { Router } from "./routing/router.js";
 import type { BallotBox } from "./validators/ballot-box.js";
 
 /** A checked transaction of a client, or one of the cluster itself. */
-export type Runnable = Omit<CheckedTransaction, "operations"> & { operations: CoreOperation[]; firstPhase?: true };
+export type Runnable = Omit<CheckedTransaction, "operations"> & { operations: CoreOperation[] };
 
 export type RunnerOptions = {
   shape: Shape;
   distance: Distance | undefined;
   router: Router;
+  commits: Commits;
   files: FileService;
   tally: Tally;
   spans: Spans;
   /** Is called for each transaction, before anything is sent to a node. */
   onBegin(): void;
-  /** Whether a person may want to see both phases of a commit. */
-  isWatched(): boolean;
-  /** VOTE1. Whether the program may count votes itself. */
-  mayCount(): boolean;
   /** Makes transactions wait while the cluster changes its members. */
   barrier: Barrier;
   ballots(): BallotBox;
@@ -47,10 +49,12 @@ export type RunnerOptions = {
   expirer(): Pick<Expirer, "stamp" | "note">;
 };
 
+const STILL_RUNNING = { code: "timeout", detail: "an earlier request with this id is still in progress" } as const;
+
 export class Runner {
   readonly #options: RunnerOptions;
-  /** Transactions on which only the votes were asked for. */
-  readonly #held = new Set<string>();
+  /** The transactions whose votes were requested in advance, and whose commit has not been requested yet. */
+  readonly #voted = new Set<TxnId>();
 
   constructor(options: RunnerOptions) {
     this.#options = options;
@@ -63,81 +67,111 @@ export class Runner {
     );
   }
 
-  /**
-   * PA10. Has the replicas vote on a transaction that `run` will begin, if its protocol and their number give them time to.
-   * Resolves when it has ended. Not if the program may count the votes (VOTE1): then they are the commit, and have to wait.
-   */
-  async foresee({ id, ...asked }: Runnable): Promise<void> {
-    const { shape, mayCount } = this.#options;
-    const isUseful =
-      (asked.protocol ?? shape.protocol) === "2pc" && shape.membership === "all" && shape.replicas.length > 1;
-    if (id === undefined || !isUseful) return;
-    if (mayCount() && isUnused(id)) return;
-    // From here on a coordinator has to lead it, also if the program may count again in a moment.
-    takeUnused(id);
-    await this.run({ ...asked, id, firstPhase: true }).finally(() => this.#held.delete(id));
-  }
-
-  /** Aborts a transaction on which only the votes were asked for. */
-  withdraw(txn: string): void {
-    if (this.#held.delete(txn)) this.#options.router.withdraw(txn);
-  }
-
-  async run(asked: Runnable): Promise<Result> {
-    const { id, decider } = asked;
-    if (id === undefined || decider === undefined) return this.#run(asked);
+  run(transaction: Runnable): Promise<Result> {
+    const { id, decider } = transaction;
+    if (id === undefined || decider === undefined) return this.#run(transaction, "commit");
     const { claims } = this.#options;
     claims.begin(id);
-    return this.#run(asked).finally(() => claims.end(id));
+    return this.#run(transaction, "commit").finally(() => claims.end(id));
   }
 
-  async #run(asked: Runnable): Promise<Result> {
+  /** PA10. Has the replicas vote in advance on a transaction that `run` will commit. Resolves when the transaction has ended. */
+  async foresee(transaction: Runnable): Promise<void> {
+    const { shape, commits } = this.#options;
+    const { id } = transaction;
+    if (id === undefined || shape.replicas.length === 1) return;
+    // Only a coordinator of two-phase commit can hold the votes. If the client counts them, the votes are the commit.
+    const variant = commits.dispatcher.variantOf(writeOf(transaction, shape, id, isUnused(id), "votes"));
+    if (variant !== "textbook" && variant !== "decision-log") return;
+    // From here on the coordinator knows the id, so it must also lead the commit.
+    takeUnused(id);
+    await this.#run(transaction, "votes").finally(() => this.#voted.delete(id));
+  }
+
+  /** Aborts a transaction whose votes were requested in advance. */
+  withdraw(txn: TxnId): void {
+    if (this.#voted.delete(txn)) this.#options.commits.withdraw(txn);
+  }
+
+  /** Makes an id whose coordinator is up and answers, if there is one: the id decides which coordinator leads. */
+  freshId(protocol: ProtocolName = this.#options.shape.protocol): TxnId {
+    const { coordinators, responders, members } = this.#options.router;
+    const answering = responders.preferred(members.coordinators);
+    let id = newId();
+    for (let tries = 0; tries < 16 && !answering.includes(coordinators.of(id, protocol) ?? ""); tries += 1)
+      id = newId();
+    return id;
+  }
+
+  async #run(asked: Runnable, asksFor: Write["asksFor"]): Promise<Result> {
     const { shape, distance, files } = this.#options;
     const expirer = this.#options.expirer();
-    const { id, decider, operations, deadlineMs, firstPhase } = asked;
-    const protocol = decider === undefined ? (asked.protocol ?? shape.protocol) : "2pc";
+    const { id, operations, deadlineMs } = asked;
+    const protocol = protocolOf(asked, shape);
     if (asked.decider !== undefined) requirePromising(shape, asked.protocol);
     if (shape.membership === "up-set" && protocol === "2pc") throw new AyesError("invalid", ONLY_3PC);
     requireSafe(protocol, distance);
     const spreading = files.spreadFor(operations, deadlineMs);
     if (spreading) await spreading;
-    if (!firstPhase) this.#options.onBegin();
+    if (asksFor === "commit") this.#options.onBegin();
     const expires = operations.some(mayExpire);
     const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
-    const begin = (txn: string) =>
+    const sendAs = (txn: TxnId): Promise<Result> =>
       commitUnlessAborted(
         asked,
         () => txn,
-        () => this.#begin(txn, protocol, stamped),
+        () => this.#sendInOrder(stamped, txn, asksFor),
       );
-    const result = await (id === undefined ? underFreshId(() => begin(this.freshId(protocol))) : begin(id));
+    const result = await (id === undefined ? underFreshId(() => sendAs(this.freshId(protocol))) : sendAs(id));
     // Only now can the key be found. An unknown transaction may have committed.
     if (result.outcome !== "aborted" && expires) expirer.note(stamped.operations);
     return result;
   }
 
-  #begin(txn: string, protocol: ProtocolName, asked: Runnable): Promise<Result> {
+  /** VOTE9. A repeated send waits for the first one, whose votes this process may still be counting. */
+  async #sendInOrder(transaction: Runnable, txn: TxnId, asksFor: Write["asksFor"]): Promise<Result> {
+    const isOwn = transaction.id === undefined || takeUnused(txn);
+    if (isOwn) firstSends.beginOwn(txn);
+    let use = isOwn ? "new" : firstSends.begin(txn);
+    let { deadlineMs } = transaction;
+    if (use === "wait") {
+      const deadline = new Deadline(deadlineMs);
+      use = await poll(
+        () => firstSends.begin(txn),
+        (next) => next !== "wait",
+        deadlineMs,
+      );
+      if (use === "wait") return { outcome: "unknown", txn, why: STILL_RUNNING };
+      deadlineMs = deadline.deadlineMs;
+    }
     const { shape, spans } = this.#options;
-    if (asked.firstPhase || !isTraced()) return this.#ask(txn, protocol, asked);
-    const about = { protocol, replicas: shape.replicas, operations: asked.operations.length };
-    return spans.during(txn, about, () => this.#ask(txn, protocol, asked));
+    const write = writeOf(transaction, shape, txn, use === "new", asksFor);
+    try {
+      if (asksFor === "votes" || !isTraced()) return await this.#send(write, deadlineMs);
+      const about = { protocol: write.protocol, replicas: shape.replicas, operations: write.operations.length };
+      return await spans.during(txn, about, () => this.#send(write, deadlineMs));
+    } finally {
+      if (use === "new") firstSends.end(txn);
+    }
   }
 
-  /** Has the cluster run a transaction, and counts it. */
-  async #ask(txn: string, protocol: ProtocolName, asked: Runnable): Promise<Result> {
-    const { distance, router, tally, barrier, mayCount } = this.#options;
+  /** Passes the barrier, commits, and counts the outcome for the metrics. */
+  async #send(write: Write, withinMs: number): Promise<Result> {
+    const { distance, commits, tally, barrier } = this.#options;
     const ballots = this.#options.ballots();
-    const hasPassed = !asked.firstPhase && this.#held.delete(txn);
+    const { txn } = write;
+    // A transaction that holds its votes has passed the barrier before, and the barrier waits for it.
+    const hasPassed = write.asksFor === "commit" && this.#voted.delete(txn);
     const beganAt = performance.now();
     let isInside = false;
     ballots.begin(txn);
     try {
-      const passing = barrier.pass(asked.deadlineMs + pausesMs(protocol, distance), hasPassed);
+      const passing = barrier.pass(withinMs + pausesMs(write.protocol, distance), hasPassed);
       const deadlineMs = typeof passing === "number" ? passing : await passing;
       isInside = deadlineMs !== undefined;
-      const result = await (deadlineMs === undefined
-        ? notBegun(txn, "changing")
-        : router.begin(this.#demandOf(asked, { txn, protocol, deadlineMs }), mayCount()));
+      if (isInside && write.asksFor === "votes") this.#voted.add(txn);
+      write.deadlineMs = deadlineMs ?? withinMs;
+      const result = await (isInside ? commits.commit(write) : notBegun(txn, "changing"));
       tally.note(result, performance.now() - beganAt);
       return result;
     } finally {
@@ -145,29 +179,19 @@ export class Runner {
       ballots.end(txn);
     }
   }
+}
 
-  #demandOf(
-    { id, protocol: named, operations, checks, firstPhase, decider }: Runnable,
-    { txn, protocol, deadlineMs }: Pick<Demand, "txn" | "protocol" | "deadlineMs">,
-  ): Demand {
-    const demand: Demand = { txn, protocol, operations, checks, deadlineMs };
-    if (decider !== undefined) demand.decider = decider;
-    // A program that names the protocol gets all of it.
-    else if (named === undefined && !this.#options.isWatched()) demand.onePhase = true;
-    if (id === undefined || takeUnused(id)) demand.fresh = true;
-    if (firstPhase) {
-      this.#held.add(txn);
-      demand.firstPhase = true;
-    }
-    return demand;
-  }
+function protocolOf({ decider, protocol }: Runnable, shape: Shape): ProtocolName {
+  return decider === undefined ? (protocol ?? shape.protocol) : "2pc";
+}
 
-  /** Makes an id whose coordinator is up, if there are several: the id decides which one leads. */
-  freshId(protocol: ProtocolName = this.#options.shape.protocol): string {
-    let id = newId();
-    for (let tries = 0; tries < 16 && !this.#options.router.canBegin(id, protocol); tries += 1) id = newId();
-    return id;
-  }
+function writeOf(transaction: Runnable, shape: Shape, txn: TxnId, hasNewId: boolean, asksFor: Write["asksFor"]): Write {
+  const { operations, checks, deadlineMs, decider } = transaction;
+  const protocol = protocolOf(transaction, shape);
+  const namesProtocol = transaction.protocol !== undefined;
+  const write: Write = { txn, operations, checks, deadlineMs, protocol, namesProtocol, hasNewId, asksFor };
+  if (decider !== undefined) write.decider = decider;
+  return write;
 }
 
 /** STORE3. In a cluster of another kind participants end transactions without their coordinator, and would not ask the store. */

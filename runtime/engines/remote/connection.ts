@@ -5,6 +5,7 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import { newId, newIdNamed } from "../../encoding/ids.js";
 import type { FrameReader } from "../../network/frames.js";
 import type { Method } from "../calls/table.js";
 import { type DialedLink, dial } from "./dial.js";
@@ -47,6 +48,8 @@ export class LinkCalls {
   #nextId = 1;
   /** How long the coordinator waits between the phases. */
   #delayMs = 0;
+  /** The name that the server has given to the latest connection. */
+  #name: string | undefined;
   #reconnects = 0;
   /** Why there is no connection. */
   #whyAway = LOST;
@@ -76,6 +79,11 @@ export class LinkCalls {
       this.#queue.push(waiting);
       this.#schedule();
     });
+  }
+
+  /** VOTE7. A transaction id that the server recognizes as new, if it is sent at once and on this connection. */
+  newId(): string {
+    return this.#name === undefined ? newId() : newIdNamed(this.#name);
   }
 
   get isClosed(): boolean {
@@ -142,9 +150,10 @@ export class LinkCalls {
     writeBatch(this.#socket, entries);
   }
 
-  #adopt({ socket, delayMs, reader, early }: DialedLink): void {
+  #adopt({ socket, delayMs, connection, reader, early }: DialedLink): void {
     this.#socket = socket;
     this.#delayMs = delayMs;
+    this.#name = connection;
     this.#reconnects = 0;
     this.#heardAt = performance.now();
     socket.setNoDelay(true);

@@ -20,7 +20,14 @@ const PAUSE_MS = 100;
 const NOTHING_BEHIND: readonly unknown[] = [502, 503, 504];
 
 /** A link whose server has greeted. Frames that followed the greeting are in `early`. */
-export type DialedLink = { socket: Socket; cluster: string; delayMs: number; reader: FrameReader; early: unknown[] };
+export type DialedLink = {
+  socket: Socket;
+  cluster: string;
+  delayMs: number;
+  connection: string | undefined;
+  reader: FrameReader;
+  early: unknown[];
+};
 
 /**
  * Checks the address of a cluster: `http://host:port` or `https://host:port`, with a path if a proxy has it there. A token
@@ -155,10 +162,10 @@ function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Dialed
   });
 }
 
-function greetedBy(url: URL, greeting: unknown): Pick<DialedLink, "cluster" | "delayMs"> {
+function greetedBy(url: URL, greeting: unknown): Pick<DialedLink, "cluster" | "delayMs" | "connection"> {
   if (!isGreeting(greeting)) throw noCluster(url, "the server there did not send an Ayes handshake");
-  const { ayes, cluster, delayMs = 0 } = greeting;
-  if (ayes === LINK_VERSION) return { cluster, delayMs };
+  const { ayes, cluster, delayMs = 0, connection } = greeting;
+  if (ayes === LINK_VERSION) return { cluster, delayMs, connection };
   const detail = `the server at ${url.origin} uses protocol version ${ayes}, but this client uses version ${LINK_VERSION}`;
   const next = "use the same release of Ayes on both sides";
   throw new AyesError("other-version", detail, { next });

@@ -8,7 +8,6 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
-import { newId } from "../../encoding/ids.js";
 import { underFreshId } from "../../encoding/results.js";
 import { RemoteDispatcher } from "../../jobs/keys/dispatch/remote-dispatcher.js";
 import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
@@ -129,7 +128,7 @@ async function transact(
       return { outcome: "unknown", txn, why: error.why };
     }
   };
-  return how.id === undefined ? underFreshId(() => runAs(newId())) : runAs(how.id);
+  return how.id === undefined ? underFreshId(() => runAs(calls.newId())) : runAs(how.id);
 }
 
 /** Checks a transaction. Only the cluster knows what was staged, so operations on files cross as they were given. */

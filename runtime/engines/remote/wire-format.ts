@@ -12,8 +12,15 @@ export const LINK_NAME = "ayes";
 /** Raised when a change breaks older clients or servers. */
 export const LINK_VERSION = 4;
 
-/** The first frame of a server. `delayMs`: how long its coordinator waits between the phases of a transaction. */
-export type Greeting = { ayes: number; cluster: string; delayMs?: number };
+/** The first frame of a server. */
+export type Greeting = {
+  ayes: number;
+  cluster: string;
+  /** How long its coordinator waits between the phases of a transaction. */
+  delayMs?: number;
+  /** VOTE7. The name of this connection, for the ids that the client makes. Servers up to 0.2.0 send none. */
+  connection?: string;
+};
 /** A call, with a number that its client has chosen. */
 export type Call = { id: number; method: Method; args: readonly unknown[] };
 /** The answer to the call with this number. Errors cross as values. */
@@ -34,6 +41,7 @@ const BATCH_BYTES = 8 * 1024 * 1024;
 /** No entry may be heavier, or its frame would be refused. */
 export const WEIGHT_LIMIT = FRAME_LIMIT_BYTES - 1024;
 const OVERHEAD_BYTES = 16;
+const CONNECTION_NAME = /^[0-9A-HJKMNP-TV-Z]{9}$/;
 
 /** An upper bound of the bytes of a part in a frame. It must be plain and shallow, as calls and replies are. */
 export function weigh(part: unknown): number {
@@ -72,7 +80,8 @@ export function writeBatch(socket: Duplex, entries: readonly Weighed[]): void {
 
 /** Whether the first frame is a greeting, of any version. */
 export function isGreeting(payload: unknown): payload is Greeting {
-  const { ayes, cluster, delayMs = 0 } = Object(payload) as Partial<Greeting>;
+  const { ayes, cluster, delayMs = 0, connection } = Object(payload) as Partial<Greeting>;
+  if (connection !== undefined && !(typeof connection === "string" && CONNECTION_NAME.test(connection))) return false;
   return typeof ayes === "number" && typeof cluster === "string" && Number.isFinite(delayMs);
 }
 

@@ -6,12 +6,17 @@
 import type { Duplex } from "node:stream";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import { poll } from "../../async/polling.js";
+import { newProgram } from "../../encoding/ids.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
+import { firstSends } from "../../engines/first-sends.js";
 import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
   FAREWELL,
+  type Greeting,
   isCall,
   isMethod,
   LINK_NAME,
@@ -34,7 +39,6 @@ import { ServedJobs } from "./served-jobs.js";
 const CALLS_LIMIT = 4096;
 /** With more bytes of calls under way nothing is read from the connection. */
 const HELD_BYTES = 64 * 1024 * 1024;
-const SETTLE_MS = 10;
 
 /** The name of a cluster, and how long it waits between the phases of a transaction. `grant` is that of the client. */
 type Served = { name: string; delayMs?: number | undefined; grant: Grant };
@@ -45,6 +49,7 @@ type Served = { name: string; delayMs?: number | undefined; grant: Grant };
  */
 export class ServedLink {
   readonly #socket: Duplex;
+  readonly #name = newProgram();
   readonly #parts: Parts;
   readonly #reader = new FrameReader();
   readonly #resources: ConnectionResources;
@@ -65,7 +70,9 @@ export class ServedLink {
     const { backups, decisions } = this.#resources;
     this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions, jobs: this.#jobs };
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINK_NAME}\r\n\r\n`);
-    socket.write(encodeFrame({ ayes: LINK_VERSION, cluster: name, ...(delayMs !== undefined && { delayMs }) }));
+    firstSends.connect(this.#name);
+    const greeting: Greeting = { ayes: LINK_VERSION, cluster: name, connection: this.#name };
+    socket.write(encodeFrame(delayMs === undefined ? greeting : { ...greeting, delayMs }));
     // The close event follows.
     socket.on("error", () => {});
     socket.on("drain", () => this.#regulate());
@@ -81,9 +88,7 @@ export class ServedLink {
   /** Reads no more calls, answers those under way for at most this long, and ends. */
   async finish(withinMs: number): Promise<void> {
     this.#finishing = true;
-    for (let waitedMs = 0; this.#running.size > 0 && waitedMs < withinMs; waitedMs += SETTLE_MS) {
-      await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
-    }
+    await poll(() => this.#running.size === 0, Boolean, withinMs);
     this.#reply({ id: FAREWELL, ok: [...this.#running] });
     this.#flush();
     // A client that does not read must not keep the server from ending.
@@ -93,6 +98,7 @@ export class ServedLink {
   }
 
   #leave(): void {
+    firstSends.disconnect(this.#name);
     clearTimeout(this.#late);
     this.#socket.removeAllListeners("data");
     this.#share.end();
@@ -159,7 +165,24 @@ export class ServedLink {
 
   async #run(method: string, args: unknown[]): Promise<unknown> {
     if (!isMethod(method)) throw new AyesError("invalid", `unknown method ${JSON.stringify(method.slice(0, 40))}`);
-    return writeAnswer(method, await perform(this.#parts, method, readArguments(method, args)));
+    const read = readArguments(method, args);
+    if (method === "transact") return this.#transact(read[0] as Operation[], read[1] as TransactOptions);
+    return writeAnswer(method, await perform(this.#parts, method, read));
+  }
+
+  /** VOTE7, VOTE8. */
+  async #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {
+    const { cluster } = this.#parts;
+    const txn = typeof options.id === "string" ? options.id : "";
+    const arrival = firstSends.arrive(this.#name, txn);
+    if (arrival === "repeated") return cluster.transact(operations, options);
+    if (arrival === "late") throw new AyesError("gateway-lost", "a later request about this id has overtaken this one");
+    try {
+      // The client takes a refusal of a new id for an abort. That would be wrong if the server had sent the id before.
+      return await cluster.transact(operations, { ...options, retry: false });
+    } finally {
+      firstSends.discard(txn);
+    }
   }
 
   /** Sends all replies of one turn of the event loop together. */

@@ -18,8 +18,8 @@ import type { StoreReports } from "../../../participants/recovery/reports.js";
 import { checkReports, checkSteps, checkTxns } from "../../../validation/decisions.js";
 import { mustBe } from "../../../validation/expectations.js";
 import { type CheckedTransaction, checkId } from "../../../validation/transactions.js";
+import type { Awaited, StoreClaims } from "../commit/last-resource-decisions.js";
 import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
-import type { Awaited, StoreClaims } from "../routing/last-resource-decisions.js";
 import { lineOf } from "../tracing/participant-steps.js";
 import type { Tracer } from "../tracing/tracer.js";
 

@@ -12,7 +12,7 @@ import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
 import type { Result } from "../../../api/operations.js";
 import { deferred } from "../../../async/deferred.js";
 
-export type Asked = Pick<Begin, "txn" | "operations" | "deadlineMs" | "firstPhase">;
+export type Asked = Pick<Begin, "txn" | "operations" | "deadlineMs"> & { asksFor: "commit" | "votes" };
 /** How a transaction of several ended; undefined if it has to go again. */
 export type Ending = Promise<Result> | undefined;
 
@@ -70,7 +70,7 @@ export class AdditionLine<Of extends Asked> {
     const same = isMeant ? this.#entries.get(asked.txn) : undefined;
     if (isMeant && !same) return this.#enter(asked);
     // An id that comes again has to find what stands there, and not run beside the whole of which it is a part.
-    if (same && !same.asked.firstPhase) return same.ending.then(() => this.#commits.alone(asked));
+    if (same?.asked.asksFor === "commit") return same.ending.then(() => this.#commits.alone(asked));
     if (!same || same.isUnderWay) return this.#commits.alone(asked);
     // PA10. From now on it may decide.
     same.asked = asked;

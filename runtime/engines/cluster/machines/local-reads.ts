@@ -8,6 +8,7 @@ import { HotKeys } from "../../hot-keys.js";
 import { ExpiryClock } from "../expiry/clock.js";
 import { Feed } from "../reads/change-feed.js";
 import { Sharing } from "../reads/sharing.js";
+import { Reads } from "../routing/reads.js";
 import { Router } from "../routing/router.js";
 
 /** The address of these clients. That of the router belongs to the coordinator's machine. */
@@ -25,9 +26,10 @@ export class OwnReads {
     const shape = { cluster, coordinators: [], replicas: [self], membership: "all" } as const;
     const clock = new PausableClock(new SystemClock());
     const links = { address: READER, epoch: Date.now(), transport: this.ports };
-    this.router = new Router({ ...shape, ...links, clock, expiryClock: this.expiryClock, hotKeys: new HotKeys() });
-    this.sharing = new Sharing(cluster, (question) => this.router.read(question), this.expiryClock);
-    this.#feed = new Feed(shape, this.router);
+    this.router = new Router({ members: shape, ...links, clock, expiryClock: this.expiryClock });
+    const reads = new Reads(this.router, new HotKeys());
+    this.sharing = new Sharing(cluster, (question) => reads.read(question), this.expiryClock);
+    this.#feed = new Feed(shape, reads);
     this.calls = {
       snapshot: async (query, options) => this.sharing.snapshot(query, options),
       count: (prefix, options) => this.sharing.count(prefix, options),

@@ -14,12 +14,12 @@ import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { ContentStatus } from "../../../nodes/state/node-contents.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
+import type { Commits } from "../commit/commits.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { examineAt } from "../examiner/distant.js";
 import type { Examiner, Examiners } from "../examiner/examiner.js";
 import type { FileService } from "../files/file-service.js";
 import type { Barrier } from "../routing/barrier.js";
-import type { Router } from "../routing/router.js";
 import { servingOf } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import { renewLog } from "./coordinator-log.js";
@@ -35,7 +35,7 @@ export type RepairServiceOptions = {
   tasks: Tasks;
   files: Pick<FileService, "mender" | "restorer">;
   ask(question: ReadQuestion): Promise<ReadAnswer>;
-  router: Pick<Router, "restsWithout">;
+  commits: Pick<Commits, "restsWithout">;
   /** Holds transactions back while a coordinator gets a new log. */
   barrier: Barrier;
   doubt: Pick<Doubts, "list" | "resolve">;

@@ -19,7 +19,6 @@
  * A node that serves, and has lost or damaged only contents of files, keeps its store.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Examination } from "../../../../storage/maintenance/examination.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
@@ -27,15 +26,16 @@ import type { Repaired, Task } from "../../../api/cluster/repair.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
+import { poll } from "../../../async/polling.js";
 import { targetOf } from "../../../nodes/node-spec.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { compact } from "../../../support/defined-properties.js";
+import type { Commits } from "../commit/commits.js";
 import type { FlawedContent } from "../examiner/content-examination.js";
 import type { Examiner, Examiners } from "../examiner/examiner.js";
 import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
-import type { Router } from "../routing/router.js";
 import { lackOf, requireOthers } from "../status/serving-replicas.js";
 import { draftOf, place } from "./placement.js";
 import { StoreCopy } from "./store-copy.js";
@@ -50,7 +50,7 @@ export type RepairParts = {
   soundOf(sources: readonly NodeId[]): Promise<readonly NodeId[]>;
   mender: Pick<Mender, "mend">;
   /** The client that counts votes itself. */
-  router: Pick<Router, "restsWithout">;
+  commits: Pick<Commits, "restsWithout">;
   restorer: Pick<Restorer, "restored" | "mendAll">;
   /** Asks the node about a content, if it is up. */
   contentStatus: FindContentStatus;
@@ -58,7 +58,6 @@ export type RepairParts = {
 
 /** Transactions that wait for votes end at their deadlines, usually after 5 s. */
 const REST_WITHIN_MS = 15_000;
-const REST_EVERY_MS = 20;
 const LOST_MOST = 20;
 
 /** Errors that no new store of one node can mend. */
@@ -190,14 +189,14 @@ function shownRestored({ contents, lost }: Restored): Pick<Repaired, "contents" 
   return { contents, ...(lost.length > 0 && { lost: lost.slice(0, LOST_MOST) }) };
 }
 
-/** Replicas on other machines get no request from a program that counts votes, so `router` is not asked about them. */
-type Resting = Pick<RepairParts, "supervisor"> & Partial<Pick<RepairParts, "router">>;
+/** Replicas on other machines get no request from a program that counts votes, so `commits` is not asked about them. */
+type Resting = Pick<RepairParts, "supervisor"> & Partial<Pick<RepairParts, "commits">>;
 
 /**
  * Waits until no node waits for votes; it stays so while this one is down. Other transactions may be in doubt, which would
  * stop a change of members.
  */
-async function rest(node: NodeId, { supervisor, router }: Resting): Promise<void> {
+async function rest(node: NodeId, { supervisor, commits }: Resting): Promise<void> {
   const others = supervisor
     .children()
     .map(({ spec }) => spec.self)
@@ -208,10 +207,9 @@ async function rest(node: NodeId, { supervisor, router }: Resting): Promise<void
     if (!host) return true;
     return host.control.call((control) => control.restsWithout(node)).catch(() => false);
   };
-  for (const end = performance.now() + REST_WITHIN_MS; performance.now() < end; await sleep(REST_EVERY_MS)) {
-    const busy = await Promise.all(others.map(async (other) => !(await rests(other))));
-    if (!busy.includes(true) && router?.restsWithout(node) !== false) return;
-  }
+  const allRest = async (): Promise<boolean> =>
+    (await Promise.all(others.map(rests))).every(Boolean) && commits?.restsWithout(node) !== false;
+  if (await poll(allRest, Boolean, REST_WITHIN_MS)) return;
   throw new AyesError("unavailable", `transactions that began without ${node} are still in progress`, {
     next: "try again in a moment",
     node,

@@ -7,27 +7,28 @@ import { BEGIN, positionIn, positionText } from "../../../encoding/positions.js"
 import { shownKey } from "../../../encoding/user-keys.js";
 import { decodeValue } from "../../../encoding/values.js";
 import { checkChanges } from "../../../validation/watches.js";
-import type { Router, RouterOptions } from "../routing/router.js";
+import type { Reads } from "../routing/reads.js";
+import type { Members } from "../routing/router.js";
 import { type ChangeBatch, ChangeStream, sourceOf } from "./change-stream.js";
 
 export class Feed {
   readonly #cluster: string;
-  readonly #router: Router;
+  readonly #reads: Reads;
   readonly #stream: ChangeStream;
   /** Watchers that are up to date get the same batches: each of those is decoded once. */
   readonly #pages = new WeakMap<ChangeBatch, ChangesPage>();
 
-  constructor(shape: Pick<RouterOptions, "cluster" | "replicas" | "membership">, router: Router) {
+  constructor(shape: Pick<Members, "cluster" | "replicas" | "membership">, reads: Reads) {
     this.#cluster = shape.cluster;
-    this.#router = router;
-    this.#stream = new ChangeStream(sourceOf(router, shape));
+    this.#reads = reads;
+    this.#stream = new ChangeStream(sourceOf(reads, shape));
   }
 
   async page(asked?: ChangesQuery): Promise<ChangesPage> {
     const { since, ...query } = checkChanges(asked);
     const from = since === undefined || since === BEGIN ? since : positionIn(this.#cluster, since);
     // A replica may lag behind what clients were told. That must not come back as news.
-    const { acknowledged } = this.#router;
+    const { acknowledged } = this.#reads;
     const stretch = await this.#stream.next({ ...query, since: from });
     if (from !== undefined) return this.#pageOf(stretch);
     return { events: [], position: positionText(this.#cluster, Math.max(stretch.upTo, acknowledged)) };

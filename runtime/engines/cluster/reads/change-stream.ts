@@ -16,7 +16,8 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import { SingleFlight } from "../../../async/single-flight.js";
 import { Waiters } from "../../../async/wake-up.js";
-import type { FollowQuestion, Router, RouterOptions } from "../routing/router.js";
+import type { FollowQuestion, Reads } from "../routing/reads.js";
+import type { Members } from "../routing/router.js";
 
 const PATIENCE_MS = 5000;
 const PAUSE_MS = 50;
@@ -192,9 +193,9 @@ export type Question = Pick<Follow, "limit" | "deadlineMs"> & {
   replica?: NodeId | undefined;
 };
 
-type Following = Pick<Router, "follow">;
-type Asked = Pick<RouterOptions, "replicas" | "membership">;
-type Report = Awaited<ReturnType<Router["follow"]>>;
+type Following = Pick<Reads, "follow">;
+type Asked = Pick<Members, "replicas" | "membership">;
+type Report = Awaited<ReturnType<Reads["follow"]>>;
 /** Why a replica cannot answer: it has dropped the changes, or it is being copied. */
 type Missing = { missing: "left" | "now" };
 type Answer = (ChangeBatch | Missing) & { replica: NodeId };
@@ -202,13 +203,13 @@ type Answer = (ChangeBatch | Missing) & { replica: NodeId };
 export type Source = (question: Question) => Promise<ChangeBatch>;
 
 /** Asks one replica for changes, and the others when that one does not know them all. */
-export function sourceOf(router: Following, { replicas, membership }: Asked): Source {
+export function sourceOf(reads: Following, { replicas, membership }: Asked): Source {
   return async (question) => {
-    const first = await ask(router, question);
+    const first = await ask(reads, question);
     if (isTold(first)) return first;
     const node = first.replica;
     const others = question.replica === undefined ? replicas.filter((other) => other !== node) : [];
-    const asked = others.map((replica) => ask(router, { ...question, replica }).catch(() => undefined));
+    const asked = others.map((replica) => ask(reads, { ...question, replica }).catch(() => undefined));
     const answers = [first, ...(await Promise.all(asked))];
     const told = answers.find(isTold);
     if (told) return told;
@@ -224,11 +225,11 @@ function isTold(answer: Answer | undefined): answer is ChangeBatch & { replica: 
   return answer !== undefined && !("missing" in answer);
 }
 
-async function ask(router: Following, question: Question): Promise<Answer> {
-  const report = await router.follow(followOf(question));
+async function ask(reads: Following, question: Question): Promise<Answer> {
+  const report = await reads.follow(followOf(question));
   const { begin, replica } = report;
   if (question.since !== "begin" || begin === undefined || begin === COPIED) return answerOf(report);
-  const again = answerOf(await router.follow(followOf({ ...question, since: begin, replica })));
+  const again = answerOf(await reads.follow(followOf({ ...question, since: begin, replica })));
   return "missing" in again ? { missing: "now", replica } : again;
 }
 

@@ -1,7 +1,7 @@
 /** Makes transactions wait for a moment while the cluster changes its members. */
 
 import type { Millis } from "../../../../actors/transaction.js";
-import { TIMED_OUT, within } from "../../../async/deadline.js";
+import { Deadline, TIMED_OUT, within } from "../../../async/deadline.js";
 import { deferred } from "../../../async/deferred.js";
 
 /** Transactions that may wait. More are refused at once. */
@@ -44,16 +44,16 @@ export class Barrier {
 
   async #wait(patienceMs: Millis): Promise<Millis | undefined> {
     if (this.#waiting >= MOST) return undefined;
-    const until = performance.now() + patienceMs;
+    const deadline = new Deadline(patienceMs);
     this.#waiting += 1;
     try {
       while (this.#shut) {
-        if ((await within(until - performance.now(), this.#shut)) === TIMED_OUT) return undefined;
+        if ((await within(deadline.leftMs, this.#shut)) === TIMED_OUT) return undefined;
       }
     } finally {
       this.#waiting -= 1;
     }
     this.#inside += 1;
-    return Math.max(1, Math.round(until - performance.now()));
+    return deadline.deadlineMs;
   }
 }

@@ -35,6 +35,7 @@ export class Outbox {
     const unheard = this.#unheard.get(node) ?? { count: 0, looks: 0, probedAt: 0 };
     unheard.count += 1;
     if (unheard.count === 1) this.#unheard.set(node, unheard);
+    if (unheard.looks >= SILENT_LOOKS && !this.isDeaf(node)) unheard.probedAt = performance.now();
     if (this.#batches.size === 0) setImmediate(() => this.#flush());
     const batch = this.#batches.get(node);
     if (batch) batch.push(body);
@@ -54,11 +55,7 @@ export class Outbox {
   /** Whether questions to this node had better be refused: they would only pile up. */
   isDeaf(node: NodeId): boolean {
     const unheard = this.#unheard.get(node);
-    if (!unheard || unheard.looks < SILENT_LOOKS) return false;
-    const now = performance.now();
-    if (now - unheard.probedAt < PROBE_MS) return true;
-    unheard.probedAt = now;
-    return false;
+    return unheard !== undefined && unheard.looks >= SILENT_LOOKS && performance.now() - unheard.probedAt < PROBE_MS;
   }
 
   #flush(): void {

@@ -3,7 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { StoreClaims } from "../../../../runtime/engines/cluster/routing/last-resource-decisions.js";
+import { StoreClaims } from "../../../../runtime/engines/cluster/commit/last-resource-decisions.js";
 import { t } from "../../../tap.js";
 
 const DECIDER = "orders/0123456789abcdef";

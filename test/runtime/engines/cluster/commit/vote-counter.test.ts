@@ -2,7 +2,7 @@
 
 import type { Message, VoteReport } from "../../../../../actors/message.js";
 import type { Why } from "../../../../../actors/transaction.js";
-import { type End, VoteCounter } from "../../../../../runtime/engines/cluster/routing/vote-counter.js";
+import { type End, VoteCounter } from "../../../../../runtime/engines/cluster/commit/vote-counter.js";
 import { t } from "../../../../tap.js";
 
 const CONFLICT: Why = { code: "conflict", node: "n2", key: "a" };

@@ -71,7 +71,12 @@ export class VoteCounter {
     return this.#open.size;
   }
 
-  /** Runs a transaction. `settler`: the coordinator of its id. */
+  /** Runs a transaction. `settler` is the coordinator of its id. */
+  count(request: Counted, settler: NodeId): Promise<End | "read"> {
+    return new Promise((resolve) => this.run(request, settler, resolve));
+  }
+
+  /** The same with a callback, because the simulator cannot wait for a `Promise`. */
   run(request: Counted, settler: NodeId, then: Then): void {
     const { replicas, clock, post } = this.#options;
     const prepare = requestOf(request, replicas, settler, clock.now());

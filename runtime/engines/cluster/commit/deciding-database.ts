@@ -1,0 +1,25 @@
+/** A database that cannot prepare decides (STORE1 to STORE4). The commit point is the commit of that database. */
+
+import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
+import type { Result } from "../../../api/operations.js";
+import { notBegun } from "../../../encoding/results.js";
+import { commitTextbook } from "./textbook.js";
+import { type Client, resultFor, type Write } from "./write.js";
+
+export async function commitWithDecidingDatabase(client: Client, write: Write): Promise<Result> {
+  const { router, counter, claims } = client;
+  // The database commits only after every replica has prepared, so a missing replica is a certain abort.
+  const down = router.members.replicas.find((node) => !router.isUp(node) || router.isFull(node));
+  if (down !== undefined) {
+    const refusal = await notBegun(write.txn, "unavailable");
+    return { ...refusal, outcome: "aborted", why: unavailable(down, `${down} is down`) };
+  }
+
+  // 1. Ask every replica to prepare.
+  const coordinator = router.coordinators.homeOf(write.txn);
+  const votes = await counter.count(write, coordinator);
+  if (votes === "read") return commitTextbook(client, write);
+
+  // 2. Let the application commit in its database, and wait until it reports the outcome.
+  return resultFor(client, write, coordinator, await claims.decide(write, votes));
+}

@@ -1,0 +1,106 @@
+/** Commits several transactions with one prepare record (JOINT1). The rules are in `actors/two-phase/joint-ballot.ts`. */
+
+import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
+import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
+import type { Key, Millis, TxnId, Why } from "../../../../actors/transaction.js";
+import { jointOf, standingOf } from "../../../../actors/two-phase/vote-count.js";
+import type { Result } from "../../../api/operations.js";
+import { newId } from "../../../encoding/ids.js";
+import { Bounded } from "../../../support/bounded-map.js";
+import type { Commits, Ending } from "../key-queues/additions.js";
+import { askCoordinator } from "../routing/outcomes.js";
+import type { Dispatcher } from "./dispatcher.js";
+import type { End } from "./vote-counter.js";
+import { type Client, resultFor, type Write } from "./write.js";
+
+/** Characters of a transaction that joins others: a large one would hold them up. */
+const SMALL = 4096;
+const UNSETTLED_MOST = 10_000;
+const GIVEN_UP: Why = { code: "abandoned", detail: "the votes of the replicas did not arrive in time" };
+
+export class JointCommits implements Commits<Write> {
+  readonly #dispatcher: Dispatcher;
+  readonly #client: Client;
+  /** The id of the batch for each part whose batch has an unknown outcome. */
+  readonly #unsettled = new Bounded<TxnId>(UNSETTLED_MOST);
+  /** Writes with the caller's own id that their coordinator has neither seen nor forgotten. */
+  readonly #unseen = new WeakSet<Write>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#client = dispatcher.client;
+  }
+
+  now(): Millis {
+    return this.#client.router.clock.now();
+  }
+
+  alone(write: Write): Promise<Result> {
+    const batch = this.#unsettled.get(write.txn);
+    return batch === undefined ? this.#dispatcher.commit(write) : this.#afterBatch(write, batch);
+  }
+
+  /** JOINT4. A replica that refuses the part keeps no record of that, and could still prepare the batch. */
+  async #afterBatch(write: Write, batch: TxnId): Promise<Result> {
+    const { router } = this.#client;
+    const report = await askCoordinator(router, { txn: batch, settle: true, gaveUp: GIVEN_UP }, write.deadlineMs);
+    if (report && !report.refused) return this.#dispatcher.commit(write);
+    return resultFor(this.#client, write, router.coordinators.homeOf(batch), undefined);
+  }
+
+  async together(writes: readonly Write[]): Promise<readonly Ending[]> {
+    const { router, counter } = this.#client;
+    const txn = newId();
+    const batch = jointOf(txn, writes, Math.min(...writes.map(({ deadlineMs }) => deadlineMs)));
+    batch.date = router.expiryClock.now();
+    const end = await counter.count(batch, router.coordinators.homeOf(txn));
+    if (end === "read") return writes.map(() => undefined);
+    if (!end) for (const part of writes) this.#unsettled.set(part.txn, txn);
+    return writes.map((write, place) =>
+      this.#endingOf(write, end && { ...end, standing: standingOf(end.standing, writes.length, place) }),
+    );
+  }
+
+  #endingOf(write: Write, end: End): Ending {
+    const client = this.#client;
+    const coordinator = client.router.coordinators.homeOf(write.txn);
+    if (end?.standing.state !== "aborted") return Promise.resolve(resultFor(client, write, coordinator, end));
+    // JOINT2. A part that would also fail alone ends here. The other parts are sent again.
+    const why = end.unfit?.find(({ txn }) => txn === write.txn)?.why;
+    if (!why) return undefined;
+    return new Promise((resolve) =>
+      client.counter.refuse(write, coordinator, why, (own) => resolve(resultFor(client, write, coordinator, own))),
+    );
+  }
+
+  /** The batch has a new id, so a part only needs an id that has not been aborted. */
+  mayJoin(write: Write): boolean {
+    const isUnused = (write.hasNewId || this.#unseen.has(write)) && this.#unsettled.get(write.txn) === undefined;
+    if (!isUnused || write.asksFor === "votes" || !isFit(write)) return false;
+    return this.#dispatcher.variantOf({ ...write, hasNewId: true }) === "counted";
+  }
+
+  holdsKeys(write: Write): boolean {
+    return this.#dispatcher.variantOf(write) !== "one-phase";
+  }
+
+  /** A replica knows whether it has prepared an id, but only the coordinator may know of an abort. */
+  onWait(write: Write): void {
+    const { txn, hasNewId, deadlineMs } = write;
+    if (hasNewId || !isTimeOrdered(txn) || !isFit(write)) return;
+    void askCoordinator(this.#client.router, { txn, settle: false }, deadlineMs).then((report) => {
+      if (report?.standing.state === "unseen") this.#unseen.add(write);
+    });
+  }
+}
+
+/** Whether it consists of small writes and of checks of keys. Replicas judge others only by themselves. */
+function isFit({ operations, checks }: Write): boolean {
+  const isPlain = (key: Key) => !isOwnKey(key) || isHiddenKey(key);
+  let size = 0;
+  for (const operation of operations) {
+    if (operation.op === "expire" || !isPlain(operation.key)) return false;
+    size += operation.key.length + (operation.op === "put" ? operation.value.length : 0);
+  }
+  return size <= SMALL && checks.every((check) => "key" in check && isPlain(check.key));
+}

@@ -1,0 +1,50 @@
+/** A transaction on its way to the nodes, and the result that the caller gets. */
+
+import type { Begin, OutcomeReport } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Result } from "../../../api/operations.js";
+import { notBegun, positionOf, resultOf } from "../../../encoding/results.js";
+import type { HotKeys } from "../../hot-keys.js";
+import type { Router } from "../routing/router.js";
+import type { StoreClaims } from "./last-resource-decisions.js";
+import type { TransactionFacts } from "./variant.js";
+import type { End, VoteCounter } from "./vote-counter.js";
+
+export type Write = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs" | "date"> &
+  Pick<TransactionFacts, "protocol" | "namesProtocol" | "hasNewId"> & {
+    /** PA10. While databases prepare, a client can ask for the replicas' votes in advance, and for the commit later. */
+    asksFor: "commit" | "votes";
+    /** The name and the scope of the deciding database. */
+    decider?: string;
+  };
+
+/** What the variants work with. */
+export type Client = { router: Router; counter: VoteCounter; claims: Pick<StoreClaims, "decide">; hotKeys: HotKeys };
+
+/** The request that asks a node to lead a write. `actors/message.ts` describes its fields. */
+export function beginOf(write: Write): Omit<Begin, "request"> {
+  const { txn, protocol, operations, checks, deadlineMs } = write;
+  const begin: Omit<Begin, "request"> = { kind: "begin", txn, protocol, operations, checks, deadlineMs };
+  if (write.date !== undefined) begin.date = write.date;
+  if (write.hasNewId) begin.fresh = true;
+  if (write.asksFor === "votes") begin.firstPhase = true;
+  return begin;
+}
+
+/** The result of a write that this node cannot take now, or undefined if it can. */
+export function refusalAt({ router }: Client, { txn }: Write, node: NodeId): Promise<Result> | undefined {
+  if (!router.isUp(node)) return notBegun(txn, "unavailable", node);
+  return router.isFull(node) ? notBegun(txn, "overloaded") : undefined;
+}
+
+/** The result for the caller. Without an `end`, `node` has not answered in time. */
+export function resultFor({ router, hotKeys }: Client, write: Write, node: NodeId, end: End): Result {
+  const { txn } = write;
+  const timeout = { outcome: "unknown", txn, why: { code: "timeout", node } } as const;
+  if (!end) return timeout;
+  const { standing } = end;
+  if (standing.state === "aborted" && standing.why.code === "conflict") hotKeys.note(write, standing.why.key);
+  const report: OutcomeReport = { kind: "outcome", request: 0, txn, ...end };
+  router.acknowledged = Math.max(router.acknowledged, positionOf(report));
+  return resultOf(txn, report, router.members.cluster) ?? timeout;
+}

@@ -1,0 +1,74 @@
+/** Looks up how a transaction has ended. */
+
+import type { Ask, OutcomeReport } from "../../../../actors/message.js";
+import type { Millis, NodeId, ProtocolName, TransactionStatus, TxnId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { OutcomeAnswer } from "../../../api/operations.js";
+import { answerOf, isDown } from "../../../encoding/results.js";
+import type { Exchange } from "./exchanges.js";
+import type { Router } from "./router.js";
+
+/** Asks the coordinator of the id, and then a replica: a coordinator has no record of a commit that it has not led. */
+export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Millis): Promise<OutcomeAnswer> {
+  const coordinator = router.coordinators.homeOf(txn);
+  const first = router.isUp(coordinator) ? coordinator : router.liveReplicas()[0];
+  if (first === undefined) throw isDown(coordinator);
+  const exchange = router.exchange(deadlineMs);
+  try {
+    // A node answers from its log as a coordinator for "2pc", and from its log as a participant for "3pc".
+    const protocol = first === coordinator && router.members.membership === "all" ? "2pc" : "3pc";
+    let standing = await standingAt(first, exchange, txn, protocol);
+    const [replica] = router.liveReplicas();
+    if (standing.state === "unseen" && first === coordinator && replica !== undefined && replica !== coordinator)
+      standing = await standingAt(replica, exchange, txn, "3pc");
+    if (standing.state !== "unseen") return answerOf(txn, standing);
+    // Only the coordinator and a replica together can say that they have never seen the id.
+    if (!router.isUp(coordinator)) throw isDown(coordinator);
+    if (replica === undefined) throw new AyesError("unavailable", "no replica is up");
+    return answerOf(txn, standing);
+  } finally {
+    exchange.end();
+  }
+}
+
+async function standingAt(
+  node: NodeId,
+  exchange: Exchange,
+  txn: TxnId,
+  protocol: ProtocolName,
+): Promise<TransactionStatus> {
+  const ask = { kind: "ask", txn, protocol, settle: false } as const;
+  exchange.send(node, ask);
+  for (;;) {
+    const event = await exchange.next();
+    if (event.kind === "answer" && event.source === node) return (event.answer as OutcomeReport).standing;
+    if (event.kind === "timeout") throw new AyesError("timeout", `${node} did not respond in time`, { node });
+    if (event.kind === "up") exchange.send(node, ask);
+  }
+}
+
+/**
+ * Asks the coordinator of a two-phase commit, and asks again after the coordinator has restarted. An undecided transaction is
+ * no answer. Resolves with undefined after a timeout.
+ */
+export async function askCoordinator(
+  router: Router,
+  question: Pick<Ask, "txn" | "settle" | "gaveUp">,
+  deadlineMs: Millis,
+): Promise<OutcomeReport | undefined> {
+  const coordinator = router.coordinators.homeOf(question.txn);
+  const ask = { kind: "ask", protocol: "2pc", ...question } as const;
+  const exchange = router.exchange(deadlineMs);
+  try {
+    exchange.send(coordinator, ask);
+    for (;;) {
+      const event = await exchange.next();
+      if (event.kind === "timeout") return undefined;
+      if (event.kind === "up") exchange.send(coordinator, ask);
+      const report = event.kind === "answer" ? (event.answer as OutcomeReport) : undefined;
+      if (report && (report.standing.state !== "undecided" || report.refused)) return report;
+    }
+  } finally {
+    exchange.end();
+  }
+}
