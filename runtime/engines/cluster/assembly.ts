@@ -351,6 +351,7 @@ export class Assembly {
     this.turns.close();
     this.validators.ballots.close();
     if (this.faults.none && !this.stepping.isOn) await drain(this, DRAIN_WITHIN_MS);
+    this.runner.admission.close();
     this.router.close();
     this.sharing.close();
     this.metrics.close();

@@ -24,6 +24,7 @@ import { withDecision } from "./decisions/decision-log.js";
 import type { Expirer } from "./expiry/expirer.js";
 import type { FileService } from "./files/file-service.js";
 import { pausesMs, requireSafe } from "./machines/options.js";
+import { Admission, WRITE_SLOTS } from "./routing/admission.js";
 import type { Barrier } from "./routing/barrier.js";
 import type { Router } from "./routing/router.js";
 import type { BallotBox } from "./validators/ballot-box.js";
@@ -52,6 +53,7 @@ export type RunnerOptions = {
 const STILL_RUNNING = { code: "timeout", detail: "an earlier request with this id is still in progress" } as const;
 
 export class Runner {
+  readonly admission = new Admission(WRITE_SLOTS);
   readonly #options: RunnerOptions;
   /** The transactions whose votes were requested in advance, and whose commit has not been requested yet. */
   readonly #voted = new Set<TxnId>();
@@ -113,7 +115,6 @@ export class Runner {
     requireSafe(protocol, distance);
     const spreading = files.spreadFor(operations, deadlineMs);
     if (spreading) await spreading;
-    if (asksFor === "commit") this.#options.onBegin();
     const expires = operations.some(mayExpire);
     const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
     const sendAs = (txn: TxnId): Promise<Result> =>
@@ -157,7 +158,7 @@ export class Runner {
 
   /** Passes the barrier, commits, and counts the outcome for the metrics. */
   async #send(write: Write, withinMs: number): Promise<Result> {
-    const { distance, commits, tally, barrier } = this.#options;
+    const { distance, tally, barrier } = this.#options;
     const ballots = this.#options.ballots();
     const { txn } = write;
     // A transaction that holds its votes has passed the barrier before, and the barrier waits for it.
@@ -171,13 +172,24 @@ export class Runner {
       isInside = deadlineMs !== undefined;
       if (isInside && write.asksFor === "votes") this.#voted.add(txn);
       write.deadlineMs = deadlineMs ?? withinMs;
-      const result = await (isInside ? commits.commit(write) : notBegun(txn, "changing"));
+      const result = await (isInside ? this.#commit(write, hasPassed) : notBegun(txn, "changing"));
       tally.note(result, performance.now() - beganAt);
       return result;
     } finally {
       if (isInside) barrier.leave();
       ballots.end(txn);
     }
+  }
+
+  /** A transaction with databases does not wait for admission. It holds locks there, and their pools already limit how many there are. */
+  #commit(write: Write, hasVotes: boolean): Promise<Result> {
+    const send = (deadlineMs: number): Promise<Result> => {
+      if (write.asksFor === "commit") this.#options.onBegin();
+      write.deadlineMs = deadlineMs;
+      return this.#options.commits.commit(write);
+    };
+    const hasDatabases = hasVotes || write.asksFor === "votes" || write.decider !== undefined;
+    return hasDatabases ? send(write.deadlineMs) : this.admission.commit(write.txn, write.deadlineMs, send);
   }
 }
 

@@ -8,11 +8,13 @@ import type { Cluster } from "../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../api/cluster/recording.js";
 import type { TraceEvent } from "../../api/cluster/tracing.js";
 import type { Operation } from "../../api/operations.js";
+import { SharedRuns } from "../../async/shared-runs.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import { DelegatingEngine } from "../../engines/calls/engine.js";
 import {
   type Call,
   lackFor,
+  type Method,
   type Parts,
   partsFrom,
   partsOf,
@@ -27,7 +29,9 @@ import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
 import { ClusterStore } from "../../transactions/cluster-store.js";
 import { isStaged } from "../../transactions/files/files.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
+import { checkReadOptions } from "../../validation/requests.js";
 import { checkTransaction } from "../../validation/transactions.js";
+import { ReadPacer } from "./read-pacer.js";
 import { requireCall } from "./rights.js";
 import { Scope } from "./scope.js";
 import {
@@ -41,13 +45,22 @@ import {
 import { requireChecks, scopedChanges, scopedCount, scopedKeys, scopedSnapshot } from "./scoped-reads.js";
 import { ScopedTraffic } from "./scoped-traffic.js";
 
+/** These calls ask every node, and take no arguments. */
+const REPORTS: readonly Method[] = ["status", "metrics", "locks", "listDoubt"];
+/** All servers of a process share its event loop and its heap. */
+const pacer = new ReadPacer();
+
 /** Restricts a cluster to these rights. Closing the result ends nothing. */
 export function restricted(cluster: Cluster, rights: Rights): Cluster {
   const { prefixes } = rights.grant;
   const answering = prefixes === undefined ? partsOf(cluster) : scopedCluster(cluster, prefixes);
+  const reports = new Map(REPORTS.map((method) => [method, new SharedRuns(() => perform(answering, method, []))]));
   const parts = partsFrom(async (method, args) => {
     requireCall(rights, method);
-    return perform(answering, method, args);
+    if (method !== "snapshot" && method !== "traces")
+      return reports.get(method)?.run() ?? perform(answering, method, args);
+    const { deadlineMs } = checkReadOptions(method === "snapshot" ? args[1] : undefined);
+    return pacer.run(() => perform(answering, method, args), deadlineMs);
   });
   const ifAllowed = <Asked extends unknown[], Answer>(call: Call, work: (...asked: Asked) => Answer) => {
     return (...asked: Asked) => {

@@ -2,6 +2,8 @@
 
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Status } from "../../api/cluster/status.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { type Answer, errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";
 
@@ -14,6 +16,8 @@ export const HEALTH_PATHS: readonly string[] = [HEALTHY, READY];
 
 /** Checks that come sooner get the last result. */
 const FRESH_MS = 500;
+/** Kubernetes waits for a second by default. */
+const PATIENCE_MS = 500;
 
 export function mountHealth(app: HttpApp, isReady: Readiness): void {
   app.get(HEALTHY, (request) => send(request, { status: 200, body: { healthy: true } }));
@@ -29,9 +33,18 @@ export function notYet(detail: string): Answer {
   return { status: 503, body, headers: { "retry-after": "1" } };
 }
 
-/** Asks the nodes of a cluster. */
+/** Asks the nodes of a cluster. While busy nodes take long to answer, the probe gets the result of the check before. */
 export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
-  return cached(() => cluster.status().then(obstacleIn));
+  const checks = new SingleFlight<string | undefined>();
+  let latest: string | undefined;
+  const check = async (): Promise<string | undefined> => {
+    latest = obstacleIn(await cluster.status());
+    return latest;
+  };
+  return cached(async () => {
+    const reason = await within(PATIENCE_MS, checks.run(check));
+    return reason === TIMED_OUT ? latest : reason;
+  });
 }
 
 /** The probe needs no token, so a flood of requests must not reach the engine. */

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../../api/log.js";
+import { SharedRuns } from "../../async/shared-runs.js";
 import type { Metric } from "../../diagnostics/prometheus.js";
 import { ENDINGS_TABLE, type Endings } from "./endings.js";
 import { Refusals } from "./refusals.js";
@@ -23,6 +24,7 @@ export function noteStream(incoming: IncomingMessage, end: () => void): void {
 }
 
 export class HttpTraffic {
+  readonly #texts = new SharedRuns(() => this.#text());
   readonly #counted = new Map<string, Counted>();
   readonly #open = new Set<ServerResponse>();
   readonly #links: () => number;
@@ -80,7 +82,11 @@ export class HttpTraffic {
   }
 
   /** In the text format of Prometheus, with the figures of this process. */
-  async text(): Promise<string> {
+  text(): Promise<string> {
+    return this.#texts.run();
+  }
+
+  async #text(): Promise<string> {
     const connections = await new Promise<number>((resolve) => {
       if (this.#server) this.#server.getConnections((_, count = 0) => resolve(count));
       else resolve(0);

@@ -3,6 +3,7 @@
  * turn is no lock: protocols know nothing of it, and the first transaction to arrive still wins.
  */
 
+import { partitionPoint } from "../../../../actors/collections/partition-point.js";
 import type { Place, Turns } from "../../../api/cluster/turns.js";
 import type { ReadResult } from "../../../api/reads.js";
 import { newId } from "../../../encoding/ids.js";
@@ -101,8 +102,9 @@ export class TurnService implements Turns {
     // Writes come between the turns of two functions, but not without end.
     const isNext = ticket.reads === false && ticket.keys.length === 1 && line[0]?.reads !== false;
     const next = isNext ? line.findIndex(({ hasTurn, reads }) => !hasTurn && reads !== false) : -1;
-    const older = line.findLastIndex(({ since }, place) => since <= ticket.since || (place === 0 && line[0]?.hasTurn));
-    line.splice(next < 0 ? older + 1 : next, 0, ticket);
+    // The line is sorted by age, apart from the holder of the turn and the writes that have gone ahead.
+    const isAhead = (other: Ticket) => other.since <= ticket.since || (other === line[0] && other.hasTurn);
+    line.splice(next < 0 ? partitionPoint(line, isAhead) : next, 0, ticket);
   }
 
   #beginIfFirst(ticket: Ticket): void {

@@ -10,13 +10,14 @@ import type { SharedCluster } from "../../../api/cluster/sharing.js";
 import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
-import type { ReadAnswer } from "../../../encoding/results.js";
+import { type ReadAnswer, refuse } from "../../../encoding/results.js";
 import type { StartHost } from "../../../nodes/hosts/host.js";
 import { Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import type { ExpiryClock } from "../expiry/clock.js";
+import { Admission } from "../routing/admission.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
 
@@ -27,6 +28,8 @@ export type SharedReply =
 
 /** Keys that a replica counts at once, so that other questions do not wait long. */
 const COUNTED_AT_ONCE = 10_000;
+/** A replica builds the pages for all scans of a turn before it sends any, and a page has up to 4 MiB. */
+const SCAN_SLOTS = 32;
 
 export class Sharing {
   readonly #cluster: string;
@@ -35,12 +38,13 @@ export class Sharing {
   readonly #reads: DirectReads;
   readonly #directory: ReadableReplicas;
   readonly #ports = new Set<MessagePort>();
+  readonly #scans = new Admission(SCAN_SLOTS);
   #isClosed = false;
 
   constructor(cluster: string, ask: (question: ReadQuestion) => Promise<ReadAnswer>, clock: ExpiryClock) {
     this.#directory = new ReadableReplicas(clock);
     this.#cluster = cluster;
-    this.#ask = ask;
+    this.#ask = (question) => (question.ranges?.length ? this.#askForScan(question, ask) : ask(question));
     this.#reads = new DirectReads(cluster);
     this.#directory.listen(this.#reads);
   }
@@ -98,8 +102,18 @@ export class Sharing {
 
   close(): void {
     this.#isClosed = true;
+    this.#scans.close();
     this.#reads.close();
     for (const port of this.#ports) port.close();
+  }
+
+  #askForScan(question: ReadQuestion, ask: (question: ReadQuestion) => Promise<ReadAnswer>): Promise<ReadAnswer> {
+    return this.#scans.run(question.deadlineMs, {
+      send: (deadlineMs) => ask({ ...question, deadlineMs }),
+      refuse: () =>
+        refuse(this.#isClosed ? new AyesError("closed") : new AyesError("overloaded", "too many scans are waiting")),
+      isServed: () => true,
+    });
   }
 
   #requireOpen(): void {

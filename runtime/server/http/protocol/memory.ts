@@ -4,10 +4,12 @@
  */
 
 import type { Writable } from "node:stream";
+import { getHeapStatistics } from "node:v8";
 import { AyesError } from "../../../api/errors.js";
 
-/** For all clients of this process together. */
-export const MEMORY_BYTES = 256 * 1024 * 1024;
+const MIB = 1024 * 1024;
+/** For all clients of this process together: a third of a small heap, but enough for the largest request and the largest answer. */
+export const MEMORY_BYTES = Math.min(256 * MIB, Math.max(96 * MIB, getHeapStatistics().heap_size_limit / 3));
 /** Up to here large answers are given. */
 const ANSWERS_BYTES = 0.75 * MEMORY_BYTES;
 /** A larger answer counts as a large one. */
