@@ -108,9 +108,10 @@ function writeQuery(query: unknown): unknown {
 }
 
 function readQuery(query: unknown): SnapshotQuery {
-  const { keys, held, ...rest } = requireObject(query, "the query");
+  const record = requireObject(query, "the query");
+  const { keys, held } = record;
   const readKeys = Array.isArray(keys) ? keys.map(readKey) : keys;
-  return { ...rest, keys: readKeys, held: readEntries(held) } as SnapshotQuery;
+  return { ...record, keys: readKeys, held: readEntries(held) } as SnapshotQuery;
 }
 
 function writeChangesQuery(query: unknown): ChangesQuery {
@@ -153,12 +154,10 @@ function readEntries(entries: unknown): unknown {
 
 function readEntry(entry: unknown): unknown {
   if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return entry;
-  const { key, value } = entry as { key?: unknown; value?: unknown };
-  return {
-    ...entry,
-    ...(Object.hasOwn(entry, "key") && { key: readKey(key) }),
-    ...(Object.hasOwn(entry, "value") && { value: readValue(value) }),
-  };
+  const read: { key?: unknown; value?: unknown } = { ...entry };
+  if (Object.hasOwn(read, "key")) read.key = readKey(read.key);
+  if (Object.hasOwn(read, "value")) read.value = readValue(read.value);
+  return read;
 }
 
 /** Converts an entry's value, if it has one. */
@@ -177,9 +176,10 @@ function withValues<Answer>(convertAll: (answer: Answer, convert: Convert) => An
   };
 }
 
-function convertSnapshot({ entries, pages, ...reading }: Snapshot, convert: Convert): Snapshot {
-  const converted = pages.map((page) => ({ ...page, entries: page.entries.map(convert) }));
-  return { ...reading, entries: entries.map(convert), pages: converted };
+/** A copy that only replaces fields is several times as fast as a copy that adds some. */
+function convertSnapshot(snapshot: Snapshot, convert: Convert): Snapshot {
+  const pages = snapshot.pages.map((page) => ({ ...page, entries: page.entries.map(convert) }));
+  return { ...snapshot, entries: snapshot.entries.map(convert), pages };
 }
 
 function convertChanges({ events, position }: ChangesPage, convert: Convert): ChangesPage {

@@ -50,7 +50,7 @@ export function weigh(part: unknown): number {
   if (part instanceof Uint8Array) return part.length + OVERHEAD_BYTES;
   let weight = OVERHEAD_BYTES;
   if (Array.isArray(part)) for (const element of part) weight += weigh(element);
-  else for (const [name, property] of Object.entries(part)) weight += name.length * 3 + weigh(property);
+  else for (const name in part) weight += name.length * 3 + weigh((part as Record<string, unknown>)[name]);
   return weight;
 }
 

@@ -179,17 +179,18 @@ export class ServedLink {
     if (arrival === "late") throw new AyesError("gateway-lost", "a later request about this id has overtaken this one");
     try {
       // The client takes a refusal of a new id for an abort. That would be wrong if the server had sent the id before.
-      return await cluster.transact(operations, { ...options, retry: false });
+      options.retry = false;
+      return await cluster.transact(operations, options);
     } finally {
       firstSends.discard(txn);
     }
   }
 
-  /** Sends all replies of one turn of the event loop together. */
+  /** Sends the replies that become ready together in one write, and before the messages to the nodes, for which no client waits. */
   #reply(reply: Reply): void {
     const weight = sizeOf(reply);
     const error = whyNot(() => requireRoom(weight));
-    if (this.#replies.length === 0) setImmediate(() => this.#flush());
+    if (this.#replies.length === 0) process.nextTick(() => this.#flush());
     this.#replies.push(error ? { entry: { id: reply.id, error }, weight: weigh(error) } : { entry: reply, weight });
   }
 

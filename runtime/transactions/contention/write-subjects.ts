@@ -16,9 +16,15 @@ export type Subjects = {
 /** Throws for some operations that are not valid. */
 export function subjectsOf(operations: readonly Operation[]): Subjects {
   const keyOf = (path: string): string => fileKey(path.normalize());
-  const written = operations.flatMap((one) => ("path" in one ? keyOf(one.path) : (subjectOf(one) ?? [])));
-  const sources = operations.flatMap((one) => (one.op === "copyFile" ? keyOf(one.source) : []));
-  return { written, sources, folders: written.flatMap(foldersOf) };
+  const [written, sources, folders]: [string[], string[], string[]] = [[], [], []];
+  for (const operation of operations) {
+    const key = "path" in operation ? keyOf(operation.path) : subjectOf(operation);
+    if (key === undefined) continue;
+    written.push(key);
+    folders.push(...foldersOf(key));
+    if (operation.op === "copyFile") sources.push(keyOf(operation.source));
+  }
+  return { written, sources, folders };
 }
 
 export function subjectsOfKey(key: string): Subjects {
