@@ -83,18 +83,16 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     test: "test/actors/by-votes.test.js",
     patches: [{ file: BY_VOTES, find: ' && promised.memory === "unseen"', put: "" }],
   },
-  ...[SERVER_EXPLORER, undefined].flatMap((test): Mutant[] => [
-    {
-      name: `server: a late first send is counted${test ? ", for the explorer" : ""}`,
-      ...(test && { test }),
-      patches: [{ file: FIRST_SENDS, find: "if (connection.overtaken.delete(txn))", put: "if (false)" }],
-    },
-    {
-      name: `server: a repeated send does not wait for the first${test ? ", for the explorer" : ""}`,
-      ...(test && { test }),
-      patches: [{ file: FIRST_SENDS, find: 'if (state === "running")', put: "if (false)" }],
-    },
-  ]),
+  {
+    name: "server: a late first send is counted",
+    test: SERVER_EXPLORER,
+    patches: [{ file: FIRST_SENDS, find: "if (connection.overtaken.delete(txn))", put: "if (false)" }],
+  },
+  {
+    name: "server: a repeated send does not wait for the first",
+    test: SERVER_EXPLORER,
+    patches: [{ file: FIRST_SENDS, find: 'if (state === "running")', put: "if (false)" }],
+  },
   {
     name: "server: a question does not stop a late first send",
     patches: [

@@ -126,7 +126,7 @@ t.test("a first send that waits in the server is undecided", async (t) => {
   const connection = await Connection.open(t);
   const id = connection.newId();
   // The write waits for a transaction function that has the turn at its key.
-  const ticket = await cluster.turns.take("waiting", 60_000);
+  const ticket = await cluster.turns.take("waiting", 60_000, { reads: true });
   const [answer] = await connection.call(addition("waiting", id), { method: "outcome", args: [id] });
   t.match(answer, { ok: { outcome: /^(undecided|committed)$/ } });
   await cluster.turns.end(ticket ?? "");
