@@ -1,7 +1,7 @@
 /** The oldest version of each library that `peerDependencies` allows commits, rolls back, and survives a lost connection. */
 
 import { readFileSync } from "node:fs";
-import { until } from "../../cli/terminal/polling.js";
+import { poll } from "../../cli/terminal/polling.js";
 import { join, type Queue } from "../../runtime/client.js";
 import { skipUnlessChosen } from "../requirements.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
@@ -45,14 +45,14 @@ function startWorker(
       ids,
       "the rows",
     );
-    const countDone = (): Promise<number> =>
-      mails.counts().then(
-        ({ done }) => done,
-        () => 0,
-      );
-    await until("the jobs are done", async () => (await countDone()) >= ids.length, PATIENCE_MS);
+    // A pool can still hand out a connection that the server has ended, so any single read may fail.
+    const counts = await poll(
+      () => mails.counts().catch(() => undefined),
+      (seen) => (seen?.done ?? 0) >= ids.length,
+      PATIENCE_MS,
+    );
     t.same([...mailed].sort(), ids, "the jobs");
-    t.match(await mails.counts(), { waiting: 0, running: 0, done: ids.length });
+    t.match(counts, { waiting: 0, running: 0, done: ids.length });
   };
 }
 
