@@ -248,6 +248,8 @@ export type JobError = {
   worker?: string;
   /** The first 2,000 characters of the error, with its cause and stack. */
   error: string;
+  /** Set if a step or call with the option `retry` has failed. `attempt` then counts the attempts of that step. */
+  step?: string;
 };
 
 /** What is stored about a job. Times are in milliseconds since 1970. */

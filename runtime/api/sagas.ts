@@ -23,7 +23,7 @@ export type StepRetry = {
 
 /** Options of `job.child()`: those of `t.send()`, except the options about ids. */
 export type ChildOptions = Omit<JobOptions, "id" | "replace" | "deduplicateMs"> & {
-  /** The compensation. It is stored when the child is sent, so it also runs if the child has not succeeded. Default: none. */
+  /** The compensation. It runs if the child has started, unless compensations of its own have undone the child. Default: none. */
   undo?: Undo | undefined;
 };
 
@@ -48,6 +48,8 @@ export type StepOptions = Omit<StoreFunctionOptions, "id"> & {
 export type CallOptions = {
   /** The compensation. It is stored before the call starts, so it also runs if the call has failed. Default: none. */
   undo?: Undo | undefined;
+  /** Sends `undo` at the final failure of the call, even if the handler catches it. Without `retry`, the first failure is final. Default: false. */
+  undoIfFailed?: boolean | undefined;
   /** The timeout for one attempt of the call, in milliseconds: 1 to 86,400,000. Default: 30,000. */
   deadlineMs?: number | undefined;
   /** Retries the call by itself. Default: a failed call runs again with the handler. */
@@ -113,7 +115,7 @@ export type StepInfo = {
   pivot?: true;
   /** The job that `job.child()` has sent. */
   child?: { queue: string; id: string };
-  /** The compensation. It is `held` until it is sent, and `dropped` if the saga has succeeded or passed a pivot. `id` is that of its job. */
+  /** The compensation. It is `held` until it is sent, and `dropped` if the saga or the child does not need it. `id` is that of its job. */
   undo?: { queue: string; id: string; state: "held" | "dropped" | JobState };
 };
 

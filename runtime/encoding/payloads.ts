@@ -15,12 +15,12 @@ const DATE = "ayes:date";
 const BIGINT = "ayes:bigint";
 const UNDEFINED = "ayes:undefined";
 
-/** `path` leads to the value that is being converted, and `count` is the number of values so far. */
-type Walk = { subject: string; ancestors: object[]; path: (string | number)[]; count: number };
+/** `path` leads to the value that is being converted. `count` is the number of values so far, and `functions` that of the functions. */
+type Walk = { subject: string; ancestors: object[]; path: (string | number)[]; count: number; functions: number };
 
 /** Throws `invalid` or `too-large` with the name of the field that cannot be stored. */
 export function encodePayload(payload: unknown, subject: string): Encoded {
-  return encodeValue(tag(payload, { subject, ancestors: [], path: [], count: 0 }), subject);
+  return encodeValue(tag(payload, { subject, ancestors: [], path: [], count: 0, functions: 0 }), subject);
 }
 
 export function decodePayload(encoded: Encoded): unknown {
@@ -51,6 +51,7 @@ export function withoutTags(value: unknown): unknown {
 function tag(value: unknown, walk: Walk, usesToJson = true): unknown {
   // A small graph of shared parts can stand for an endless text.
   if (++walk.count > LIMITS.valueBytes) throw refusal({ path: "", says: "", tooLarge: true }, walk.subject);
+  if (typeof value === "function") walk.functions += 1;
   if (typeof value === "bigint") return { [BIGINT]: String(value) };
   if (typeof value !== "object" || value === null || isUint8Array(value)) return value;
   if (isDate(value)) {
@@ -77,7 +78,15 @@ function tagParts(value: object, walk: Walk): unknown {
   if (names.length === 0 && !isPlain(value)) {
     refuse(walk, `is ${describe(value)}, which has no public fields. Convert it to a plain object`);
   }
-  for (const name of names) fields[name] = tagAt(name, fields[name], walk);
+  for (const name of names) {
+    const { functions } = walk;
+    fields[name] = tagAt(name, fields[name], walk);
+    // An instance keeps its machinery in such fields, as the result of `pg` keeps its type parsers.
+    if (walk.functions > functions && name.startsWith("_") && !isPlain(value)) {
+      fields[name] = undefined;
+      walk.functions = functions;
+    }
+  }
   return fields;
 }
 

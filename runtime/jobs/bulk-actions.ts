@@ -55,7 +55,7 @@ export class BulkRun {
   async count(): Promise<number> {
     let count = 0;
     for await (const jobs of this.#batches(new Set(this.#states))) {
-      count += (this.#action === "retry" ? await this.#jobs.sagas.retryable(jobs) : jobs).length;
+      count += (this.#action === "retry" ? await this.#jobs.sagas.operations.retryable(jobs) : jobs).length;
     }
     return count;
   }
@@ -69,7 +69,7 @@ export class BulkRun {
       for await (const jobs of this.#batches(this.#states)) {
         if (shouldStop()) return false;
         hasBegun = true;
-        this.changed += await this.#jobs.sagas.changeMany({ action, queue, jobs, keepMs });
+        this.changed += await this.#jobs.sagas.operations.changeMany({ action, queue, jobs, keepMs });
       }
       return true;
     } catch (error) {

@@ -243,24 +243,22 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
   if (id === undefined) return inspected.queue(checkQueue(queue)).retryAll();
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const count = await jobsIn(inspected).sagas.retry(name, wanted);
+  const count = await jobsIn(inspected).sagas.operations.retry(name, wanted);
   if (count > 0) return count;
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
-  throw new AyesError(
-    "invalid",
-    `job ${wanted} of queue ${name} cannot be retried, because its compensation has begun`,
-    {
-      next: "send a new job instead. If a compensation has failed, retry that job",
-    },
-  );
+  const [saga] = await sagasOf(jobsIn(inspected), [job], false);
+  const reason = saga?.compensation ? "its compensation has begun" : "its parent has ended and cannot be retried";
+  throw new AyesError("invalid", `job ${wanted} of queue ${name} cannot be retried, because ${reason}`, {
+    next: "send a new job instead. If a compensation has failed, retry that job",
+  });
 }
 
-/** Makes a waiting job due, and resolves with whether it was delayed. A suspended saga replays, and skips no wait that its handler still has. */
+/** Makes a waiting job due, and resolves with whether it was delayed. A saga skips the backoffs of its steps, but no sleep or wait. */
 export async function runNow(inspected: Inspected, queue: unknown, id: unknown): Promise<boolean> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  if (await jobsIn(inspected).sagas.wake(name, wanted)) return true;
+  if (await jobsIn(inspected).sagas.operations.run(name, wanted)) return true;
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "waiting") throw missing(name, wanted, ["waiting"], job);
   return false;
@@ -310,7 +308,7 @@ export async function remove(
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
   const [job] = await store.reader.get(name, [wanted]);
   const isSelected = job !== undefined && states.includes(job.state);
-  if (isSelected && (await jobsIn(inspected).sagas.remove(name, wanted))) return "job";
+  if (isSelected && (await jobsIn(inspected).sagas.operations.remove(name, wanted))) return "job";
   const schedules = state === undefined ? await readSchedules(keys, name) : [];
   const schedule = schedules.find((one) => scheduleStatusOf(one).id === wanted);
   if (!schedule) throw missing(name, wanted, states, isSelected ? undefined : job, spell);

@@ -4,7 +4,7 @@ import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobTransaction, JobWriter, NewJob } from "./job-store.js";
+import type { JobChange, JobTransaction, JobWriter } from "./job-store.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
 import { checkEvent } from "./sagas/validation.js";
@@ -21,8 +21,8 @@ const UNDONE = "the job was not sent, because its savepoint was rolled back";
 
 type AttemptEnd = FunctionEnd<unknown> | { thrown: unknown };
 
-/** The `keepMs` of `t.cancel()` is known only when the changes are written. `recipient` is the id of the job that an event is for. */
-type Change = (JobChange & { recipient?: string }) | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
+/** The `keepMs` of `t.cancel()` is known only when the changes are written. */
+type Change = JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
 /** See `Branches.onRollback`. */
 type OnRollback = (undo: (isAlone: boolean) => void) => void;
 
@@ -70,7 +70,7 @@ export class JobDraft {
 
   notify(queue: unknown, id: unknown, name: unknown, value: unknown): void {
     const event = checkEvent(id, name, value);
-    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event), recipient: event.id });
+    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event) });
   }
 
   /** With several databases, the change may belong to rows that stay, so neither keeping it nor dropping it is safe. */
@@ -110,7 +110,8 @@ export class JobDraft {
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     if (this.#isAmbiguous) throw ambiguousRollback();
     const kept = this.#changes.filter((change) => !this.#undone.has(change)).filter(keepsRecipient);
-    const changes = kept.map((change) =>
+    // Events come last, so that they are not older than a job that this transaction sends for them.
+    const changes = [...kept.filter((change) => !isEvent(change)), ...kept.filter(isEvent)].map((change) =>
       change.kind === "cancel" ? { ...change, keepMs: change.keepMs ?? sink.keepMsOf(change.queue) } : change,
     );
     if (this.#validations.length === 0) return sink.sagas.write(t, changes);
@@ -118,11 +119,18 @@ export class JobDraft {
   }
 }
 
-/** An event and a later replacement of its job can get the same time in one commit, so the delivery could not tell their order. */
+function isEvent(change: Change): boolean {
+  return change.kind === "send" && change.job.recipient !== undefined;
+}
+
+/** Drops an event whose job this transaction goes on to replace or cancel. The delivery could not tell the order of the two changes. */
 function keepsRecipient(change: Change, index: number, changes: readonly Change[]): boolean {
-  if (change.kind !== "send" || change.recipient === undefined) return true;
-  const replaces = ({ queue, id, replace }: NewJob) => replace && queue === change.job.queue && id === change.recipient;
-  return !changes.slice(index).some((later) => later.kind === "send" && replaces(later.job));
+  if (change.kind !== "send" || change.job.recipient === undefined) return true;
+  const { queue, recipient } = change.job;
+  return !changes.slice(index).some((later) => {
+    const ended = later.kind === "cancel" ? later : later.kind === "send" && later.job.replace && later.job;
+    return ended && ended.queue === queue && ended.id === recipient;
+  });
 }
 
 function ambiguousRollback(): AyesError {

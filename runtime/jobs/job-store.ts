@@ -59,6 +59,8 @@ export interface JobLeases {
 export interface JobReader {
   /** The newest job with each id. A done or cancelled job is returned only until its `keepMs` has passed. */
   get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]>;
+  /** What is known about each id, without the data of its jobs. A table may also return a job whose `keepMs` has passed. */
+  locate(queue: string, ids: readonly string[]): Promise<Located[]>;
   /** Waiting jobs come roughly in the order of their claims, and done or cancelled jobs roughly newest first. */
   list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]>;
   /**
@@ -79,6 +81,12 @@ export interface JobReader {
   stats(): Promise<QueueStats[]>;
 }
 
+/** The lease can belong to an older job than `newest`. It `isExpired` from `EXPIRY_GRACE_MS` after its end, even if no worker has rescued it. */
+export type Located = {
+  newest?: JobSummary | undefined;
+  lease?: { sentAt: number; isCancelled: boolean; isExpired: boolean } | undefined;
+};
+
 /** Only sends call it directly. All other changes go through `Sagas`, which keeps a job and its saga consistent. */
 export interface JobWriter {
   /** Adds the changes of a transaction function that has returned to its commit. Returns undefined if there is nothing to wait for. */
@@ -98,8 +106,8 @@ export interface JobWriter {
    */
   finish(endings: readonly Ending[]): Promise<boolean[]>;
 
-  /** Like the change `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
-  remove(queue: string, id: string): Promise<boolean>;
+  /** Forgets the done or cancelled jobs with this id. The id of a cancelled job becomes free, and that of a done job still deduplicates. */
+  forget(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, with its attempts reset to zero. Resolves with 1, or with 0 if there is none. */
   retry(queue: string, id: string): Promise<number>;
   /** Changes those of the jobs that are as the scan has found them, and resolves with their number. No job is running. */
@@ -135,13 +143,28 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
 
 /**
  * Changes apply in their order. An ending and `hold` abort the transaction with `declined` and `LEASE_LOST` unless the job is still running
- * under its lease. `onChange` is called before the commit if there is a job to change. A cancellation aborts with
- * `declined` and `JOB_CHANGED` if its job differs from `expected`.
+ * under its lease, and so does `unreplaced` if its job has been replaced. `onChange` is called before the commit if there is a job to
+ * change. A cancellation aborts with `declined` and `JOB_CHANGED` if its job differs from `expected`.
  */
 export type JobChange =
   | { kind: "send"; job: NewJob }
-  /** Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished. */
-  | { kind: "cancel"; queue: string; id: string; keepMs: number; onChange?: () => void; expected?: JobSummary }
+  /**
+   * Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished.
+   * With `freesId`, the id no longer deduplicates.
+   */
+  | {
+      kind: "cancel";
+      queue: string;
+      id: string;
+      keepMs: number;
+      freesId?: boolean;
+      /** A teardown has changed the job's saga already, and splits a commit that is too large instead of losing its records. */
+      isOfTeardown?: true;
+      onChange?: () => void;
+      expected?: JobSummary;
+    }
+  /** Checks the job that was sent at `sentAt` just before the commit, without locking it. */
+  | { kind: "unreplaced"; queue: string; id: string; sentAt: number; isInKeys: boolean }
   /** Makes a waiting job due that is delayed. */
   | { kind: "wake"; queue: string; id: string; onChange?: () => void }
   | { kind: "hold"; job: ClaimedJob }
@@ -175,6 +198,8 @@ export type NewJob = {
   at: number | undefined;
   /** The context of the span that sends the job, in the form of W3C Trace Context. */
   traceparent?: string | undefined;
+  /** For an event of the application: the id of the job that it is for. See `addressing`. */
+  recipient?: string | undefined;
 };
 
 export type ClaimRequest = {
@@ -234,7 +259,8 @@ export type ClaimedJob = {
   readonly traceparent?: string | undefined;
 };
 
-export type Ending = { job: ClaimedJob; keepMs: number } & (
+/** `isUnstarted` says that this claim has not run the handler. */
+export type Ending = { job: ClaimedJob; keepMs: number; isUnstarted?: true } & (
   | { kind: "done"; result: Encoded | undefined }
   /**
    * Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. With `cancels`, the
@@ -248,10 +274,12 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
       /** The queue that gets a notice in the same commit, if the job is dead-lettered. */
       onFailure?: string | undefined;
       cancels?: true;
+      /** The job is a child that is cancelled because an ancestor has ended, so no parent has to be woken. */
+      isStopped?: true;
     }
   /**
    * The job waits again, and its claim does not count as an attempt. With `keepsPlace`, its due time stays. With `isClosing`, the
-   * write avoids the pool where it can.
+   * write avoids the pool where it can. With `stepError`, the job waits for the backoff of a step, and counts as retrying.
    */
   | {
       kind: "released";
@@ -259,8 +287,12 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
       keepsPlace?: boolean;
       isClosing?: boolean;
       waitingFor?: SagaInfo["waitingFor"];
+      stepError?: StepError | undefined;
     }
 );
+
+/** The latest failure of a step that is going to be retried. */
+export type StepError = Pick<JobError, "attempt" | "at" | "error"> & { step: string };
 
 /** The ending of a job that goes back to its place in the queue, and uses no attempt. */
 export function handedBack(job: ClaimedJob, keepMs: number): Ending & { kind: "released" } {
@@ -300,14 +332,6 @@ export type JobPage = {
 /** The parts of the waiting jobs, as `JobCounts` defines them. */
 export const WAITING_KINDS = ["ready", "delayed", "retrying"] as const;
 export type WaitingKind = (typeof WAITING_KINDS)[number];
-
-/** The kind of a waiting job that is not due. A job that has run again since its last failure waits for no backoff. */
-export function delayKindOf(
-  job: Pick<JobRecord, "attempt" | "startedAt"> & { errors?: readonly JobError[] | undefined },
-): Exclude<WaitingKind, "ready"> {
-  const failedRun = job.errors?.at(-1)?.startedAt ?? job.startedAt;
-  return job.attempt > 0 && failedRun === job.startedAt ? "retrying" : "delayed";
-}
 
 /** A job as it is stored, in a form that all stores share. */
 export type JobRecord = {
@@ -373,11 +397,4 @@ let thisWorker: string | undefined;
 export function workerOf({ isRenewed }: Pick<ClaimRequest, "isRenewed">): string {
   thisWorker ??= `${hostname()}:${process.pid}`;
   return isRenewed ? thisWorker : "http";
-}
-
-/** A job keeps the errors of this many attempts, the latest ones. */
-const ERRORS_KEPT = 25;
-
-export function withError(errors: readonly JobError[], error: JobError): JobError[] {
-  return [...errors.slice(1 - ERRORS_KEPT), error];
 }

@@ -2,6 +2,7 @@
 
 import type { Log } from "../api/log.js";
 import type { Store } from "../api/store.js";
+import { within } from "../async/deadline.js";
 import type { Outages } from "../diagnostics/outages.js";
 import type { JobSink } from "./job-draft.js";
 import type { JobStore, KeyAccess } from "./job-store.js";
@@ -14,6 +15,9 @@ import { Events } from "./sagas/events.js";
 import { InternalJobs } from "./sagas/internal-jobs.js";
 import { Sagas } from "./sagas/sagas.js";
 import { Workers } from "./worker/workers.js";
+
+/** How long `close` waits for the sagas that this process has ended. The workers of other processes do what is left. */
+const CATCH_UP_MS = 2000;
 
 type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 
@@ -37,7 +41,7 @@ export class Jobs implements JobSink {
   ) {
     const reports = new JobReports(log, meter);
     const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
-    const sagas = new Sagas(store, keys);
+    const sagas = new Sagas(store, keys, reports.outages);
     this.events = new Events(keys, store);
     const internal = new InternalJobs({ keys, store, sagas, events: this.events, reports });
     this.sagas = sagas;
@@ -64,7 +68,10 @@ export class Jobs implements JobSink {
   close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {
     return this.workers.close(deadlineMs, async () => {
       this.results.close();
-      const { internal, store } = this;
+      const { internal, store, sagas } = this;
+      // A script that cancels or replaces a parent and then closes may be the only process that knows of it.
+      if (sagas.isBusy) await within(CATCH_UP_MS, sagas.catchUp());
+      sagas.close();
       const closing = internal.isBusy ? internal.ended().then(() => store.close()) : store.close();
       // Without workers nothing is left to write, and the engine refuses further calls from this moment on.
       if (this.workers.hasStarted) await closing;

@@ -15,6 +15,8 @@ export const BATCH_SIZE = 100;
 /** Data and results of up to this many characters of JSON are stored in the row of their job. */
 const INLINE_CHARACTERS = 1000;
 
+const SMALLER_MAY_PASS: readonly string[] = ["too-large", "conflict", "check-failed"];
+
 /** The store, or a transaction function. */
 export type KeyReader = { read(keys: readonly string[]): Promise<ReadResult[]> };
 
@@ -61,6 +63,24 @@ export async function commit<T>(keys: Pick<KeyAccess, "transaction">, work: Stor
   const result = await keys.transaction(work);
   if (result.outcome === "committed") return result.value;
   throw AyesError.ofResult(result);
+}
+
+/** Works on `size` items at a time. If a batch is too large for the engine or meets a conflict, it and the following batches are halved. */
+export async function inBatches<T>(
+  items: readonly T[],
+  size: number,
+  work: (batch: readonly T[]) => Promise<unknown>,
+): Promise<void> {
+  for (let [start, count] = [0, size]; start < items.length; ) {
+    const batch = items.slice(start, start + count);
+    try {
+      await work(batch);
+      start += batch.length;
+    } catch (error) {
+      if (batch.length === 1 || !(error instanceof AyesError) || !SMALLER_MAY_PASS.includes(error.code)) throw error;
+      count = batch.length >> 1;
+    }
+  }
 }
 
 export function chunksOf<T>(items: readonly T[], size: number): T[][] {

@@ -11,10 +11,10 @@ import { StatsReader } from "./observability/stats-reader.js";
 export const JOB_METRICS: readonly Metric<readonly QueueStats[]>[] = [
   gauge("ayes_jobs_waiting", "Jobs that are waiting in a queue, including delayed jobs.", ({ waiting }) => waiting),
   gauge("ayes_jobs_ready", "Waiting jobs that are due.", ({ ready }) => ready),
-  gauge("ayes_jobs_delayed", "Waiting jobs that are not due yet, and have used no attempt.", ({ delayed }) => delayed),
+  gauge("ayes_jobs_delayed", "Waiting jobs that are not due yet, and are not in a backoff.", ({ delayed }) => delayed),
   gauge(
     "ayes_jobs_retrying",
-    "Waiting jobs that are not due yet, and have used an attempt.",
+    "Waiting jobs that are in the backoff of the job or of a step.",
     ({ retrying }) => retrying,
   ),
   gauge("ayes_jobs_running", "Jobs of a queue that workers have claimed.", ({ running }) => running),

@@ -38,6 +38,9 @@ export const DEFAULT_POLICY: Policy = {
 export const DEFAULT_CALL_MS = 30_000;
 export const DEFAULT_RESULT_MS = 30_000;
 
+/** A parent waits this much longer than the lease of its child, because a living worker may be renewing it late after an outage. */
+export const EXPIRY_GRACE_MS = 5000;
+
 const BACKOFF: Backoff = { firstMs: 1000, maxMs: 60 * 60 * 1000 };
 
 const ERROR_CHARACTERS = 2000;

@@ -8,6 +8,7 @@ import type { ClaimedJob, Ending } from "./job-store.js";
 import type { AttemptMeter, AttemptOutcome } from "./observability/attempt-meter.js";
 
 type Reported = { queue: string; id: string; attempt?: number };
+type FailedStep = { kind: string; name: string; attempt: number; retryMs: number | undefined };
 
 export class JobReports {
   readonly outages: Outages = new Outages((says) => this.#report("background-failed", says));
@@ -27,6 +28,25 @@ export class JobReports {
     const says = `${nameOf(job)} failed on attempt ${job.attempt} and ${fate}: ${error}`;
     const outcome = !isRecorded ? "discarded" : retryMs === undefined ? "dead-letter" : "retry";
     this.#report(crash ? "job-lease-expired" : "job-failed", says, job, outcome);
+  }
+
+  /** For a step or call with attempts of its own. Without `retryMs`, the failure is final. */
+  stepFailed(job: ClaimedJob, { kind, name, attempt, retryMs }: FailedStep, error: string): void {
+    const outcome = retryMs === undefined ? "final" : "retry";
+    this.meter.of(job.queue).stepFailures[outcome] += 1;
+    const fate = retryMs === undefined ? "will not be retried" : fateAfter(retryMs);
+    const says = `${kind} "${name}" of ${nameOf(job)} failed on attempt ${attempt} and ${fate}: ${error}`;
+    this.#report("job-step-failed", says, { queue: job.queue, id: job.id, attempt }, outcome);
+  }
+
+  droppedUndo(job: ClaimedJob, name: string): void {
+    const says = `${nameOf(job)} has succeeded, although its call "${name}" has timed out and may have taken effect. The undo of that call does not run. To run it in such a case, give the call the option undoIfFailed`;
+    this.#report("job-undo-dropped", says, job);
+  }
+
+  droppedRetry(job: ClaimedJob, kind: string, name: string): void {
+    const says = `${nameOf(job)} has succeeded while its ${kind} "${name}" was waiting for another attempt, which will not run. Await the ${kind} if the job needs it`;
+    this.#report("job-retry-dropped", says, job);
   }
 
   failedAfterCommit(job: ClaimedJob, error: string): void {
@@ -78,7 +98,7 @@ export class JobReports {
   }
 
   /** The process warning is emitted with a `log` too, because released applications listen for it. */
-  #report(event: string, says: string, job?: Reported, outcome?: AttemptOutcome): void {
+  #report(event: string, says: string, job?: Reported, outcome?: AttemptOutcome | "final"): void {
     warn("AYES_JOB", says);
     const about = job && { queue: job.queue, job: job.id, ...compact({ attempt: job.attempt, outcome }) };
     this.#log?.({ level: "warn", event, says: printable(says), ...about });

@@ -19,8 +19,9 @@ import type {
   QueueListener,
 } from "./job-store.js";
 import { type Adopted, type JobClaimer, type JobLeases, type JobWriter, needsLease } from "./job-store.js";
+import { BATCH_SIZE, chunksOf, commit, readAll } from "./key-requests.js";
 import { KeyJobStore } from "./keys/key-job-store.js";
-import { generatedAt } from "./keys/layout.js";
+import { generatedAt, sentKey } from "./keys/layout.js";
 import { isKeyJob } from "./keys/rows.js";
 import type { BulkChange } from "./selection/summary.js";
 import type { JobCommits } from "./tables/commits.js";
@@ -41,6 +42,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
   readonly #database: JobDatabase;
   readonly #table: TableJobStore;
   readonly #keys: KeyJobStore;
+  readonly #access: KeyAccess;
   readonly #adoption: Adoption;
   readonly #subscribers = new Subscribers();
   readonly #rechecks = new Rounds(() => this.#recheck());
@@ -50,6 +52,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
 
   constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
     this.#database = commits.database;
+    this.#access = keys;
     this.#table = new TableJobStore(commits, keys, outages);
     this.#keys = new KeyJobStore(keys, outages);
     this.reader = new MergedReader(this.#database, this.#keys, this.#table.reader);
@@ -72,6 +75,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
 
   #mayConcernKeys(change: JobChange): boolean {
     if (needsLease(change)) return isKeyJob(change.job);
+    if (change.kind === "unreplaced") return change.isInKeys;
     if (change.kind !== "send") return change.kind !== "adopt";
     if (!change.job.replace) return false;
     return !this.#database.home || this.#database.hasKeyIds || generatedAt(change.job.id) !== undefined;
@@ -190,9 +194,27 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     };
   }
 
-  async remove(queue: string, id: string): Promise<boolean> {
-    const inKeys = (await this.reader.hasKeysOf(queue)) && (await this.#keys.remove(queue, id));
-    return (await this.#table.remove(queue, id)) || inKeys;
+  async forget(queue: string, id: string): Promise<boolean> {
+    const inKeys = (await this.reader.hasKeysOf(queue)) && (await this.#keys.forget(queue, id));
+    const inTable = await this.#table.forget(queue, id);
+    if (!inKeys) await this.#freeKeyIds(queue, [id]);
+    return inTable || inKeys;
+  }
+
+  /** A job that was adopted from keys has left the key by which its id deduplicates. */
+  async #freeKeyIds(queue: string, ids: readonly string[]): Promise<void> {
+    if (!this.#database.home || !this.#database.hasKeyIds) return;
+    const stored = await readAll(
+      this.#access,
+      ids.map((id) => sentKey(queue, id)),
+    );
+    const held = ids.filter((_, index) => stored[index]?.value !== undefined);
+    const jobs = await this.#table.reader.locate(queue, held);
+    // The clean-up may have deleted the row of a cancelled job already, but keeps that of a done job.
+    const freed = held
+      .filter((_, index) => (jobs[index]?.newest?.state ?? "cancelled") === "cancelled")
+      .map((id) => sentKey(queue, id));
+    for (const some of chunksOf(freed, BATCH_SIZE)) await commit(this.#access, (t) => some.map((key) => t.del(key)));
   }
 
   async retry(queue: string, id: string): Promise<number> {
@@ -203,9 +225,15 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
 
   /** The jobs come from one page of a scan, so they are in the same store. */
   async changeMany(change: BulkChange): Promise<number> {
-    if (typeof change.jobs[0]?.locator === "number") return this.#table.changeMany(change);
-    const count = await this.#keys.changeMany(change);
-    this.#adoption.note(change.queue);
+    const { action, queue, jobs } = change;
+    const isInTable = typeof jobs[0]?.locator === "number";
+    const count = await (isInTable ? this.#table : this.#keys).changeMany(change);
+    if (!isInTable) this.#adoption.note(queue);
+    else if (action === "remove")
+      await this.#freeKeyIds(
+        queue,
+        jobs.map(({ id }) => id),
+      );
     return count;
   }
 

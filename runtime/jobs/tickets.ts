@@ -20,6 +20,7 @@ import { outcomeOf } from "./observability/attempt-meter.js";
 import { attemptsFor, crashOf, DAY_MS, DEFAULT_POLICY, deadLetterOf, failureOf } from "./policy.js";
 import { checkProgress, writeProgress } from "./progress.js";
 import { undoingOf } from "./sagas/inspection.js";
+import { isChild } from "./sagas/layout.js";
 import { ScheduleTimer } from "./schedule-timer.js";
 import { checkOnFailure, checkPolicy, checkQueue } from "./validation.js";
 
@@ -80,11 +81,8 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
 }
 
 /** Also does the work of a worker's other loops, because the queue may have no other worker. */
-async function poll(
-  { store, sagas, internal, keys, meter }: Jobs,
-  request: Request,
-  gone: AbortSignal,
-): Promise<Omit<Claim, "isWithheld">> {
+async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<Omit<Claim, "isWithheld">> {
+  const { store, sagas, internal, keys, meter } = served;
   const { queue, onFailure } = request;
   const [expired, scheduleMs] = await Promise.all([
     store.leases.expired(queue, () => false),
@@ -100,12 +98,22 @@ async function poll(
   // A backlog is being sorted by priority. A caller that does not wait would take an empty answer for an empty queue.
   while (claim.jobs.length === 0 && claim.isWithheld && claim.nextMs === 0 && !gone.aborted)
     claim = await claimJobs({ store, internal }, request);
-  const { jobs, nextMs } = claim;
+  const [jobs, { nextMs }] = [await admitted(sagas, claim.jobs), claim];
+  if (jobs.length < claim.jobs.length && jobs.length === 0) return poll(served, request, gone);
+  if (jobs.length === 0) await sagas.teardowns.scan();
   for (const job of jobs) meter.of(queue).noteClaim(job);
   if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
   // Nobody would receive these tickets, and the jobs would wait for their leases to expire.
   if (jobs.length > 0) await sagas.finish(jobs.map((job) => releaseOf(job, 0)));
   return { jobs: [], nextMs: 0 };
+}
+
+/** Cancels the children whose parents have ended, and returns the other jobs. */
+async function admitted(sagas: Jobs["sagas"], jobs: ClaimedJob[]): Promise<ClaimedJob[]> {
+  const checked = jobs.filter(isChild).map((job) => sagas.refusalOf(job, DEFAULT_POLICY.keepMs));
+  const refusals = (await Promise.all(checked)).filter((refusal) => refusal !== undefined);
+  if (refusals.length > 0) await sagas.finish(refusals);
+  return jobs.filter((job) => !refusals.some((refusal) => refusal.job === job));
 }
 
 export async function finishTicket(served: Served, ticket: string, completion: Completion = {}): Promise<void> {

@@ -114,19 +114,19 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
   async cancel(id: string, options?: unknown): Promise<boolean> {
     requireNoOptions("cancel", options);
     requireOutside();
-    return this.#jobs.sagas.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
+    return this.#jobs.sagas.operations.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
   }
 
   async retry(id: string, options?: unknown): Promise<boolean> {
     requireNoOptions("retry", options);
     requireOutside();
-    return (await this.#jobs.sagas.retry(this.name, checkJobId(id))) > 0;
+    return (await this.#jobs.sagas.operations.retry(this.name, checkJobId(id))) > 0;
   }
 
   async remove(id: string, options?: unknown): Promise<boolean> {
     requireNoOptions("remove", options);
     requireOutside();
-    return this.#jobs.sagas.remove(this.name, checkJobId(id));
+    return this.#jobs.sagas.operations.remove(this.name, checkJobId(id));
   }
 
   retryAll(filter?: unknown, options?: unknown): Promise<number> {

@@ -116,6 +116,11 @@ function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | u
   if (!first) return Promise.resolve(inserted);
   const { writer } = jobs.store;
   const insert = (): Promise<FunctionResult<T>> => {
+    const inserting = insertOnly();
+    if (!sent.some(({ replace }) => replace)) return inserting;
+    return inserting.finally(() => jobs.sagas.replacements.note(sent, transaction !== undefined));
+  };
+  const insertOnly = (): Promise<FunctionResult<T>> => {
     if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent)).then(() => inserted);
     const ending = sent.length === 1 ? writer.send(first) : commitAll(jobs, sent);
     return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));

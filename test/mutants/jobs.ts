@@ -42,8 +42,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: `${TABLES}/changes.js`,
-        find: 'yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced)',
-        put: '(yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced)) ?? []',
+        find: 'yield* underLease(home, job, change.kind === "hold" ? undefined : change, hasReplacement)',
+        put: '(yield* underLease(home, job, change.kind === "hold" ? undefined : change, hasReplacement)) ?? []',
       },
     ],
     // The workload needs a freeze that begins just before this commit, and a dozen seeds can pass without one.
@@ -91,12 +91,12 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   }),
   planted("globalConcurrency ignores the leases in keys", ["global-concurrency"], {
     file: `${KEYS}/limits.js`,
-    find: "leases?.entries.length ?? 0",
+    find: "await this.#leasesIn(leases, globalConcurrency)",
     put: "0",
   }),
   planted("the rate limit counts a batch as one claim", ["rate-limit"], {
     file: `${TABLES}/claims.js`,
-    find: "log.add(count)",
+    find: "log.add(counted)",
     put: "log.add(1)",
   }),
   planted("the id of a finished job does not deduplicate in a table", ["deduplication"], {

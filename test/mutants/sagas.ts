@@ -27,7 +27,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     RANDOM_HANDLERS,
     "attempt/suspension",
     'this.state = "ending";',
-    'this.state = "ending"; for (const step of this.#open) forgotten.push(step);',
+    'this.state = "ending"; for (const step of this.#open) step.isForgotten = true;',
   ),
   planted("a replay repeats a final failure", RANDOM_HANDLERS, "attempt/steps", "thrown !== undefined", "false"),
   planted(
@@ -42,7 +42,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "job.cancel compensates nothing",
     workload("saga"),
     "sagas",
-    "await sagas.cancel(job, change.keepMs);",
+    'await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);',
     'if (change.kind === "cancel") await sagas.cancel(job, change.keepMs);',
   ),
   planted(

@@ -70,7 +70,7 @@ const get: Subcommand = {
 const counts: Subcommand = {
   summary: "count the jobs in a queue by state",
   about:
-    "A waiting job is ready if it is due. Otherwise it is retrying if it has used an attempt, and delayed if it has not.",
+    "A waiting job is ready if it is due. Otherwise it is retrying if it is in a backoff, and delayed if it is not.",
   words: ["QUEUE"],
   examples: ["ayes jobs counts mails"],
   async run(store, [queue = ""], _, view) {

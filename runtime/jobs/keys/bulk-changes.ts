@@ -1,12 +1,11 @@
 /** Applies a bulk action to jobs in keys, in as many commits as the limits of the engine require. */
 
-import { asAyesError } from "../../api/errors.js";
 import type { KeyAccess } from "../job-store.js";
-import { chunksOf, commit, scannerOf } from "../key-requests.js";
+import { commit, inBatches, scannerOf } from "../key-requests.js";
 import { type BulkChange, isUnchanged, type JobSummary } from "../selection/summary.js";
 import type { KeyTransaction } from "./groups.js";
 import { type FinishedRow, forgettingWrites } from "./history.js";
-import { type FinishedState, failedKey, idIn, indexKey, type JobRow } from "./layout.js";
+import { type FinishedState, failedKey, idIn, indexKey, type JobRow, sentKey } from "./layout.js";
 import { JobLookup, keysOfId } from "./lookup.js";
 import { summaryOf } from "./summaries.js";
 import { applyWrites, Transitions } from "./transitions.js";
@@ -14,22 +13,19 @@ import { applyWrites, Transitions } from "./transitions.js";
 /** A lookup reads the data of its job, which can have 1 MiB. The other changes read only rows, and so many fit into a commit of etcd. */
 const LOOKUPS_PER_COMMIT = 8;
 const ROWS_PER_COMMIT = 25;
+/** A lookup reads up to eight keys, and a transaction can read 1,000. */
+const URGENT_PER_COMMIT = 125;
 
-export async function changeMany(keys: KeyAccess, change: BulkChange, size: number = sizeFor(change)): Promise<number> {
+export async function changeMany(keys: KeyAccess, change: BulkChange): Promise<number> {
   let count = 0;
-  for (const jobs of chunksOf(change.jobs, size)) {
-    try {
-      count += await commit(keys, (t) => changeIn(t, keys, { ...change, jobs }));
-    } catch (error) {
-      if (jobs.length === 1 || !["too-large", "conflict", "check-failed"].includes(asAyesError(error).code))
-        throw error;
-      count += await changeMany(keys, { ...change, jobs }, jobs.length >> 1);
-    }
-  }
+  await inBatches(change.jobs, sizeFor(change), async (jobs) => {
+    count += await commit(keys, (t) => changeIn(t, keys, { ...change, jobs }));
+  });
   return count;
 }
 
-function sizeFor({ action, jobs }: BulkChange): number {
+function sizeFor({ action, jobs, isUrgent }: BulkChange): number {
+  if (isUrgent) return URGENT_PER_COMMIT;
   return action === "retry" || jobs.every(isFinished) ? ROWS_PER_COMMIT : LOOKUPS_PER_COMMIT;
 }
 
@@ -51,9 +47,12 @@ async function changeIn(
     if (isFinished(job)) return forget(t, job);
     if (!(await isStill(t, keys, job))) return false;
     if (action === "retry") return transitions.retry(queue, job.id);
-    return action === "run" ? transitions.wake(queue, job.id) : transitions.cancel(queue, job.id, keepMs);
+    if (action === "run") return transitions.wake(queue, job.id);
+    return transitions.cancel(queue, job.id, keepMs, action === "remove");
   };
   await t.read([...new Set(jobs.flatMap(firstReadsOf))]);
+  // Concurrent lookups share their requests, and the loop then needs no more.
+  await Promise.all(jobs.filter((job) => !isFinished(job)).map((job) => isStill(t, keys, job)));
   let count = 0;
   for (const job of jobs) count += Number(await apply(job));
   // A batch that is too large is split instead of losing its records.
@@ -81,6 +80,7 @@ async function forget(
   if (!finished) return false;
   const [serial, index] = [idIn(String(locator)), indexKey(queue, id)];
   const isIndexed = (await t.get<{ serial?: string }>(index)).value?.serial === serial;
+  if (isIndexed && state === "cancelled") t.del(sentKey(queue, id));
   applyWrites(
     t,
     forgettingWrites(queue, { state, serial, finished }).filter(({ key }) => isIndexed || key !== index),

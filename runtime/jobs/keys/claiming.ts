@@ -169,7 +169,7 @@ export class Claimer {
       return { job, row };
     });
     const moves = claimed.flatMap(({ job, row }) => [del(job.key), put(runningKey(this.#queue, job.id), row)]);
-    const writes = [...moves, ...this.#heartbeatWrites(filled), ...(allowance?.writes(jobs.length) ?? [])];
+    const writes = [...moves, ...this.#heartbeatWrites(filled), ...(allowance?.writes(jobs) ?? [])];
     const result = await this.#keys.transact(writes, {
       checks: [...jobs.map(unchanged), { key: pauseKey(this.#queue), is: "absent" }, ...(allowance?.checks ?? [])],
     });
@@ -179,7 +179,7 @@ export class Claimer {
       if (error.kind === "conflict") return [];
       throw error;
     }
-    allowance?.committed(jobs.length);
+    allowance?.committed(jobs);
     return claimed.map(({ job, row }) => ({
       ...leasedJob(this.#queue, job.id, row, result.txn, data.get(job)),
       hasHistory: job.row.startedAt !== undefined || job.row.isReplacing === true,

@@ -37,9 +37,10 @@ import { getJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
 import { listJobs, scanJobs } from "./listing.js";
+import { locateJobs } from "./locating.js";
 import { JobLookup } from "./lookup.js";
 import { leasedJob } from "./rows.js";
-import { Sender } from "./sending.js";
+import { Sender } from "./sending/sender.js";
 import { expiredLeases, queueStats } from "./stats.js";
 import { blockersOf } from "./summaries.js";
 import { findUnfinished } from "./transfer.js";
@@ -57,6 +58,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   readonly leases: JobLeases = this;
   readonly reader: JobReader = {
     get: (queue, ids) => getJobs(this.#keys, queue, ids),
+    locate: (queue, ids) => locateJobs(this.#keys, queue, ids),
     list: (queue, state, page) => listJobs(this.#keys, queue, state, page),
     scan: (queue, state) => scanJobs(this.#keys, queue, state),
     queuesWith: (id) => queuesWith(this.#keys, id),
@@ -167,8 +169,8 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     };
   }
 
-  remove(queue: string, id: string): Promise<boolean> {
-    return this.#change((transitions) => transitions.cancel(queue, id, 0, true));
+  forget(queue: string, id: string): Promise<boolean> {
+    return this.#change((transitions) => transitions.forget(queue, id));
   }
 
   async retry(queue: string, id: string): Promise<number> {

@@ -6,11 +6,14 @@
  * left it. For the time before it began to look, each claim leaves a key that the engine expires.
  */
 
+import type { Key } from "../../api/composite-keys.js";
 import type { RateLimit } from "../../api/jobs.js";
 import { LIMITS } from "../../api/limits.js";
+import type { ScanPage } from "../../api/reads.js";
 import type { KeyCheck, KeyOperation } from "../../api/store.js";
 import type { ClaimRequest, KeyAccess } from "../job-store.js";
-import { countOf } from "../key-requests.js";
+import { entriesOf } from "../key-requests.js";
+import { internalKindOf } from "../sagas/layout.js";
 import { CLOCK_SKEW_MS } from "./heartbeat.js";
 import { allOf, claimsKey, idIn, limitKey } from "./layout.js";
 import { put } from "./rows.js";
@@ -30,8 +33,8 @@ export type Allowance = {
   /** When to ask again if there was no room for a job. */
   retryMs: number;
   checks: KeyCheck[];
-  writes(count: number): KeyOperation[];
-  committed(count: number): void;
+  writes(claimed: readonly { id: string }[]): KeyOperation[];
+  committed(claimed: readonly { id: string }[]): void;
 };
 
 export class ClaimLimits {
@@ -62,12 +65,7 @@ export class ClaimLimits {
     const row = (value as LimitRow | undefined) ?? { claims: 0, windowMs: 0, windowUsedAt: 0 };
     const [leases, kept] = pages;
     let free = Number.POSITIVE_INFINITY;
-    if (globalConcurrency !== undefined) {
-      const seen = leases?.entries.length ?? 0;
-      free =
-        globalConcurrency -
-        (leases?.next && seen < globalConcurrency ? await countOf(this.#keys, running.prefix) : seen);
-    }
+    if (globalConcurrency !== undefined) free = globalConcurrency - (await this.#leasesIn(leases, globalConcurrency));
     const checks: KeyCheck[] = [version === undefined ? { key, is: "absent" } : { key, is: "version", version }];
     if (!rateLimit)
       return { room: free, retryMs: POLL_MS, checks, writes: () => [put(key, row)], committed: () => undefined };
@@ -81,12 +79,23 @@ export class ClaimLimits {
       room: Math.min(free, rest),
       retryMs: free < rest ? POLL_MS : Math.min(window.nextMs(), Math.max(POLL_MS, rateLimit.perMs / 100)),
       checks,
-      writes: (count) => this.#countingWrites(row, rateLimit, count),
-      committed: (count) => window.observe(row.claims + count),
+      writes: (claimed) => this.#countingWrites(row, rateLimit, countedAmong(claimed)),
+      committed: (claimed) => window.observe(row.claims + countedAmong(claimed)),
     };
   }
 
+  /** Counts the leases from their first page on, until there are `most`. Those of internal jobs do not count. */
+  async #leasesIn(first: ScanPage | undefined, most: number): Promise<number> {
+    const counts = ({ key }: { key: Key }): boolean => !internalKindOf(idIn(key));
+    let count = first?.entries.filter(counts).length ?? 0;
+    if (!first?.next || count >= most) return count;
+    for await (const entry of entriesOf(this.#keys, { ...first.next, limit: LIMITS.pageEntries, values: false }))
+      if (counts(entry) && ++count >= most) break;
+    return count;
+  }
+
   #countingWrites(row: LimitRow, { perMs }: RateLimit, count: number): KeyOperation[] {
+    if (count === 0) return [];
     const now = Date.now();
     const isLongest = perMs >= row.windowMs || now > row.windowUsedAt + row.windowMs + UNUSED_WINDOW_MS;
     const next: LimitRow = {
@@ -103,6 +112,10 @@ export class ClaimLimits {
     this.#windows.set(perMs, window);
     return window;
   }
+}
+
+function countedAmong(claimed: readonly { id: string }[]): number {
+  return claimed.filter(({ id }) => !internalKindOf(id)).length;
 }
 
 /** The counts of claims that this process has seen, with the times at which they leave the window. */

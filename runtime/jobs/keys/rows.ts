@@ -6,7 +6,8 @@ import type { WritableValue } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
-import { type ClaimedJob, type Ending, type JobRecord, withError } from "../job-store.js";
+import { withError } from "../job-errors.js";
+import type { ClaimedJob, Ending, JobRecord } from "../job-store.js";
 import { isSmall } from "../key-requests.js";
 import {
   type FailedRow,
@@ -123,12 +124,14 @@ export function waitingWrites({ queue, id, row: given }: StoredJob): KeyOperatio
 export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "done" }>): JobRow {
   const row = plainRow(running);
   const now = Date.now();
+  const { startedAt, worker } = row;
   if (ending.kind === "released") {
     const delay = ending.delayMs > 0 && { dueAt: now + ending.delayMs, delayedAt: now };
-    return { ...row, attempt: row.attempt - 1, ...delay };
+    const { stepError } = ending;
+    const errors = stepError && withError(row.errors ?? [], { ...stepError, ...compact({ startedAt, worker }) });
+    return { ...row, attempt: row.attempt - 1, ...delay, ...(errors && { error: stepError.error, errors }) };
   }
   const { error, retryMs, crash } = ending;
-  const { startedAt, worker } = row;
   return {
     ...row,
     ...(retryMs !== undefined && { dueAt: now + retryMs, delayedAt: now }),

@@ -2,7 +2,8 @@
 
 import type { JobState } from "../../api/jobs.js";
 import { LIMITS } from "../../api/limits.js";
-import { delayKindOf, type KeyAccess, type WaitingKind } from "../job-store.js";
+import { delayKindOf } from "../job-errors.js";
+import type { KeyAccess, WaitingKind } from "../job-store.js";
 import { chunksOf } from "../key-requests.js";
 import type { JobSummary } from "../selection/summary.js";
 import { allOf, failedKey, type JobRow, type Placed } from "./layout.js";

@@ -80,12 +80,23 @@ export class Transitions {
     if (job.isNamed) {
       const earlier = await this.#t.read([dataKey(queue, id), ...(job.replace ? [] : [sentKey(queue, id)])]);
       const isKnown = earlier.some(({ value }) => value !== undefined);
-      if (isKnown && !job.replace) return;
+      const isFollower = isKnown && !job.replace && earlier[1]?.value === undefined && (await this.#isOnlyLeased(job));
+      if (isKnown && !job.replace && !isFollower) return;
       this.#reserveId(job);
-      if (job.replace && (isKnown || generatedAt(id) !== undefined) && (await this.#replace(job))) return;
+      const mayReplace = job.replace && (isKnown || generatedAt(id) !== undefined);
+      if ((mayReplace || isFollower) && (await this.#replace(job))) return;
     }
     const { row, isFirst } = await enterGroup(this.#t, queue, { id, row: this.#newRow(job) });
     this.#wait({ queue, id, row }, isFirst);
+  }
+
+  /** Whether the id is kept only by a cancelled job whose handler is still running. */
+  async #isOnlyLeased({ queue, id }: NewJob): Promise<boolean> {
+    // Most such sends are duplicates, whose reads must not count towards the limits of the transaction.
+    const { entries } = await this.#keys.snapshot({ keys: [runningKey(queue, id)] });
+    if (!entries[0]?.value) return false;
+    const [running, replacement] = await this.#t.read([runningKey(queue, id), replacementKey(queue, id)]);
+    return (running?.value as RunningRow | undefined)?.isCancelled === true && !replacement?.value;
   }
 
   /** While the job is unfinished, its data key keeps the id taken too. */
@@ -171,9 +182,9 @@ export class Transitions {
     return job?.lease === lease ? job : undefined;
   }
 
-  /** Resolves with whether there was an unfinished job. `forgets` also deletes the record of a finished job. */
-  async cancel(queue: string, id: string, keepMs: number, forgets = false): Promise<boolean> {
-    const { queued, running, replacement, finished } = await this.#find(queue, id, true);
+  /** Resolves with whether there was an unfinished job. */
+  async cancel(queue: string, id: string, keepMs: number, freesId = false): Promise<boolean> {
+    const { queued, running, replacement } = await this.#find(queue, id, true);
     const isRunning = running !== undefined && !running.row.isCancelled;
     // The replacement leaves its group first, so that the end of the older job does not start it.
     const data = replacement && (await this.#dropReplacement(queue, id, replacement));
@@ -181,8 +192,17 @@ export class Transitions {
     if (isRunning) await this.#cancelRunning(running, keepMs);
     if (replacement)
       this.#record({ queue, id, row: replacement }, { state: "cancelled", keepMs, data: data ?? "null" });
-    if (finished && forgets) this.#apply(forgettingWrites(queue, finished));
-    return isRunning || (queued ?? replacement ?? (forgets ? finished : undefined)) !== undefined;
+    const isFound = isRunning || (queued ?? replacement) !== undefined;
+    if (isFound && freesId) this.#t.del(sentKey(queue, id));
+    return isFound;
+  }
+
+  /** Deletes the record of a done or cancelled job. Resolves with whether there was one. */
+  async forget(queue: string, id: string): Promise<boolean> {
+    const { finished } = await this.#find(queue, id, false);
+    if (finished) this.#apply(forgettingWrites(queue, finished));
+    if (finished?.state === "cancelled") this.#t.del(sentKey(queue, id));
+    return finished !== undefined;
   }
 
   async #cancelQueued(queue: string, id: string, { key, row, isBehind }: Queued, keepMs: number): Promise<void> {

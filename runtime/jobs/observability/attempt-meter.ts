@@ -24,6 +24,7 @@ export class QueueMeter {
     postponed: 0,
     discarded: 0,
   };
+  readonly stepFailures: Record<"retry" | "final", number> = { retry: 0, final: 0 };
   readonly durations: Buckets = new Buckets(BOUNDS_MS);
   readonly waits: Buckets = new Buckets(BOUNDS_MS);
   lostLeases = 0;
@@ -49,6 +50,15 @@ export const ATTEMPT_METRICS: readonly Metric<Meters>[] = [
     samples: (meters) =>
       meters.flatMap(([queue, { attempts }]) =>
         OUTCOMES.map((outcome) => ({ labels: { queue, outcome }, value: attempts[outcome] })),
+      ),
+  },
+  {
+    name: "ayes_job_step_failures_total",
+    help: "Failed attempts of steps and calls with the option retry in this process, by outcome.",
+    type: "counter",
+    samples: (meters) =>
+      meters.flatMap(([queue, { stepFailures }]) =>
+        Object.entries(stepFailures).map(([outcome, value]) => ({ labels: { queue, outcome }, value })),
       ),
   },
   histogram("ayes_job_duration_seconds", "durations", "Duration of the attempts that have ended in this process."),
@@ -98,7 +108,7 @@ export class AttemptMeter {
 /** There is no ending if `job.transaction()` has completed the job. */
 export function outcomeOf(ending: Ending | undefined): AttemptOutcome {
   if (!ending || ending.kind === "done") return "done";
-  if (ending.kind !== "failed") return "postponed";
+  if (ending.kind !== "failed") return ending.stepError ? "retry" : "postponed";
   if (ending.cancels) return "discarded";
   return ending.retryMs === undefined ? "dead-letter" : "retry";
 }

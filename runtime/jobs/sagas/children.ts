@@ -5,44 +5,129 @@
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import type { JobChange, JobRecord, JobStore, JobTransaction } from "../job-store.js";
-import { BATCH_SIZE, chunksOf } from "../key-requests.js";
+import { truncate } from "../../support/thrown-values.js";
+import type { ClaimedJob, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess, Located } from "../job-store.js";
+import { BATCH_SIZE, chunksOf, commit, inBatches, readAll } from "../key-requests.js";
 import { errorOfJob } from "../outcomes.js";
 import { nameOf } from "../reports.js";
-import { childId, eventJob, type JobName, parentStepOf, partKey, type StepRow, stepKey, writePart } from "./layout.js";
+import {
+  type ChildState,
+  childId,
+  eventJob,
+  type Head,
+  hasSucceeded,
+  type JobName,
+  parentStepOf,
+  partKey,
+  readHeads,
+  readSteps,
+  type StepName,
+  type StepRow,
+  stepKey,
+  writePart,
+} from "./layout.js";
 import { storedError } from "./stored-errors.js";
 
+/** A stored error has room for this much of the child's error, and for the child's name. */
+const REASON_CHARACTERS = 300;
+
 export type ChildEnd = { result: Encoded | undefined } | { error: AyesError };
+type ChildRow = StepRow & { child: ChildState };
+/** A child as its parent's row, its job store and its own saga show it. */
+export type Child = JobName & Located & { row: ChildRow; head: Head | undefined };
+type Writer = Pick<JobTransaction, "get" | "put">;
 
-/** The unfinished children of a saga that has failed or was cancelled. `queue` is the queue of the saga. */
-export type Orphans = { queue: string; run: string; children: { queue: string; order: number }[] };
-
-export function orphansAmong(steps: readonly StepRow[], queue: string, run: string): Orphans {
-  const children = steps.flatMap(({ child, order }) => (child && !child.endedAt ? { queue: child.queue, order } : []));
-  return { queue, run, children };
+/** Resolves with the row that the parent has for this job, unless the job is no child or the parent's keys are expiring. */
+export async function openRowOf(t: Writer, { queue, id }: JobName): Promise<ChildRow | undefined> {
+  const name = parentStepOf(id);
+  const row = name && (await t.get<StepRow>(stepKey(name))).value;
+  return row?.child?.queue === queue && !row.child.isClosed ? (row as ChildRow) : undefined;
 }
 
 /** Does nothing unless the change ends a child. Resolves with the jobs to send in the same commit. */
 export async function reportToParent(t: JobTransaction, change: JobChange): Promise<JobChange[]> {
   if (change.kind !== "done" && change.kind !== "failed" && change.kind !== "cancel") return [];
   const job = change.kind === "cancel" ? change : change.job;
-  const name = parentStepOf(job.id);
-  if (!name) return [];
-  const { value: row } = await t.get<StepRow>(stepKey(name));
-  if (row?.state !== "waiting" || row.child?.queue !== job.queue || row.child.isClosed) return [];
+  const [name, stored] = [parentStepOf(job.id), await openRowOf(t, job)];
   // A result is final. A failure is replaced if the child is retried by hand.
-  if (row.child.endedAt && !row.thrown) return [];
-  t.put<StepRow>(stepKey(name), withEnd(t, name.run, row, endBy(change)));
-  const { queue, id } = row.child.parent;
-  return [
-    { kind: "send", job: eventJob(queue, { id, name: row.name, value: null, at: Date.now(), parentRun: name.run }) },
-  ];
+  if (!name || !stored || hasSucceeded(stored)) return [];
+  const unstartedAt = unstartedAfter(change, stored.child);
+  const row = withEnd(t, name.run, { ...stored, child: { ...stored.child, unstartedAt } }, endBy(change));
+  // A failure that the handler has seen stays in its replays, until a retry of the parent reopens it.
+  const { state, thrown, error, child } = stored;
+  t.put<StepRow>(stepKey(name), state === "waiting" ? row : { ...row, thrown, error });
+  if (state !== "waiting" || "isStopped" in change) return [];
+  const event = { id: child.parent.id, name: row.name, value: null, at: Date.now(), parentRun: name.run };
+  return [{ kind: "send", job: eventJob(child.parent.queue, event) }];
+}
+
+/** Only `expected` shows the state of the job that a cancellation finds. */
+function unstartedAfter(change: JobChange, { unstartedAt }: ChildState): number | undefined {
+  if (change.kind !== "cancel") return "isUnstarted" in change && !change.job.hasHistory ? unstartedAt : undefined;
+  const { expected } = change;
+  if (expected && expected.startedAt === undefined) return expected.mayFollowAnother ? undefined : 0;
+  return expected?.startedAt === unstartedAt ? unstartedAt : undefined;
 }
 
 function endBy(change: JobChange & { kind: "done" | "failed" | "cancel" }): ChildEnd {
   if (change.kind === "done") return { result: change.result };
   if (change.kind === "cancel") return { error: errorOfJob({ ...change, state: "cancelled", attempt: 0 }) };
-  return { error: errorOfJob({ ...change.job, state: change.cancels ? "cancelled" : "failed" }, change.error) };
+  return { error: errorOfChild({ ...change.job, state: change.cancels ? "cancelled" : "failed" }, change.error) };
+}
+
+/** The child's own error comes first, so that it is the cause of a parent that fails with this error. */
+function errorOfChild(job: Pick<JobRecord, "queue" | "id" | "state" | "attempt">, lastError = ""): AyesError {
+  if (job.state !== "failed") return errorOfJob(job, lastError);
+  const [reason = ""] = lastError.replace(/^AyesError: /, "").split("\n", 1);
+  const detail = `${truncate(reason, REASON_CHARACTERS)} (${nameOf(job)} has failed on attempt ${job.attempt})`;
+  return new AyesError("job-failed", detail);
+}
+
+/** If the job is a child, notes in its parent's row that this saga of it has ended without success. */
+export async function noteInParent(t: Writer, job: JobName, run: string, notes: Partial<ChildState>): Promise<void> {
+  const row = await openRowOf(t, job);
+  const runs = [...new Set([...(row?.child.runs ?? []), run])];
+  if (row)
+    t.put<StepRow>(stepKey(parentStepOf(job.id) as StepName), { ...row, child: { ...row.child, ...notes, runs } });
+}
+
+/** For the first claims of children whose handlers have not run. Only a child with a compensation needs the note. */
+export async function noteUnstarted(keys: KeyAccess, jobs: readonly ClaimedJob[]): Promise<void> {
+  const keyOf = ({ id }: JobName): string => stepKey(parentStepOf(id) as StepName);
+  const rows = await readAll(keys, jobs.map(keyOf));
+  const undone = jobs.filter((_, index) => (rows[index]?.value as StepRow | undefined)?.undo?.state === "held");
+  const note = async (t: Writer, job: ClaimedJob): Promise<void> => {
+    const row = await openRowOf(t, job);
+    if (row) t.put<StepRow>(keyOf(job), { ...row, child: { ...row.child, unstartedAt: job.startedAt } });
+  };
+  await inBatches(undone, BATCH_SIZE, (some) => commit(keys, (t) => Promise.all(some.map((job) => note(t, job)))));
+}
+
+/** The jobs are read before their heads, so a head is at least as new as the state of its job. */
+export async function locateChildren(
+  { keys, store }: { keys: KeyAccess; store: JobStore },
+  run: string,
+  rows: readonly StepRow[],
+): Promise<Child[]> {
+  const all = rows.flatMap((row) =>
+    row.child ? { row: row as ChildRow, queue: row.child.queue, id: childId({ run, order: row.order }) } : [],
+  );
+  const children: Child[] = [];
+  for (const queue of new Set(all.map((child) => child.queue))) {
+    const some = all.filter((child) => child.queue === queue);
+    const located = await store.reader.locate(
+      queue,
+      some.map(({ id }) => id),
+    );
+    const heads = await readHeads(keys, some);
+    children.push(...some.map((child, index) => ({ ...child, ...located[index], head: heads[index] })));
+  }
+  return children;
+}
+
+/** Whether the compensation of a saga has begun, and no pivot limits it. */
+export async function isUndoneWholly(keys: KeyAccess, { run, state }: Head): Promise<boolean> {
+  return state !== "open" && state !== "ended" && !(await readSteps(keys, run)).some(({ pivot }) => pivot);
 }
 
 /** Returns the row with the outcome of its child. A large result is written to a key of its own. */
@@ -50,7 +135,9 @@ export function withEnd(t: Pick<JobTransaction, "put">, run: string, row: StepRo
   const thrown = "error" in end ? storedError(end.error) : undefined;
   const result = "error" in end ? undefined : end.result;
   const value = result === undefined ? undefined : writePart(t, partKey({ run, order: row.order }, "value"), result);
-  return { ...row, child: row.child && { ...row.child, endedAt: Date.now() }, value, thrown, error: thrown?.message };
+  const how = "error" in end ? (end.error.code === "job-cancelled" ? "cancelled" : "failed") : "done";
+  const endedAt = Math.max(Date.now(), (row.child?.endedAt ?? 0) + 1);
+  return { ...row, child: row.child && { ...row.child, endedAt, end: how }, value, thrown, error: thrown?.message };
 }
 
 /** Looks children up, because a process of an earlier release ends a child without reporting it. The map has the names of the steps. */
@@ -85,5 +172,5 @@ function endOf(child: JobName, record: JobRecord | undefined): ChildEnd | undefi
   if (record.state === "waiting" || record.state === "running") return undefined;
   return record.state === "done"
     ? { result: record.result }
-    : { error: errorOfJob(record, record.errors.at(-1)?.error) };
+    : { error: errorOfChild(record, record.errors.at(-1)?.error) };
 }

@@ -83,7 +83,7 @@ export class Events {
       saga?.waitingFor?.some(({ kind, name }) => name === event.name && kind === kindFor(event));
     const steps = saga && !batch.every(isAwaited) ? await readSteps(this.#keys, saga.run) : [];
     const accepted = batch.filter(
-      (one) => canTake(saga, steps, one.event) && !wasForEarlierJob(one.sentAt, record, head) && inbox.add(one.event),
+      (one) => canTake(saga, steps, one.event) && !wasForEarlierJob(one, record, head) && inbox.add(one.event),
     );
     const ttlMs = Math.min(LIMITS.ttlMs, UNCLAIMED_MS + Math.max(0, (record?.dueAt ?? 0) - Date.now()));
     if (accepted.length > 0) inbox.write(saga ? undefined : ttlMs);
@@ -103,8 +103,15 @@ function canTake(saga: Head | undefined, steps: readonly StepRow[], event: JobEv
   return !row || (row.kind === kindFor(event) && row.state === "waiting");
 }
 
-/** An event that is older than its job is an early event, unless another job may have had the id at that time. */
-function wasForEarlierJob(eventSentAt: number | undefined, job: JobRecord | undefined, head?: Head): boolean {
+/** Without `sentTo`, an event that is older than its job is an early event, unless another job may have had the id at that time. */
+function wasForEarlierJob(
+  delivery: Pick<Delivery, "event" | "sentAt">,
+  job: JobRecord | undefined,
+  head?: Head,
+): boolean {
+  const [{ sentTo }, eventSentAt] = [delivery.event, delivery.sentAt];
+  if (sentTo === true) return !job || job.sentAt > (eventSentAt ?? 0);
+  if (sentTo !== undefined) return job?.sentAt !== sentTo;
   if (eventSentAt === undefined || !job || job.sentAt <= eventSentAt) return false;
   return job.mayBeReplacement || (head !== undefined && head.sentAt <= eventSentAt);
 }
@@ -120,9 +127,8 @@ export async function undeliveredEvents(
     const ids = some.map((name) => internalId("event", job.id, name));
     const [recipient, ...records] = await store.reader.get(job.queue, [job.id, ...ids]);
     for (const record of records) {
-      if (!record || wasForEarlierJob(record.sentAt, recipient)) continue;
-      const event = decodeValue(record.data) as JobEvent;
-      events.set(event.name, event);
+      const event = record && (decodeValue(record.data) as JobEvent);
+      if (event && !wasForEarlierJob({ event, sentAt: record.sentAt }, recipient)) events.set(event.name, event);
     }
   }
   return events;

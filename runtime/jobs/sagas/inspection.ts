@@ -43,16 +43,23 @@ async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boo
   const pivot = rows.filter((row) => row.pivot).at(-1)?.order ?? 0;
   // A step that has failed without the option `retry` has written nothing. Its row only keeps its position for replays.
   const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures !== undefined);
-  const steps = await Promise.all(shown.map((row) => stepOf(source.store, head, row, pivot)));
+  const steps = await Promise.all(shown.map((row) => stepOf(source.store, head, withStop(row, job), pivot)));
   const progress = steps.some(({ undo }) => undo?.state === "failed") ? "blocked" : "running";
   const compensations = { open: undefined, ended: undefined, compensating: progress, compensated: "done" } as const;
   // An attempt that fails before it reaches its wait leaves the head unchanged, but the job is then in its backoff.
-  const isSuspended = job.state === "waiting" && job.errors.at(-1)?.startedAt !== job.startedAt;
+  const failure = job.errors.at(-1);
+  const isSuspended = job.state === "waiting" && (failure?.startedAt !== job.startedAt || failure?.step !== undefined);
   return compact({
     steps: withSteps && steps.length > 0 ? steps : undefined,
     waitingFor: isSuspended ? head.waitingFor : undefined,
     compensation: compensations[head.state],
   });
+}
+
+/** A teardown cancels the children of a saga without writing their rows. */
+function withStop(row: StepRow, { state }: JobRecord): StepRow {
+  const isStopped = (state === "failed" || state === "cancelled") && row.child && row.child.endedAt === undefined;
+  return isStopped ? { ...row, state: "failed", error: "the child was cancelled with its parent" } : row;
 }
 
 async function stepOf(store: JobStore, head: Head, row: StepRow, lastPivot: number): Promise<StepInfo> {
@@ -76,10 +83,10 @@ async function parentOf(keys: KeyAccess, { queue, id }: JobRecord): Promise<Saga
 
 async function undoOf(store: JobStore, head: Head, { order, undo }: StepRow, pivot: number): Promise<StepInfo["undo"]> {
   if (!undo) return undefined;
-  const { queue, state } = undo;
-  const id = undoId({ run: head.run, order });
+  const { queue, state, run = head.run } = undo;
+  const id = undoId({ run, order });
   if (state === "held" && (head.state === "ended" || order < pivot)) return { queue, id, state: "dropped" };
-  if (state !== "sent") return { queue, id, state };
+  if (state !== "sent" && !undo.run) return { queue, id, state };
   // The job can have finished since its step was read.
   return { queue, id, state: (await store.reader.get(queue, [id]))[0]?.state ?? "done" };
 }

@@ -6,13 +6,15 @@ import { reportOf } from "../../support/thrown-values.js";
 import type { Claim, ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import { DEFAULT_POLICY, failureOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
-import type { Orphans } from "./children.js";
 import type { Events } from "./events.js";
-import { internalKindOf, type JobEvent } from "./layout.js";
+import { childId, internalKindOf, type JobEvent } from "./layout.js";
 import type { Sagas } from "./sagas.js";
 import { type Expiry, expireAll } from "./transitions.js";
 
 const CONCURRENCY = 8;
+
+/** The unfinished children of a saga that an earlier release has ended. */
+type Orphans = { run: string; children: { queue: string; order: number }[] };
 
 type Parts = { keys: KeyAccess; store: JobStore; sagas: Sagas; events: Events; reports: JobReports };
 
@@ -44,13 +46,19 @@ export class InternalJobs {
   }
 
   async #perform({ queue, id, data: encoded = "null", sentAt }: ClaimedJob): Promise<void> {
-    const { keys, sagas, events, reports } = this.#parts;
+    const { keys, events, reports } = this.#parts;
     const [kind, data] = [internalKindOf(id), decodeValue(encoded)];
     if (kind === "expire") return expireAll(keys, data as Expiry);
-    if (kind === "cancel") return sagas.cancelChildren(data as Orphans);
+    if (kind === "cancel") return this.#cancel(data as Orphans);
     const event = data as JobEvent;
     const isDelivered = await events.deliver(queue, event, sentAt);
     if (!isDelivered && !event.parentRun) reports.droppedEvent(queue, event.id, event.name);
+  }
+
+  #cancel({ run, children }: Orphans): Promise<void> {
+    return eachOf(children, CONCURRENCY, ({ queue, order }) =>
+      this.#parts.sagas.operations.cancel(queue, childId({ run, order }), DEFAULT_POLICY.keepMs),
+    );
   }
 
   async #run(job: ClaimedJob): Promise<void> {

@@ -12,7 +12,7 @@ import type { SagaInfo, StepInfo } from "../../api/sagas.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import type { JobTransaction, KeyAccess, NewJob } from "../job-store.js";
-import { entriesOf, isSmall, type KeyReader } from "../key-requests.js";
+import { entriesOf, isSmall, type KeyReader, readAll } from "../key-requests.js";
 import type { StoredError } from "./stored-errors.js";
 
 export type JobName = { readonly queue: string; readonly id: string };
@@ -29,6 +29,60 @@ export type Head = {
   keepMs?: number | undefined;
   /** How long the handler must be idle before the job is suspended. It is set after a suspension has come too early. */
   lingerMs?: number | undefined;
+  /** Is set when the job is dead-lettered or parked. */
+  repair?: Repair | undefined;
+  /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
+  parked?: "cancelled" | "resent" | undefined;
+  /** An operator has asked to run the job now, so its next attempt does not wait for the backoffs of its steps. */
+  skipsBackoff?: true | undefined;
+};
+
+/** The steps that a retry reopens, by their `order`. A row that has been reopened has the `id` in its field `repair`. */
+export type Repair = { id: number; orders: number[] };
+
+/** Exists from the commit that ends a saga with unfinished children until those children have ended. See `teardown.ts`. */
+export type Teardown = JobName & {
+  run: string;
+  sentAt: number;
+  /** Which children are still to be cancelled: `all`, or the `active` ones that wait or run. While it is set, no descendant may run. */
+  stops?: "active" | "all" | undefined;
+  /** What follows: the saga stays `open` for a retry, its compensation begins, or its keys expire because it has succeeded. */
+  outcome: "open" | "undo" | "expire";
+};
+
+/** What the row of a step knows about its child. The child's own commits write it, so it outlasts the child's job and saga. */
+export type ChildState = {
+  queue: string;
+  parent: JobName;
+  /** When and how the child has last ended. The commit also sets `value` or `thrown`. A teardown cancels a child without them. */
+  endedAt?: number | undefined;
+  end?: "done" | "failed" | "cancelled" | undefined;
+  /** The parent has ended, so the row is expiring and must not be written. */
+  isClosed?: true | undefined;
+  /** When the child's first claim began, if that claim has not run the handler. Zero if the child was cancelled without a claim. */
+  unstartedAt?: number | undefined;
+  /** The sagas of the child that have ended without success. There are several if it was replaced or sent again. */
+  runs?: string[] | undefined;
+  isParked?: true | undefined;
+  /** Whether the child may start again from the beginning, because its latest saga is being undone and has passed no pivot. */
+  canRepeat?: boolean | undefined;
+  /** The `sentAt` of the child's job whose own compensations have undone it. */
+  undoneAt?: number | undefined;
+};
+
+export type UndoState = {
+  queue: string;
+  data: Part;
+  state: "held" | "sent" | "done" | "cancelled" | "dropped";
+  /** Is set when the compensation is sent. Earlier releases pass all of its fields on to the handler, so they get the right key too. */
+  saga?: JobName & { key?: string | undefined };
+  /** The compensation inherits it from the saga's job. */
+  traceparent?: string | undefined;
+  /** It was dropped because the child's own compensations have done its work. */
+  isCovered?: true | undefined;
+  /** `undoIfFailed` sends a compensation from a copy of the row in a `run` of its own, which outlasts a saga that succeeds. */
+  run?: string | undefined;
+  originalRun?: string | undefined;
 };
 
 /** Small JSON text, or true for a value that has a key of its own. */
@@ -55,19 +109,10 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   thrown?: StoredError | undefined;
   /** Set if the step has succeeded after the handler had seen it fail. */
   hasRecovered?: true | undefined;
-  /** The commit that ends the child sets `endedAt`, and `value` or `thrown`. The row of a parent that has ended `isClosed`. */
-  child?: { queue: string; parent: JobName; endedAt?: number; isClosed?: true } | undefined;
-  /** `saga` is set when the compensation is sent. It inherits the `traceparent` of the saga's job. */
-  undo?:
-    | {
-        queue: string;
-        data: Part;
-        state: "held" | "sent" | "done" | "cancelled";
-        /** Earlier releases pass all of its fields on to the handler, so they get the right key too. */
-        saga?: JobName & { key?: string | undefined };
-        traceparent?: string | undefined;
-      }
-    | undefined;
+  /** See `Repair`. */
+  repair?: number | undefined;
+  child?: ChildState | undefined;
+  undo?: UndoState | undefined;
 };
 
 export type StepName = { run: string; order: number };
@@ -78,6 +123,24 @@ export function headKey({ queue, id }: JobName): string {
 
 export function headsOf(queue: string): string {
   return hiddenKey(["saga", queue]);
+}
+
+export async function readHeads(reader: KeyReader, jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
+  return (await readAll(reader, jobs.map(headKey))).map(({ value }) => value as Head | undefined);
+}
+
+export function teardownKey(run: string): string {
+  return hiddenKey(["teardown", run]);
+}
+
+/** Whether the child of this row is done. The row keeps an earlier failure that the handler has seen, for replays. */
+export function hasSucceeded({ child, thrown }: StepRow): boolean {
+  return child?.endedAt !== undefined && (child.end === "done" || !thrown);
+}
+
+/** Whether a compensation of the saga may have to wait for something that this step has begun. */
+export function isUnsettled(row: StepRow): boolean {
+  return row.child ? !hasSucceeded(row) || row.child.runs !== undefined : row.undo?.run !== undefined;
 }
 
 export function stepKey({ run, order }: StepName): string {
@@ -137,6 +200,13 @@ export function undoId({ run, order }: StepName): string {
   return `ayes-undo-${run}-${order}`;
 }
 
+/** `until` is the last deadline of the unfinished attempts of a call, which its compensation must not overtake. */
+export function undoJob(name: StepName, undo: UndoState, data: Encoded, until: number | undefined): NewJob {
+  const schedule = { priority: 0, group: undefined, delayMs: undefined, at: until };
+  const { queue, traceparent } = undo;
+  return { queue, id: undoId(name), isNamed: true, replace: false, data, traceparent, ...schedule };
+}
+
 export function stepUndoneBy(id: string): StepName | undefined {
   return stepIn(/^ayes-undo-([0-9a-f]{32})-(\d{1,9})$/, id);
 }
@@ -150,12 +220,24 @@ export function parentStepOf(id: string): StepName | undefined {
   return stepIn(/^ayes-child-([0-9a-f]{32})-(\d{1,9})$/, id);
 }
 
+export function isChild({ id }: JobName): boolean {
+  return id.startsWith("ayes-child-") && parentStepOf(id) !== undefined;
+}
+
+/** Whether the job is a compensation or a child. */
+export function belongsToSaga(job: JobName): boolean {
+  return isChild(job) || stepUndoneBy(job.id) !== undefined;
+}
+
 function stepIn(pattern: RegExp, id: string): StepName | undefined {
   const [, run, order] = pattern.exec(id) ?? [];
   return run === undefined ? undefined : { run, order: Number(order) };
 }
 
-/** Internal jobs deliver an event, expire the steps of a long saga, or cancel children. They wait in the saga's queue, unseen by handlers. */
+/**
+ * Internal jobs deliver an event, or expire the steps of a long saga. Earlier releases also send one to cancel children. They wait in the
+ * saga's queue, unseen by handlers.
+ */
 export type InternalKind = "event" | "expire" | "cancel";
 
 export function internalId(kind: InternalKind, ...about: readonly string[]): string {
@@ -166,19 +248,29 @@ export function internalKindOf(id: string): InternalKind | undefined {
   return /^ayes-(event|expire|cancel)-[0-9a-f]{32}$/.exec(id)?.[1] as InternalKind | undefined;
 }
 
-/** It has the highest priority, so that it does not wait behind a backlog. */
+/** The highest priority, so that an internal job does not wait behind a backlog. */
+export const INTERNAL_PRIORITY: number = 2 ** 31 - 1;
+
 export function internalJob(queue: string, id: string, data: Encoded): NewJob {
   const unscheduled = { group: undefined, delayMs: undefined, at: undefined };
-  return { queue, id, isNamed: true, replace: true, data, priority: 2 ** 31 - 1, ...unscheduled };
+  return { queue, id, isNamed: true, replace: true, data, priority: INTERNAL_PRIORITY, ...unscheduled };
 }
 
-/** `at` is when the event was sent. An event with `parentRun` reports the end of a child of that saga. */
-export type JobEvent = { id: string; name: string; value: Value; at?: number; parentRun?: string };
+/**
+ * `at` is when the event was sent. An event with `parentRun` reports the end of a child of that saga. `sentTo` is the `sentAt` of the
+ * job that had the id when the event was sent, or true if the same commit has sent that job.
+ */
+export type JobEvent = {
+  id: string;
+  name: string;
+  value: Value;
+  at?: number;
+  parentRun?: string;
+  sentTo?: number | true;
+};
 
 export function eventJob(queue: string, event: JobEvent): NewJob {
-  return internalJob(
-    queue,
-    internalId("event", event.parentRun ?? event.id, event.name),
-    encodeValue(event, "the event"),
-  );
+  const id = internalId("event", event.parentRun ?? event.id, event.name);
+  const job = internalJob(queue, id, encodeValue(event, "the event"));
+  return event.parentRun ? job : { ...job, recipient: event.id };
 }

@@ -6,58 +6,87 @@
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import { eachOf } from "../../async/each-of.js";
-import { isRefusal } from "../../diagnostics/outages.js";
+import { isRefusal, type Outages } from "../../diagnostics/outages.js";
+import { abortForLostLease } from "../../participants/database/jobs/job-tables.js";
 import { draftOf } from "../job-draft.js";
-import type { ClaimedJob, Ending, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
+import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
-import { commit, readAll } from "../key-requests.js";
-import { DEFAULT_POLICY, variantsOf } from "../policy.js";
-import type { BulkChange, JobSummary } from "../selection/summary.js";
-import { type Orphans, reportToParent } from "./children.js";
+import { commit } from "../key-requests.js";
+import { variantsOf } from "../policy.js";
+import { Ancestors } from "./ancestors.js";
+import { noteUnstarted, reportToParent } from "./children.js";
+import type { SeenFailures } from "./failures.js";
 import {
-  childId,
-  type Head,
+  belongsToSaga,
   headKey,
-  headsOf,
-  internalId,
   internalKindOf,
+  isChild,
   type JobName,
   parentStepOf,
+  readHeads,
   type StepRow,
-  stepUndoneBy,
 } from "./layout.js";
-import { SagaTransitions } from "./transitions.js";
+import { type Followed, Operations } from "./operations.js";
+import { Replacements } from "./replacements.js";
+import { Teardowns } from "./teardowns.js";
+import { SagaTransitions, type Suspended } from "./transitions.js";
 
 /** How many sagas of one batch end concurrently. It is below 10, the default size of most connection pools. */
 const CONCURRENCY = 8;
-/** A bulk action can run for minutes, so it leaves most of the pool to the application. */
-const BULK_CONCURRENCY = 4;
+const PARENT_ENDED = "cancelled, because its parent has failed, or was cancelled or replaced";
 
 /** What an attempt knows about its saga. */
-export type KnownSteps = {
+export type KnownSteps = Suspended & {
   /** All steps of the job, if the attempt is certain of them. */
-  stored(): StepRow[] | undefined;
-  /** The step whose final failure has ended the handler. */
-  readonly blamed: string | undefined;
-  readonly lingerMs: number;
+  stored(): { run: string; steps: StepRow[] } | undefined;
+  failures(): SeenFailures;
 };
 
 /** The claims whose handlers have used a step. */
 export const withSteps: WeakMap<ClaimedJob, KnownSteps> = new WeakMap();
 
-/** `onOrphans` is called before the commit. */
-type SagaChange = JobChange & { onOrphans?(orphans: readonly Orphans[]): void };
+/** An ending whose ancestors have just been checked has `onStopped`. It is called if one of them has ended since. */
+type SagaChange = JobChange & Followed & { onStopped?(): void };
 
 export class Sagas {
+  readonly operations: Operations;
+  readonly ancestors: Ancestors;
+  readonly teardowns: Teardowns;
+  readonly replacements: Replacements;
   readonly #store: JobStore;
   readonly #keys: KeyAccess;
 
-  constructor(store: JobStore, keys: KeyAccess) {
+  constructor(store: JobStore, keys: KeyAccess, outages: Outages) {
+    const teardowns = new Teardowns(store, keys, outages);
     this.#store = store;
     this.#keys = keys;
+    this.teardowns = teardowns;
+    this.replacements = new Replacements({ keys, store, teardowns });
+    this.ancestors = new Ancestors({ keys, store, teardowns });
+    this.operations = new Operations({ keys, store, teardowns, ancestors: this.ancestors });
+  }
+
+  /** Whether a commit of this process has left work to do. */
+  get isBusy(): boolean {
+    return this.replacements.isBusy || this.teardowns.isBusy;
+  }
+
+  /** Does that work without further delay. */
+  async catchUp(): Promise<void> {
+    await this.replacements.check();
+    await this.teardowns.idle();
+  }
+
+  close(): void {
+    this.replacements.close();
+    this.teardowns.close();
   }
 
   write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
+    if (changes.some((change) => change.kind === "send" && change.job.replace)) {
+      const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
+      t.afterAttempt?.(() => this.replacements.note(jobs));
+    }
     return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.writer.write(t, changes);
   }
 
@@ -69,15 +98,58 @@ export class Sagas {
     if (cancelled.length > 1) await t.read(cancelled.map(headKey));
     const written: JobChange[] = [];
     for (const change of changes) {
-      if (mayConcernSaga(change)) written.push(await apply(sagas, change), ...(await reportToParent(t, change)));
-      else written.push(change);
-      change.onOrphans?.(sagas.orphans);
+      if (!mayConcernSaga(change)) written.push(change);
+      else {
+        const [fences, reports] = await Promise.all([this.#fence(t, change), reportToParent(t, change)]);
+        written.push(await apply(sagas, change), ...fences, ...reports);
+      }
     }
-    await this.#store.writer.write(t, [...written, ...sagas.sends]);
+    if (sagas.touched.size > 0) t.afterAttempt?.(() => this.teardowns.follow(sagas, changes[0]?.followers));
+    await this.#store.writer.write(t, [...written, ...sagas.changes]);
+  }
+
+  async #fence(t: JobTransaction, change: SagaChange): Promise<JobChange[]> {
+    if (!needsLease(change) || "cancels" in change) return [];
+    const changes = await this.ancestors.fence(t, change.job, change.onStopped !== undefined);
+    if (changes) return changes;
+    change.onStopped?.();
+    return abortForLostLease(t);
+  }
+
+  /** For a claimed child. Resolves with the ending to write instead of running its handler, if it must not start. */
+  async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
+    return (await this.ancestors.mayRun(job)) ? undefined : { ...stopped({ job, keepMs }), isUnstarted: true };
   }
 
   finish(given: readonly Ending[]): Promise<boolean[]> {
     const endings = given.map(sparingInternalJobs);
+    return endings.some(({ job }) => isChild(job)) ? this.#finishWithChildren(endings) : this.#finish(endings);
+  }
+
+  /** A child whose parent has ended is cancelled, however its handler has ended. It then counts as fenced off. */
+  async #finishWithChildren(given: readonly Ending[]): Promise<boolean[]> {
+    const unstarted = given.filter(({ isUnstarted, job }) => isUnstarted && !job.hasHistory && isChild(job));
+    await noteUnstarted(
+      this.#keys,
+      unstarted.map(({ job }) => job),
+    );
+    const endings = await Promise.all(given.map((ending) => this.#screened(ending)));
+    const held = await this.#finish(endings);
+    return endings.map((ending, index) => {
+      const parent = parentStepOf(ending.job.id);
+      // The parent may be waiting for this lease to end.
+      if (parent && (!held[index] || "cancels" in ending)) void this.teardowns.request(parent.run);
+      return held[index] === true && ending === given[index];
+    });
+  }
+
+  /** A job that goes back to its queue is checked at its next start. */
+  async #screened(ending: Ending): Promise<Ending> {
+    const isExempt = "cancels" in ending || "keepsPlace" in ending || !isChild(ending.job);
+    return isExempt || (await this.ancestors.mayRun(ending.job)) ? ending : stopped(ending);
+  }
+
+  #finish(endings: readonly Ending[]): Promise<boolean[]> {
     return endings.some(mayConcernSaga) ? this.#finishWithSagas(endings) : this.#store.writer.finish(endings);
   }
 
@@ -86,153 +158,41 @@ export class Sagas {
     const doubtful = candidates.filter(
       (one) => !withSteps.has(one.job) && !belongsToSaga(one.job) && !("crash" in one) && !("cancels" in one),
     );
-    const heads = await this.#headsOf(doubtful.map(({ job }) => job));
+    const heads = await readHeads(
+      this.#keys,
+      doubtful.map(({ job }) => job),
+    );
     const plain = new Set(doubtful.filter((_, index) => !heads[index]));
-    const results = new Map<Ending, boolean>();
+    const results = new Map<Ending, boolean | undefined>();
     // An expired lease needs the commit even without a head, because its worker may be committing the first step.
     const ofSagas = candidates.filter((ending) => !plain.has(ending));
-    await eachOf(ofSagas, CONCURRENCY, async (ending) => (await this.#finishSaga(ending)) && results.set(ending, true));
-    const others = endings.filter((ending) => !results.has(ending));
+    await eachOf(ofSagas, CONCURRENCY, async (ending) => results.set(ending, await this.#finishSaga(ending)));
+    const others = endings.filter((ending) => results.get(ending) === undefined);
     const held = others.length > 0 ? await this.#store.writer.finish(others) : [];
-    return endings.map((ending) => results.has(ending) || held.shift() === true);
+    return endings.map((ending) => results.get(ending) ?? held.shift() === true);
   }
 
-  /** Resolves with false if the job is no longer running under this lease. */
-  async #finishSaga(ending: Ending): Promise<boolean> {
-    let refusal: unknown;
+  /** Resolves with whether the ending was written as it is, or with undefined if the job is no longer running under this lease. */
+  async #finishSaga(ending: Ending): Promise<boolean | undefined> {
+    let [refusal, isStopped]: [unknown, boolean] = [undefined, false];
     for (const variant of variantsOf(ending)) {
       try {
-        await this.#commit(() => variant);
+        const change: SagaChange = { ...variant, onStopped: () => (isStopped = true) };
+        await commit(this.#keys, (t) => draftOf(t).add(change));
         return true;
       } catch (error) {
-        if (asAyesError(error).code === "declined") return false;
+        if (asAyesError(error).code === "declined")
+          return isStopped ? (await this.#finishWithChildren([ending]))[0] : undefined;
         if (!isRefusal(asAyesError(error))) throw error;
         refusal = error;
       }
     }
     throw refusal;
   }
+}
 
-  /**
-   * Cancels the waiting, running or failed job with this id, and its replacement. Resolves with whether there was one. A running job
-   * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
-   */
-  async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    return (await this.#mayBeUnfinished(queue, id)) && this.#commitOne({ kind: "cancel", queue, id, keepMs });
-  }
-
-  /** Makes a delayed job due, and resolves with whether there was one. */
-  async wake(queue: string, id: string): Promise<boolean> {
-    return (await this.#mayBeUnfinished(queue, id)) && this.#commitOne({ kind: "wake", queue, id });
-  }
-
-  /** In a database, a commit would create the job tables even for a job that does not exist. */
-  async #mayBeUnfinished(queue: string, id: string): Promise<boolean> {
-    return !this.#store.usesTables || isUnfinished((await this.#store.reader.get(queue, [id]))[0]);
-  }
-
-  async #commitOne(change: JobChange & { kind: "cancel" | "wake" }): Promise<boolean> {
-    let hasChanged = false;
-    await this.#commit(() => {
-      hasChanged = false;
-      return { ...change, onChange: () => (hasChanged = true) };
-    });
-    if (!hasChanged) await this.#store.writer.requireChangeable?.(change.queue, change.id);
-    return hasChanged;
-  }
-
-  /** Then cancels the children of a saga that the change has ended, because its queue may have no worker with a free slot. */
-  async #commit(changeOf: () => JobChange): Promise<void> {
-    let found: readonly Orphans[] = [];
-    await commit(this.#keys, (t) => {
-      const change: SagaChange = { ...changeOf(), onOrphans: (orphans) => (found = orphans) };
-      draftOf(t).add(change);
-    });
-    for (const orphans of found) {
-      const removeJob = () => this.#store.writer.remove(orphans.queue, internalId("cancel", orphans.run));
-      // After a failure the internal job is left, which repeats the work and reports its errors.
-      await this.cancelChildren(orphans)
-        .then(removeJob)
-        .catch(() => undefined);
-    }
-  }
-
-  cancelChildren({ run, children }: Orphans): Promise<void> {
-    return eachOf(children, CONCURRENCY, ({ queue, order }) =>
-      this.cancel(queue, childId({ run, order }), DEFAULT_POLICY.keepMs),
-    );
-  }
-
-  async remove(queue: string, id: string): Promise<boolean> {
-    const [job] = await this.#store.reader.get(queue, [id]);
-    if (!job) return false;
-    const wasUnfinished = isUnfinished(job) && (await this.#commitOne({ kind: "cancel", queue, id, keepMs: 0 }));
-    const wasKept = await this.#store.writer.remove(queue, id);
-    if (!wasUnfinished) await commit(this.#keys, (t) => new SagaTransitions(t, this.#keys).forget(job));
-    return wasUnfinished || wasKept;
-  }
-
-  async retry(queue: string, id: string): Promise<number> {
-    const [job] = await this.#store.reader.get(queue, [id]);
-    return job?.state === "failed" && (await this.retryable([job])).length > 0
-      ? this.#store.writer.retry(queue, id)
-      : 0;
-  }
-
-  /** Leaves out the jobs whose compensation has begun. A job that slips through by a race fails at its first step. */
-  async retryable<Job extends JobName & { sentAt: number }>(jobs: readonly Job[]): Promise<Job[]> {
-    const heads = await this.#headsInQueue(jobs);
-    return jobs.filter(({ sentAt }, index) => heads[index]?.sentAt !== sentAt || heads[index].state === "open");
-  }
-
-  /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
-  async changeMany(change: BulkChange): Promise<number> {
-    const { action, jobs, keepMs } = change;
-    const write = (some: readonly JobSummary[]) =>
-      some.length > 0 ? this.#store.writer.changeMany({ ...change, jobs: some }) : 0;
-    if (action === "retry" || action === "run") return write(action === "retry" ? await this.retryable(jobs) : jobs);
-    const heads = await this.#headsInQueue(jobs);
-    if (!jobs.some(isUnfinished)) {
-      const sagas = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt === sentAt);
-      await eachOf(sagas, BULK_CONCURRENCY, (job) =>
-        commit(this.#keys, (t) => new SagaTransitions(t, this.#keys).forget(job)),
-      );
-      return write(jobs);
-    }
-    const single = new Set(
-      jobs.filter(
-        (job, index) => heads[index] || job.state === "running" || job.mayFollowAnother || belongsToSaga(job),
-      ),
-    );
-    let count = await write(jobs.filter((job) => !single.has(job)));
-    await eachOf([...single], BULK_CONCURRENCY, async (job) => {
-      if (await this.#cancelUnchanged(job, keepMs)) count += 1;
-    });
-    return count;
-  }
-
-  async #cancelUnchanged(expected: JobSummary, keepMs: number): Promise<boolean> {
-    try {
-      return await this.#commitOne({ kind: "cancel", queue: expected.queue, id: expected.id, keepMs, expected });
-    } catch (error) {
-      if (asAyesError(error).code === "declined") return false;
-      throw error;
-    }
-  }
-
-  /** For jobs of one queue. The answer is empty if that queue has no sagas. */
-  async #headsInQueue(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
-    return jobs[1] && !(await this.#hasSagas(jobs[1].queue)) ? [] : this.#headsOf(jobs);
-  }
-
-  async #hasSagas(queue: string): Promise<boolean> {
-    const { pages } = await this.#keys.snapshot({ scans: [{ prefix: headsOf(queue), limit: 1, values: false }] });
-    return pages.some(({ entries, next }) => entries.length > 0 || next);
-  }
-
-  async #headsOf(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
-    return (await readAll(this.#keys, jobs.map(headKey))).map(({ value }) => value as Head | undefined);
-  }
+function stopped({ job, keepMs }: Pick<Ending, "job" | "keepMs">): Ending {
+  return { kind: "failed", job, keepMs, error: PARENT_ENDED, retryMs: 0, cancels: true, isStopped: true };
 }
 
 function requireCancellable(cancelled: readonly JobName[], changes: readonly JobChange[]): void {
@@ -248,37 +208,35 @@ function requireCancellable(cancelled: readonly JobName[], changes: readonly Job
   });
 }
 
-function isUnfinished(job: Pick<JobRecord, "state"> | undefined): boolean {
-  return job !== undefined && job.state !== "done" && job.state !== "cancelled";
-}
-
 function mayConcernSaga(change: JobChange): boolean {
-  if (change.kind === "cancel" || "cancels" in change) return true;
+  if (change.kind === "cancel") return !change.isOfTeardown;
+  if ("cancels" in change) return true;
+  if (change.kind === "hold") return isChild(change.job);
   if (change.kind === "released") return change.waitingFor !== undefined;
   if (change.kind !== "done" && (change.kind !== "failed" || change.retryMs !== undefined)) return false;
   const { job } = change;
   return job.hasHistory || withSteps.has(job) || belongsToSaga(job);
 }
 
-/** Whether the job is a compensation or a child. */
-function belongsToSaga({ id }: JobName): boolean {
-  return (stepUndoneBy(id) ?? parentStepOf(id)) !== undefined;
-}
-
 /** Resolves with the change to write. */
 async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChange> {
+  const known = needsLease(change) ? withSteps.get(change.job) : undefined;
   if (change.kind === "released") {
-    const lingeredMs = withSteps.get(change.job)?.lingerMs ?? 0;
-    return (await sagas.suspend(change.job, change.waitingFor ?? [], lingeredMs)) ? change : { ...change, delayMs: 0 };
+    const waits = await sagas.suspend(
+      change.job,
+      change.waitingFor ?? [],
+      known ?? { lingerMs: 0, awaitsTeardown: false },
+    );
+    return waits ? change : { ...change, delayMs: 0 };
   }
-  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, withSteps.get(change.job)?.blamed);
+  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, known?.failures());
   else if (change.kind === "done") {
     await sagas.advance(change.job, "done");
-    await sagas.succeed(change.job, change.keepMs, withSteps.get(change.job)?.stored());
+    await sagas.succeed(change.job, change.keepMs, known?.stored());
   } else if (change.kind === "cancel" || change.kind === "failed") {
     const job = change.kind === "cancel" ? change : change.job;
     await sagas.advance(job, "cancelled");
-    await sagas.cancel(job, change.keepMs);
+    await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);
   }
   return change;
 }

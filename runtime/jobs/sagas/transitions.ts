@@ -1,42 +1,52 @@
-/** Changes the state of sagas in the commit that changes the state of their jobs. */
+/**
+ * Changes the state of sagas in the commit that changes the state of their jobs. If a saga has unfinished children, that commit only
+ * stores a `Teardown`, which stops them. The compensation then begins in `endTeardown`.
+ */
 
 import { encodeValue } from "../../encoding/values.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
-import { chunksOf, commit, scannerOf } from "../key-requests.js";
-import { type Orphans, orphansAmong } from "./children.js";
+import { commit, inBatches, scannerOf } from "../key-requests.js";
+import { noteInParent, openRowOf } from "./children.js";
+import { reopened, repairOf, type SeenFailures } from "./failures.js";
 import { deleteInbox, Inbox } from "./inbox.js";
 import {
   type Head,
   headKey,
   internalId,
   internalJob,
+  isUnsettled,
   type JobName,
+  parentStepOf,
   partKey,
   readPart,
   readSteps,
-  runOf,
+  type StepName,
   type StepRow,
   stepKey,
   stepsBefore,
   stepUndoneBy,
   storedForm,
-  undoId,
+  type Teardown,
+  teardownKey,
+  undoJob,
 } from "./layout.js";
 
 /** So many steps fit into a commit of etcd next to the application's own writes. An internal job expires the steps of a longer saga. */
 const STEPS_PER_COMMIT = 12;
+const EXPIRED_PER_COMMIT = 250;
 
 export const ALREADY_ENDED = "the compensation of this job has begun, so it cannot run again. Send a new job instead";
 
 export type Expiry = { run: string; keepMs: number };
 type NewestFirst = Iterable<StepRow> | AsyncIterable<StepRow>;
 type Writer = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "abort" | "snapshot">;
+type Saga = JobName & Pick<Head, "run" | "sentAt">;
 
 export class SagaTransitions {
-  /** The jobs that must be sent in the same commit. */
-  readonly sends: JobChange[] = [];
-  /** The children that an internal job among `sends` is going to cancel. */
-  readonly orphans: Orphans[] = [];
+  /** The changes of jobs that must be in the same commit. */
+  readonly changes: JobChange[] = [];
+  /** The runs whose teardown may be able to go on after the commit. */
+  readonly touched: Set<string> = new Set();
   readonly #t: Writer;
   readonly #keys: Pick<KeyAccess, "snapshot">;
 
@@ -46,49 +56,87 @@ export class SagaTransitions {
   }
 
   /** Drops the compensations. With `known` steps it needs no read, because nobody else can end the saga while the lease is held. */
-  async succeed(job: ClaimedJob, keepMs: number, known: readonly StepRow[] | undefined): Promise<void> {
-    const head = known ? ({ run: runOf(job), sentAt: job.sentAt, state: "open" } as const) : await this.read(job);
-    if (!head) return;
-    if (head.state !== "open") this.#t.abort(ALREADY_ENDED);
+  async succeed(job: ClaimedJob, keepMs: number, known: { run: string; steps: StepRow[] } | undefined): Promise<void> {
+    const open = known ? ({ run: known.run, sentAt: job.sentAt, state: "open" } as const) : await this.read(job);
+    if (!open) return;
+    if (open.state !== "open") this.#t.abort(ALREADY_ENDED);
     deleteInbox(this.#t, job);
-    this.#settle(job, { ...head, state: "ended", keepMs }, known ?? (await readSteps(this.#keys, head.run)));
+    const head: Head = { run: open.run, sentAt: open.sentAt, state: "ended", keepMs };
+    const steps = known?.steps ?? (await readSteps(this.#keys, head.run));
+    if (steps.some(({ child }) => child?.isParked)) this.#beginTeardown(job, head, { outcome: "expire" });
+    else this.#close(job, head, steps);
   }
 
-  /** A saga with nothing to undo stays open, so that a retry by hand continues after its finished steps, and repeats the `blamed` step. */
-  async fail(job: ClaimedJob, blamed: string | undefined): Promise<void> {
+  /** A saga with nothing to undo stays open, so that a retry by hand continues after its finished steps. */
+  async fail(job: ClaimedJob, seen: SeenFailures | undefined): Promise<void> {
     const head = await this.read(job);
     if (head?.state !== "open") return;
     const steps = await readSteps(this.#keys, head.run);
-    const isCompensating = await this.#undo(job, head.run, steps);
-    const row = isCompensating ? undefined : steps.find(({ name }) => name === blamed);
-    if (row) this.#t.put<StepRow>(stepKey({ run: head.run, order: row.order }), storedForm(reopened(row)));
-    this.#t.put<Head>(headKey(job), {
-      ...head,
-      waitingFor: undefined,
-      state: isCompensating ? "compensating" : "open",
-    });
-    if (isCompensating) deleteInbox(this.#t, job);
-    else (await Inbox.read(this.#t, job)).keep();
+    const repair = repairOf(steps, head.repair, seen);
+    const hasBegunUndo = steps.some(({ undo, order }) => undo?.run && repair.orders.includes(order));
+    if (hasBegunUndo) await this.#noteUndone({ ...job, run: head.run }, steps);
+    if (hasBegunUndo || (await hasUndo(steps)))
+      return this.#undo(job, { ...head, state: "compensating" }, steps, "active");
+    // Earlier releases know nothing of `repair`, and repeat the step that has ended the handler only if its row is reopened.
+    const blamed = steps.find(({ name }) => name === seen?.blamed);
+    const key = blamed && stepKey({ run: head.run, order: blamed.order });
+    const row = key && (blamed.child ? (await this.#t.get<StepRow>(key)).value : blamed);
+    if (row) this.#t.put<StepRow>(key, storedForm(reopened(row)));
+    await this.#keepOpen(job, { ...head, repair }, steps, "active");
   }
 
   /** Resolves with false if the job must not be delayed, because an awaited event has arrived or the handler has gone on. */
-  async suspend(job: ClaimedJob, waitingFor: NonNullable<Head["waitingFor"]>, lingeredMs: number): Promise<boolean> {
+  async suspend(job: ClaimedJob, waitingFor: NonNullable<Head["waitingFor"]>, known: Suspended): Promise<boolean> {
     const [head, inbox] = await Promise.all([this.read(job), Inbox.read(this.#t, job)]);
-    if (head) this.#t.put<Head>(headKey(job), { ...head, waitingFor });
+    if (head) this.#t.put<Head>(headKey(job), { ...head, waitingFor, skipsBackoff: undefined });
     inbox.keep();
-    if ((head?.lingerMs ?? 0) > lingeredMs) return false;
+    if (head && known.awaitsTeardown) return this.#hasTeardown(head.run);
+    if ((head?.lingerMs ?? 0) > known.lingerMs) return false;
     return !waitingFor.some(({ kind, name }) => kind !== "sleep" && inbox.events.has(name));
   }
 
-  async cancel(job: JobName, keepMs: number): Promise<void> {
+  /** A child with nothing to undo is parked while its parent can still run, unless it `isRemoved`. */
+  async cancel(job: JobName, keepMs: number, isRemoved = false): Promise<void> {
     const head = await this.#readAny(job);
-    if (head && head.keepMs === undefined) await this.#abandon(job, { ...head, keepMs });
+    if (!head || head.keepMs !== undefined) return;
+    const steps = await readSteps(this.#keys, head.run);
+    const parks = !isRemoved && head.state === "open" && (await this.#hasOpenParent(job)) && !(await hasUndo(steps));
+    if (!parks) return this.#end(job, { ...head, keepMs }, steps);
+    await noteInParent(this.#t, job, head.run, { isParked: true });
+    await this.#keepOpen(job, { ...head, parked: "cancelled", repair: repairOf(steps, head.repair) }, steps, "all");
   }
 
   /** Deletes the steps of a job that is done or cancelled, as soon as no compensation needs them. */
   async forget(job: JobName): Promise<void> {
     const head = await this.#readAny(job);
-    if (head?.keepMs !== undefined) await this.#abandon(job, { ...head, keepMs: 0 });
+    if (head?.parked === "cancelled") return this.cancel(job, 0, true);
+    if (head?.keepMs !== undefined) await this.#settle(job, { ...head, keepMs: 0 });
+  }
+
+  /** Ends the saga of the job that was sent at `sentAt`, because another job has taken its place. */
+  async endReplaced(job: JobName, sentAt: number): Promise<void> {
+    const head = await this.#readAny(job);
+    if (head?.sentAt === sentAt && !head.parked) await this.cancel(job, 0, true);
+  }
+
+  /** Stops the children of a dead-lettered job that were retried by hand. With `waitsOnly`, it stops none. */
+  async awaitChildren(job: JobName, waitsOnly: boolean): Promise<void> {
+    const head = await this.#readAny(job);
+    if (head?.state !== "open" || (waitsOnly && (await this.#hasTeardown(head.run)))) return;
+    if (waitsOnly || (await readSteps(this.#keys, head.run)).some(isUnsettled))
+      this.#beginTeardown(job, head, { stops: waitsOnly ? undefined : "active", outcome: "open" });
+  }
+
+  /** An earlier release has dead-lettered this job without listing its failures. */
+  async listFailures(job: JobName & { sentAt: number }): Promise<void> {
+    const head = await this.#readAny(job);
+    if (head?.sentAt !== job.sentAt || head.state !== "open" || head.repair) return;
+    this.#t.put<Head>(headKey(job), { ...head, repair: repairOf(await readSteps(this.#keys, head.run), undefined) });
+  }
+
+  async skipBackoffs(job: JobName): Promise<void> {
+    const head = await this.#readAny(job);
+    if (head?.state === "open") this.#t.put<Head>(headKey(job), { ...head, skipsBackoff: true });
   }
 
   /** If the job is a compensation, notes its end and sends the next one. */
@@ -98,40 +146,136 @@ export class SagaTransitions {
     const { value: sent } = await this.#t.get<StepRow>(stepKey(name));
     if (sent?.undo?.state !== "sent" || sent.undo.queue !== queue || !sent.undo.saga) return;
     const { run } = name;
-    const { saga } = sent.undo;
+    const { saga, originalRun } = sent.undo;
     const ended: StepRow = { ...sent, undo: { ...sent.undo, state } };
     this.#t.put<StepRow>(stepKey(name), ended);
     if (!sent.pivot && (await this.#sendNext(saga, run, stepsBefore(this.#keys, name)))) return;
     const steps = (await readSteps(this.#keys, run)).map((row) => (row.order === ended.order ? ended : row));
     const head = await this.#readAny(saga);
-    if (head?.run === run) this.#settle(saga, { ...head, state: "compensated" }, steps);
-    else this.#expire(saga.queue, { run, keepMs: 0 }, steps);
+    if (originalRun) this.touched.add(originalRun);
+    else this.#touchParentOf(saga);
+    if (head?.run === run) await this.#settle(saga, { ...head, state: "compensated" }, steps);
+    else if (!steps.some(isUnsettled) || !(await this.#hasTeardown(run)))
+      this.#expire(saga.queue, { run, keepMs: 0 }, steps);
   }
 
-  /** Resolves with the head of this job. A saga that an earlier job with its id has left unfinished was replaced, and is undone. */
+  /** Call this when the children of a teardown have ended. */
+  async endTeardown({ outcome, ...saga }: Teardown): Promise<void> {
+    const { queue, id, run } = saga;
+    this.#t.del(teardownKey(run));
+    this.#touchParentOf(saga);
+    const stored = await this.#readAny(saga);
+    const head = stored?.run === run ? stored : undefined;
+    if (head?.state === "open") {
+      if (head.waitingFor) this.changes.push({ kind: "wake", queue, id });
+      return;
+    }
+    const steps = await readSteps(this.#keys, run);
+    if (outcome === "undo" && ((await this.#isUndoing(run, steps)) || (await this.#compensate(saga, steps)))) return;
+    if (!head) return this.#expire(queue, { run, keepMs: 0 }, steps);
+    this.#close(saga, head.state === "compensating" ? { ...head, state: "compensated" } : head, steps);
+  }
+
+  /**
+   * Resolves with the head of this job. A child that its parent has sent again takes over its parked saga. Any other saga that an
+   * earlier job with this id has left unfinished was replaced, and is undone.
+   */
   async read(job: ClaimedJob): Promise<Head | undefined> {
     const head = await this.#readAny(job);
     if (!head || head.sentAt === job.sentAt) return head;
-    if (head.keepMs === undefined) await this.#abandon(job, { ...head, keepMs: 0 });
-    return undefined;
+    if (head.parked !== "resent") return void (await this.cancel(job, 0, true));
+    const earlier = { ...job, sentAt: head.sentAt };
+    const [{ events }, inbox] = await Promise.all([Inbox.read(this.#t, earlier), Inbox.read(this.#t, job)]);
+    for (const event of events.values()) inbox.add(event);
+    deleteInbox(this.#t, earlier);
+    inbox.keep();
+    const resumed: Head = { ...head, sentAt: job.sentAt, parked: undefined };
+    this.#t.put<Head>(headKey(job), resumed);
+    return resumed;
   }
 
   async #readAny(job: JobName): Promise<Head | undefined> {
     return (await this.#t.get<Head>(headKey(job))).value;
   }
 
-  /** For a saga whose job will not run again. */
-  async #abandon(job: JobName, head: Head): Promise<void> {
-    const steps = await readSteps(this.#keys, head.run);
-    if (head.state !== "open") return this.#settle(job, head, steps);
-    deleteInbox(this.#t, { ...job, sentAt: head.sentAt });
-    const isCompensating = await this.#undo(job, head.run, steps);
-    this.#settle(job, { ...head, state: isCompensating ? "compensating" : "ended" }, steps);
+  async #hasTeardown(run: string): Promise<boolean> {
+    return (await this.#t.get(teardownKey(run))).value !== undefined;
+  }
+
+  async #hasOpenParent(job: JobName): Promise<boolean> {
+    const parent = (await openRowOf(this.#t, job))?.child.parent;
+    const head = parent && (await this.#readAny(parent));
+    return head?.state === "open" && head.run === parentStepOf(job.id)?.run;
+  }
+
+  #touchParentOf({ id }: JobName): void {
+    const parent = parentStepOf(id);
+    if (parent) this.touched.add(parent.run);
+  }
+
+  async #keepOpen(job: JobName, given: Head, steps: readonly StepRow[], stops: Teardown["stops"]): Promise<void> {
+    const head = { ...given, waitingFor: undefined };
+    (await Inbox.read(this.#t, { ...job, sentAt: head.sentAt })).keep();
+    if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops, outcome: "open" });
+    else this.#t.put<Head>(headKey(job), head);
+  }
+
+  /** For a saga whose job will not run again. `head` has its `keepMs`. */
+  async #end(job: JobName, head: Head, steps: readonly StepRow[]): Promise<void> {
+    if (head.state === "open")
+      return this.#undo(job, { ...head, state: (await hasUndo(steps)) ? "compensating" : "ended" }, steps, "all");
+    if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops: "all", outcome: "undo" });
+    else this.#close(job, head, steps);
+  }
+
+  /** `given` has the state that follows `open`. */
+  async #undo(job: JobName, given: Head, steps: readonly StepRow[], stops: Teardown["stops"]): Promise<void> {
+    const { run, sentAt, state, keepMs } = given;
+    const head: Head = { run, sentAt, state, keepMs };
+    deleteInbox(this.#t, { ...job, sentAt });
+    const canRepeat = state === "compensating" && !steps.some(({ pivot }) => pivot);
+    await noteInParent(this.#t, job, run, { canRepeat, isParked: undefined });
+    if (steps.some(isUnsettled)) return this.#beginTeardown(job, head, { stops, outcome: "undo" });
+    await this.#compensate({ ...job, run, sentAt }, steps);
+    this.#close(job, head, steps);
+  }
+
+  #beginTeardown({ queue, id }: JobName, head: Head, plan: Pick<Teardown, "stops" | "outcome">): void {
+    const { run, sentAt } = head;
+    this.#t.put<Head>(headKey({ queue, id }), head);
+    this.#t.put<Teardown>(teardownKey(run), { queue, id, run, sentAt, ...plan });
+    this.touched.add(run);
+  }
+
+  /** Sends the first compensation, and resolves with whether there was one. */
+  async #compensate(saga: Saga, steps: readonly StepRow[]): Promise<boolean> {
+    const isSent = await this.#sendNext(saga, saga.run, steps.toReversed());
+    if (isSent || steps.some(({ undo }) => undo?.isCovered)) await this.#noteUndone(saga, steps);
+    return isSent;
+  }
+
+  /** The effects up to a pivot stay, so the parent's compensation is still needed for them. */
+  async #noteUndone(saga: Saga, steps: readonly StepRow[]): Promise<void> {
+    if (!steps.some(({ pivot }) => pivot)) await noteInParent(this.#t, saga, saga.run, { undoneAt: saga.sentAt });
+  }
+
+  /** The commit checks the row that shows it, because the scan of the steps may be outdated. */
+  async #isUndoing(run: string, steps: readonly StepRow[]): Promise<boolean> {
+    const row = steps.find(({ undo }) => undo?.state === "sent") ?? (await nextToUndo(steps.toReversed()));
+    const current = row && (await this.#t.get<StepRow>(stepKey({ run, order: row.order }))).value;
+    if (current?.undo?.state !== row?.undo?.state) this.#t.abort("a compensation has ended meanwhile");
+    return current?.undo?.state === "sent";
+  }
+
+  /** Like `#close`, but a teardown that is in progress keeps the keys, and lets them expire when it ends. */
+  async #settle(job: JobName, head: Head, known?: readonly StepRow[]): Promise<void> {
+    const steps = known ?? (await readSteps(this.#keys, head.run));
+    if (steps.some(isUnsettled) && (await this.#hasTeardown(head.run))) this.#t.put<Head>(headKey(job), head);
+    else this.#close(job, head, steps);
   }
 
   /** Writes the head of a saga that is not open, and lets its keys expire if neither its job nor a compensation needs them. */
-  #settle(job: JobName, given: Head, steps: readonly StepRow[]): void {
-    const head: Head = { ...given, waitingFor: undefined };
+  #close(job: JobName, head: Head, steps: readonly StepRow[]): void {
     const { run, keepMs, state } = head;
     if (keepMs === undefined || state === "compensating") {
       this.#t.put<Head>(headKey(job), head);
@@ -144,38 +288,33 @@ export class SagaTransitions {
   #expire(queue: string, expiry: Expiry, steps: readonly StepRow[]): void {
     if (steps.length <= STEPS_PER_COMMIT) expireSteps(this.#t, expiry, steps);
     else
-      this.sends.push({ kind: "send", job: internalJob(queue, internalId("expire", expiry.run), encodeValue(expiry)) });
-  }
-
-  /** Cancels the unfinished children, and begins the compensation. Resolves with whether there is anything to compensate. */
-  #undo(job: JobName, run: string, steps: readonly StepRow[]): Promise<boolean> {
-    const orphans = orphansAmong(steps, job.queue, run);
-    if (orphans.children.length > 0) {
-      this.orphans.push(orphans);
-      this.sends.push({ kind: "send", job: internalJob(job.queue, internalId("cancel", run), encodeValue(orphans)) });
-    }
-    return this.#sendNext(job, run, [...steps].reverse());
+      this.changes.push({
+        kind: "send",
+        job: internalJob(queue, internalId("expire", expiry.run), encodeValue(expiry)),
+      });
   }
 
   /** Sends the newest compensation that is held back, and resolves with whether there was one. */
   async #sendNext({ queue, id }: JobName, run: string, steps: NewestFirst): Promise<boolean> {
     const found = await nextToUndo(steps);
     if (!found) return false;
-    const name = { run, order: found.order };
+    const name: StepName = { run, order: found.order };
     // A child writes its result without writing the head, so its row needs a check of its own.
     const row = found.child ? (await this.#t.get<StepRow>(stepKey(name))).value : found;
     if (!row?.undo) return false;
     const data = encodeValue((await readPart(this.#t, partKey(name, "undo"), row.undo.data)) ?? null);
-    this.#t.put<StepRow>(stepKey(name), {
-      ...row,
-      undo: { ...row.undo, state: "sent", saga: { queue, id, key: row.key } },
-    });
-    // `until` is the last deadline of the unfinished attempts of a call, which its compensation must not overtake.
-    const schedule = { priority: 0, group: undefined, delayMs: undefined, at: row.until };
-    const job = { queue: row.undo.queue, id: undoId(name), isNamed: true, replace: false, data, ...schedule };
-    this.sends.push({ kind: "send", job: { ...job, traceparent: row.undo.traceparent } });
+    const undo = { ...row.undo, state: "sent", saga: { queue, id, key: row.key } } as const;
+    this.#t.put<StepRow>(stepKey(name), { ...row, undo });
+    this.changes.push({ kind: "send", job: undoJob(name, undo, data, row.until) });
     return true;
   }
+}
+
+/** `awaitsTeardown` says that the attempt has reached no step, because the children that a failure has stopped are still ending. */
+export type Suspended = { readonly lingerMs: number; readonly awaitsTeardown: boolean };
+
+async function hasUndo(steps: readonly StepRow[]): Promise<boolean> {
+  return (await nextToUndo(steps.toReversed())) !== undefined;
 }
 
 async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {
@@ -186,16 +325,11 @@ async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {
   return undefined;
 }
 
-/** A child keeps its failure, unless it is retried by hand and ends differently. */
-function reopened(row: StepRow): StepRow {
-  return { ...row, position: undefined, ...(row.child ? { state: "waiting" } : { thrown: undefined }) };
-}
-
 /** The work of the internal job. It can be repeated. */
 export async function expireAll(keys: KeyAccess, expiry: Expiry): Promise<void> {
-  for (const steps of chunksOf(await readSteps(keys, expiry.run), STEPS_PER_COMMIT)) {
-    await commit(keys, (t) => expireSteps(t, expiry, steps));
-  }
+  await inBatches(await readSteps(keys, expiry.run), EXPIRED_PER_COMMIT, (steps) =>
+    commit(keys, (t) => expireSteps(t, expiry, steps)),
+  );
 }
 
 /** Large values are deleted at once, because only a replay or a compensation reads them. */

@@ -14,7 +14,7 @@ import { DAY_MS, DEFAULT_CALL_MS, type RetryPolicy } from "../policy.js";
 import { checkJobId, checkNewJob, checkPolicy, namedQueue, requireValidData } from "../validation.js";
 import type { JobEvent } from "./layout.js";
 
-const CALL_FIELDS = ["undo", "retry", "deadlineMs"];
+const CALL_FIELDS = ["undo", "undoIfFailed", "retry", "deadlineMs"];
 const STEP_FIELDS = ["undo", "pivot", "retry", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
 
 export type CheckedUndo = { queue: string; data: Encoded };
@@ -30,6 +30,7 @@ export type Call = {
   retry: RetryPolicy | undefined;
   work(context: CallContext): unknown;
   undo: CheckedUndo | undefined;
+  undoIfFailed: boolean;
   deadlineMs: number;
 };
 
@@ -57,9 +58,20 @@ export async function checkStep(work: unknown, given: unknown = {}): Promise<Ste
 
 export async function checkCall(work: unknown, given: unknown = {}): Promise<Call> {
   if (typeof work !== "function") throw mustBe("the second argument of job.call()", "a function", work);
-  const { undo, retry, deadlineMs = DEFAULT_CALL_MS } = requireObject(given, "the options of a call", CALL_FIELDS);
-  const checked = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
-  return { work: work as Call["work"], undo: await checkUndo(undo), retry: checkRetry(retry), deadlineMs: checked };
+  const options = requireObject(given, "the options of a call", CALL_FIELDS);
+  const { undo, undoIfFailed = false, deadlineMs = DEFAULT_CALL_MS } = options;
+  // A call that is being undone must not run again with the handler, so its first failure is final unless it has attempts of its own.
+  const { retry = undoIfFailed ? { maxAttempts: 1 } : undefined } = options;
+  if (typeof undoIfFailed !== "boolean") throw mustBe("undoIfFailed", "true or false", undoIfFailed);
+  if (undoIfFailed && undo === undefined)
+    throw new AyesError("invalid", "the option undoIfFailed requires the option undo. The call did not run");
+  return {
+    work: work as Call["work"],
+    undo: await checkUndo(undo),
+    undoIfFailed,
+    retry: checkRetry(retry),
+    deadlineMs: checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS),
+  };
 }
 
 export async function checkChild(id: string, queue: unknown, data: unknown, given: unknown = {}): Promise<Child> {

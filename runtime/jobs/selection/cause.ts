@@ -11,7 +11,7 @@ const BEFORE_CODE = /(?:^|status|code|errno|error|http|returned|answered|(?:resp
 
 /** Undefined for a job that is not held up by its latest error, such as one that has been retried by hand. */
 export function causeOf({ state, kind, attempt, error }: JobSummary): string | undefined {
-  if (state === "waiting" && (attempt === 0 || kind === "delayed")) return undefined;
+  if (state === "waiting" && kind !== "retrying" && (attempt === 0 || kind === "delayed")) return undefined;
   return error === undefined && state !== "failed" ? undefined : causeIn(error ?? "");
 }
 

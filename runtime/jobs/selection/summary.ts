@@ -38,8 +38,14 @@ export type JobMatcher = { scan: JobScan; matches(job: JobSummary): boolean };
 export const BULK_ACTIONS = ["retry", "run", "cancel", "remove"] as const;
 export type BulkAction = (typeof BULK_ACTIONS)[number];
 
-/** The jobs have the same state. `keepMs` applies to those that are cancelled. */
-export type BulkChange = { action: BulkAction; queue: string; jobs: readonly JobSummary[]; keepMs: number };
+/** The jobs have the same state. `keepMs` applies to those that are cancelled. With `isUrgent`, commits are as large as the engine allows. */
+export type BulkChange = {
+  action: BulkAction;
+  queue: string;
+  jobs: readonly JobSummary[];
+  keepMs: number;
+  isUrgent?: boolean;
+};
 
 export const JOB_CHANGED = "the job has changed since it was selected";
 

@@ -13,6 +13,7 @@ import { type JobHome, requiringColumns } from "./added-columns.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
 import { heldByKeys } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
+import { addressingEvents, isReplaced } from "./reading/locating.js";
 import { adoptStatements, insertStatements } from "./sending/inserts.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
@@ -39,11 +40,13 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
   yield* requiringColumns(home, [...jobs, ...adopted]);
   const statements = yield* adoptStatements(sql, adopted);
+  const addressed = yield* addressingEvents(sql, jobs);
   const guards: Fragment[] = [];
   const sent: NewJob[] = [];
   for (const [index, change] of changes.entries()) {
-    if (change.kind === "send" && !duplicates.has(change.job)) sent.push(change.job);
-    if (change.kind === "send" || change.kind === "adopt") continue;
+    if (change.kind === "send" && !duplicates.has(change.job)) sent.push(addressed(change.job));
+    if (change.kind === "unreplaced" && (yield* isReplaced(sql, change))) throw leaseLost();
+    if (change.kind === "send" || change.kind === "adopt" || change.kind === "unreplaced") continue;
     statements.push(...insertStatements(home, sent.splice(0)));
     if (needsLease(change)) statements.push(...(yield* fenced(setting, change, changes.slice(0, index), guards)));
     else statements.push(yield* byId(sql, change));
@@ -67,8 +70,8 @@ function* fenced(
     if (change.kind === "hold" || locksKeys) guards.push(blindEndings.holdOrFail(sql, leaseOf(job)));
     return change.kind === "done" ? [blindEndings.completeOrFail(sql, completionOf(change))] : [];
   }
-  const isReplaced = earlier.some((one) => one.kind === "send" && one.job.replace && isSame(one.job));
-  const statements = yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced);
+  const hasReplacement = earlier.some((one) => one.kind === "send" && one.job.replace && isSame(one.job));
+  const statements = yield* underLease(home, job, change.kind === "hold" ? undefined : change, hasReplacement);
   if (statements) return statements;
   throw leaseLost();
 }
@@ -85,6 +88,6 @@ function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Scrip
     throw new AyesError("declined", JOB_CHANGED);
   }
   if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();
-  if (change.kind === "cancel") return cancelStatement(sql, queue, id, change.keepMs);
+  if (change.kind === "cancel") return cancelStatement(sql, change);
   return q`${updateId(sql, queue, id, dueNow(sql))} and ${isDelayed}`;
 }

@@ -9,6 +9,7 @@ import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, INDEX_ORDER, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
 import { type Claim, type ClaimRequest, type JobClaimer, workerOf } from "../job-store.js";
 import { pauseKey } from "../keys/layout.js";
+import { INTERNAL_PRIORITY, internalKindOf } from "../sagas/layout.js";
 import { leaseText } from "./endings.js";
 import type { Finisher } from "./finisher.js";
 import type { JobDatabase, JobScript } from "./job-database.js";
@@ -25,6 +26,8 @@ const IDLE_MS = 300_000;
 const LOCKED_MS = 100;
 /** When to ask again for room under `globalConcurrency`, in case no notification arrives. */
 const FULL_MS = 250;
+/** Internal jobs do not count towards `globalConcurrency`. */
+const COUNTS = q`(priority < ${INTERNAL_PRIORITY} or id not like 'ayes-%' or id like 'ayes-child-%')`;
 
 /** `hasPromoted` says that other workers may find jobs, too. */
 type Claimed = Claim & Backlog & { hasPromoted?: boolean };
@@ -107,8 +110,9 @@ function* claimingUnderLock(sql: Sql, tables: JobTables, request: Request): Scri
   const limit = Math.max(0, Math.min(request.limit, free, log?.room ?? free));
   const claim = { ...claimOf(request, yield* tables.claim(sql, { ...request, limit, settledAt: now })), ...settled };
   const count = claim.jobs.length;
-  if (log && count > 0)
-    yield [q`update ${sql.queues} set claims = ${sql.value(log.add(count))} where queue = ${sql.value(queue)}`];
+  const counted = claim.jobs.filter(({ id }) => !internalKindOf(id)).length;
+  if (log && counted > 0)
+    yield [q`update ${sql.queues} set claims = ${sql.value(log.add(counted))} where queue = ${sql.value(queue)}`];
   if (count < limit || count === request.limit || !claim.isWithheld) return claim;
   return { ...claim, nextMs: Math.max(1, log?.waitMs ?? 0, count >= free ? FULL_MS : 0) };
 }
@@ -120,7 +124,7 @@ function* lockingAndSettling(sql: Sql, { queue, globalConcurrency }: ClaimReques
   const leased =
     globalConcurrency === undefined
       ? 0
-      : q`(select count(*) from (select 1 as one ${inStage(sql, STAGE.leased, queue)} ${INDEX_ORDER}) leased)`;
+      : q`(select count(*) from (select 1 as one ${inStage(sql, STAGE.leased, queue)} and ${COUNTS} ${INDEX_ORDER}) leased)`;
   const name = sql.value(queue);
   const [[clock, claims, leases, pendingAt] = []] = yield [
     q`insert into ${sql.queues} (queue) values (${name}) ${sql.onConflict(q`queue`, q`queue = ${sql.proposed("queue")}`)}`,

@@ -3,7 +3,7 @@
 import { Rounds } from "../../async/background-loop.js";
 import type { LoopHealth } from "../../diagnostics/outages.js";
 import { type Fragment, q } from "../../participants/database/fragment.js";
-import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
+import { OWNER, REPLACED, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, inStage, type Sql, update } from "../../participants/database/jobs/sql.js";
 import { ERASED } from "./endings.js";
@@ -87,9 +87,14 @@ export class Cleanup {
   }
 }
 
-/** Returns the number of rows. A row whose id still deduplicates only loses its data. */
+/**
+ * Returns the number of rows. A row whose id still deduplicates only loses its data. So does a row whose predecessor still has a lease,
+ * because a send that finds no row for its id does not wait for that lease.
+ */
 function* cleaning(sql: Sql, queue: string): Script<number> {
-  const deduplicates = q`case when reserved = ${OWNER} and deduplicates_until > ${sql.now} then 1 else 0 end`;
+  const follows = q`(select 1 from ${sql.jobs} earlier ${sql.using("id")} where earlier.id = j.id and earlier.queue = j.queue and earlier.reserved = ${REPLACED} limit 1) is not null`;
+  const deduplicates = q`case when deduplicates_until is null then 0
+    when reserved = ${OWNER} and (deduplicates_until > ${sql.now} or ${follows}) then 1 else 0 end`;
   const rows = yield [
     q`select ${columns("number", deduplicates)} ${cleanupIn(sql, queue, 0)} limit ${BATCH} ${sql.skipLocked}`,
   ];
@@ -97,8 +102,8 @@ function* cleaning(sql: Sql, queue: string): Script<number> {
     rows.filter((row) => Number(row[1]) === kind).map(([number]) => Number(number)),
   );
   if (deleted.length > 0) yield [sql.deleteFrom(sql.jobs, q`number ${sql.among(deleted)}`)];
-  if (forgotten.length > 0)
-    yield [update(sql, forgotten, { ...ERASED, stage: STAGE.forgotten, sort_at: q`deduplicates_until` })];
+  const nextAt = q`case when deduplicates_until > ${sql.now} then deduplicates_until else ${sql.now} + ${SWEEP_MS} end`;
+  if (forgotten.length > 0) yield [update(sql, forgotten, { ...ERASED, stage: STAGE.forgotten, sort_at: nextAt })];
   return rows.length;
 }
 

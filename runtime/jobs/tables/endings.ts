@@ -28,7 +28,8 @@ import {
 } from "../../participants/database/jobs/sql.js";
 import { compact } from "../../support/defined-properties.js";
 import { needsNotice, noticeOf } from "../failure-notices.js";
-import { type ClaimedJob, type Ending, type NewJob, withError } from "../job-store.js";
+import { withError } from "../job-errors.js";
+import type { ClaimedJob, Ending, JobChange, NewJob } from "../job-store.js";
 import type { JobHome } from "./added-columns.js";
 import { errorColumns } from "./error-columns.js";
 import { insertStatements } from "./sending/inserts.js";
@@ -218,16 +219,29 @@ function reopening(ending: Exclude<Ending, { kind: "done" }>, held: Held): RowCh
     delayMs > 0 || keepsPlace ? { stage: STAGE.pending, sort_rank: 0 } : { stage: STAGE.ready, sort_rank: -priority };
   // A waiting job without `error` counts as delayed, and not as retrying. `errors` keeps its history.
   const healthy = ending.kind === "released" && !keepsPlace && { error: null };
-  return { ...common, ...healthy, state: "waiting", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
+  const stepError = ending.kind === "released" && ending.stepError && errorsWith(held, ending.stepError);
+  return {
+    ...common,
+    ...healthy,
+    ...stepError,
+    state: "waiting",
+    ...place,
+    sort_at: dueAt,
+    due_at: dueAt,
+    finished_at: null,
+  };
 }
 
 function failureOf({ job, error, crash }: Ending & { kind: "failed" }, held: Held): Partial<RowChange> {
-  const { errors, now, crashes = 0 } = held;
-  const start = compact({ startedAt: held.started_at, worker: held.worker });
+  const { now, crashes = 0 } = held;
   return {
-    ...errorColumns(withError(errorsIn(errors), { attempt: job.attempt, at: now, error, ...start })),
+    ...errorsWith(held, { attempt: job.attempt, at: now, error }),
     ...(crash ? { crashes: crashes + 1, suspect: crash.isSuspect ? 1 : null } : { crashes }),
   };
+}
+
+function errorsWith({ errors, started_at: startedAt, worker }: Held, error: JobError): Partial<RowChange> {
+  return errorColumns(withError(errorsIn(errors), { ...error, ...compact({ startedAt, worker }) }));
 }
 
 export function errorsIn(selected: unknown): JobError[] {
@@ -247,14 +261,20 @@ export const ERASED: Assignments = {
   errors: null,
 };
 
-export function cancelStatement(sql: Sql, queue: string, id: string, keepMs: number): Fragment {
-  return q`${updateId(sql, queue, id, cancellation(sql, keepMs))} and ${IS_CANCELLABLE}`;
+/** A null would say that the application has not chosen the id. */
+export const ID_FREED: Assignments = {
+  deduplicates_until: q`case when state = 'done' then deduplicates_until else 0 * deduplicates_until end`,
+};
+
+export function cancelStatement(sql: Sql, { queue, id, keepMs, freesId }: JobChange & { kind: "cancel" }): Fragment {
+  return q`${updateId(sql, queue, id, cancellation(sql, keepMs, freesId))} and ${IS_CANCELLABLE}`;
 }
 
 /** A running job keeps its lease, and with it its stage and its turn. */
-export function cancellation(sql: Sql, keepMs: number): Assignments {
+export function cancellation(sql: Sql, keepMs: number, freesId = false): Assignments {
   const keptUntil = q`${sql.now} + ${sql.value(keepMs)}`;
   return {
+    ...(freesId && ID_FREED),
     ...(keepMs === 0 && ERASED),
     stage: q`case when lease is not null then stage when turn is not null then ${STAGE.pending} else ${STAGE.cancelled} end`,
     sort_at: q`case when lease is not null then sort_at when turn is not null then 0 else ${keptUntil} end`,

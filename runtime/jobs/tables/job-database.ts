@@ -20,7 +20,7 @@ import { hasKeyIds } from "./key-jobs.js";
 /** How often a statement is attempted when it meets a deadlock, a lock timeout or a serialization failure. */
 const ATTEMPTS = 4;
 const BACKOFF_MS = 20;
-/** How long the answer to whether ids are stored as keys is used before it is checked again. */
+/** How long the answer to whether ids are stored as keys is trusted. It is checked again after half of that time. */
 const KEY_IDS_MS = 10_000;
 const DENIED = "this role may not read the table ayes_jobs";
 const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
@@ -53,7 +53,9 @@ export class JobDatabase {
   #isRefused = false;
   #readable: JobHome | undefined;
   #hasKeyIds = false;
+  /** When the latest check began, and when the latest check that has an answer did. */
   #keyIdsCheckedAt = 0;
+  #keyIdsKnownAt = 0;
 
   constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void, log: Log | undefined) {
     this.#log = log;
@@ -81,13 +83,15 @@ export class JobDatabase {
     return { member, adapter: adapterOf(member), hasKeyTables: this.#homes.found !== undefined };
   }
 
-  /** Whether hidden keys may deduplicate ids, as they do for a day after an upgrade. A use refreshes the answer in the background. */
+  /** Whether hidden keys may deduplicate ids, as they do for a day after an upgrade or an import. A use refreshes the answer in the background. */
   get hasKeyIds(): boolean {
-    if (this.#home && performance.now() - this.#keyIdsCheckedAt > KEY_IDS_MS) {
+    if (!this.#home) return this.#hasKeyIds;
+    const now = performance.now();
+    if (now - this.#keyIdsCheckedAt > KEY_IDS_MS / 2) {
       // The send that asks reports a database that is unavailable.
       this.#checkKeyIds(this.#home).catch(() => undefined);
     }
-    return this.#hasKeyIds;
+    return this.#hasKeyIds || now - this.#keyIdsKnownAt > KEY_IDS_MS;
   }
 
   /** Finds or creates the tables. Rejects with `invalid` if this role or this server cannot have them. */
@@ -253,8 +257,10 @@ export class JobDatabase {
   }
 
   async #checkKeyIds({ adapter, sql }: JobHome): Promise<void> {
-    this.#keyIdsCheckedAt = performance.now();
+    const startedAt = performance.now();
+    this.#keyIdsCheckedAt = startedAt;
     this.#hasKeyIds = (await adapter.keys.ask(sql.onPrimary(hasKeyIds(sql)))).length > 0;
+    this.#keyIdsKnownAt = startedAt;
   }
 }
 

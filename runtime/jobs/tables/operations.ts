@@ -1,4 +1,4 @@
-/** Removes one job, or changes a batch of jobs, in a transaction of its own. */
+/** Forgets one job, or changes a batch of jobs, in a transaction of its own. */
 
 import { type Fragment, q } from "../../participants/database/fragment.js";
 import { STAGE, TURN } from "../../participants/database/jobs/layout.js";
@@ -13,31 +13,23 @@ import {
   withNumbers,
 } from "../../participants/database/jobs/sql.js";
 import { type BulkChange, isUnchanged, type JobSummary } from "../selection/summary.js";
-import { cancellation, cancelStatement, ERASED, IS_CANCELLABLE } from "./endings.js";
+import { cancellation, ERASED, ID_FREED } from "./endings.js";
 import { isKept, summaryColumns, summaryIn } from "./reading/summaries.js";
 
 const FORGOTTEN: Assignments = {
   ...ERASED,
+  ...ID_FREED,
   kept_until: 0,
   sort_at: q`case when stage >= ${STAGE.done} then 0 else sort_at end`,
 };
 /** The factor is a bigint, because the lowest priority has no negative among the integers of 32 bits. */
 const NEGATED_PRIORITY = q`priority * (4294967296 - 4294967297)`;
 
-function* cancelling(sql: Sql, queue: string, id: string, keepMs: number): Script<boolean> {
-  const query = q`select ${columns("number")} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE}`;
-  // A locking read misses the replacement that commits while it waits. The update after it does not.
-  if ((yield [q`${query} ${sql.forUpdate}`]).length === 0) return false;
-  yield [cancelStatement(sql, queue, id, keepMs)];
-  return true;
-}
-
-export function* removing(sql: Sql, queue: string, id: string): Script<boolean> {
-  const wasUnfinished = yield* cancelling(sql, queue, id, 0);
+export function* forgetting(sql: Sql, queue: string, id: string): Script<boolean> {
   const kept = yield [
     q`select ${columns("number")} ${withIds(sql, queue, [id])} and ${IS_FINISHED} and kept_until > ${sql.now} ${sql.forUpdate}`,
   ];
-  if (kept.length === 0) return wasUnfinished;
+  if (kept.length === 0) return false;
   const numbers = kept.map(([number]) => Number(number));
   yield [update(sql, numbers, FORGOTTEN)];
   return true;
@@ -53,7 +45,7 @@ export function* changingMany(sql: Sql, { action, jobs, keepMs }: BulkChange): S
   const isFinished = jobs.every(({ state }) => state === "done" || state === "cancelled");
   if (action === "retry") yield [retryStatement(sql, numbers)];
   else if (action === "run") yield [update(sql, numbers, dueNow(sql))];
-  else yield [update(sql, numbers, isFinished ? FORGOTTEN : cancellation(sql, keepMs))];
+  else yield [update(sql, numbers, isFinished ? FORGOTTEN : cancellation(sql, keepMs, action === "remove"))];
   return numbers.length;
 }
 

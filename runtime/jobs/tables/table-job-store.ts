@@ -16,7 +16,7 @@ import { handingBack, mayUnblock } from "./endings.js";
 import { Finisher } from "./finisher.js";
 import type { JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
-import { changingMany, removing, retryingOne } from "./operations.js";
+import { changingMany, forgetting, retryingOne } from "./operations.js";
 import { TableReader } from "./reading/table-reader.js";
 import { Reserve } from "./reserve.js";
 import { ApplicationSends } from "./sending/application-sends.js";
@@ -122,10 +122,10 @@ export class TableJobStore implements JobStore, JobWriter {
     return this.#subscriptions.add(queue, listener);
   }
 
-  async remove(queue: string, id: string): Promise<boolean> {
+  async forget(queue: string, id: string): Promise<boolean> {
     const hasChanged =
-      (await this.#mayChange(queue, id)) && (await this.database.transaction((sql) => removing(sql, queue, id)));
-    if (hasChanged) this.#noteCancelled(queue);
+      (await this.#mayChange(queue, id)) && (await this.database.transaction((sql) => forgetting(sql, queue, id)));
+    if (hasChanged) this.#cleanup.request(queue);
     return hasChanged;
   }
 
@@ -174,7 +174,7 @@ export class TableJobStore implements JobStore, JobWriter {
 
   #onCommit(changes: readonly JobChange[]): void {
     const ready = new Set<string>();
-    for (const change of changes) {
+    for (const change of changes.filter((one) => one.kind !== "unreplaced")) {
       if (change.kind === "cancel") this.#noteCancelled(change.queue);
       else if (!needsLease(change)) ready.add(change.kind === "wake" ? change.queue : change.job.queue);
       else if (change.kind !== "hold") {

@@ -2,7 +2,7 @@
 
 import type { JobCounts, JobState } from "../../api/jobs.js";
 import { compact } from "../../support/defined-properties.js";
-import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../job-store.js";
+import type { JobPage, JobReader, JobRecord, Located, QueueStats, QueueStatus } from "../job-store.js";
 import type { KeyJobStore } from "../keys/key-job-store.js";
 import { sortedByQueue } from "../queue-status.js";
 import type { JobScan, SummaryPage } from "../selection/summary.js";
@@ -22,13 +22,27 @@ export class MergedReader implements JobReader {
     this.#table = table;
   }
 
+  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    return this.#find(ids, (store, some) => store.get(queue, some));
+  }
+
+  async locate(queue: string, ids: readonly string[]): Promise<Located[]> {
+    const found = await this.#find(ids, async (store, some) =>
+      (await store.locate(queue, some)).map((located) => ((located.newest ?? located.lease) ? located : undefined)),
+    );
+    return found.map((located) => located ?? {});
+  }
+
   /** Most jobs are in the table, so it is read first, and again for a job that may have been adopted meanwhile. */
-  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
-    const found = new Map<string, JobRecord | undefined>();
+  async #find<T>(
+    ids: readonly string[],
+    read: (store: JobReader, ids: readonly string[]) => Promise<(T | undefined)[]>,
+  ): Promise<(T | undefined)[]> {
+    const found = new Map<string, T | undefined>();
     for (const store of [this.#table, this.#keys, this.#table]) {
       const missing = ids.filter((id) => !found.get(id));
       if (missing.length === 0 || (store === this.#keys && !this.#hasKeyTables)) break;
-      for (const [index, job] of (await store.get(queue, missing)).entries()) found.set(missing[index] ?? "", job);
+      for (const [index, job] of (await read(store, missing)).entries()) found.set(missing[index] ?? "", job);
     }
     return ids.map((id) => found.get(id));
   }

@@ -28,6 +28,7 @@ import { type JobReports, nameOf } from "../reports.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
+import type { Sagas } from "../sagas/sagas.js";
 import { checkDuration } from "../sagas/validation.js";
 import type { Task } from "../validation.js";
 import { HandlerScope } from "./handler-scope.js";
@@ -36,7 +37,7 @@ import { ProgressWriter } from "./progress-writer.js";
 const ENDED = "job.retryAfter(), job.fail(), job.cancel() or a step that could not be stored has ended this attempt";
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
-type Context = { keys: KeyAccess; store: JobStore; reports: JobReports };
+type Context = { keys: KeyAccess; store: JobStore; sagas: Sagas; reports: JobReports };
 
 /** Thrown by `job.retryAfter()`, `job.fail()` and `job.cancel()`. */
 class HandlerEnded extends Error {}
@@ -112,9 +113,14 @@ export class RunningJob {
   }
 
   /** Ends the attempt without running the handler. */
-  skip(): Ending {
+  skip(refusal?: Ending): Ending {
     this.#hasStarted = true;
-    return handedBack(this.claimed, this.#task.policy.keepMs);
+    return refusal ?? { ...handedBack(this.claimed, this.#task.policy.keepMs), isUnstarted: true };
+  }
+
+  /** Call this when the job is known to be done. */
+  noteDone(): void {
+    this.#steps?.reportLeftovers();
   }
 
   /** Receives the answer to a heartbeat. */
@@ -252,6 +258,7 @@ export class RunningJob {
       job: this.claimed,
       keys: this.#context.keys,
       store: this.#context.store,
+      sagas: this.#context.sagas,
       reports: this.#context.reports,
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
@@ -259,7 +266,8 @@ export class RunningJob {
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
       whyNotRunning: () => this.#whyNotRunning(),
       commit: (work, options) => this.#commitStep(work, options),
-      suspend: (delayMs, waitingFor) => this.#end({ ...this.#about, kind: "released", delayMs, waitingFor }),
+      suspend: (delayMs, waitingFor, stepError) =>
+        this.#end({ ...this.#about, kind: "released", delayMs, waitingFor, stepError }),
       interrupt: (error) => {
         if (!this.#whyNotRunning()) this.#chosen = this.#failure(reportOf(error));
       },

@@ -35,7 +35,7 @@ export class SkippedTime {
     if (next === NEVER) return false;
     this.until = Math.max(this.until, next);
     for (const job of jobs.filter((one) => this.#ends.get(delayOf(one)) === next)) {
-      await sagas.wake(this.#queue, job.id);
+      await sagas.operations.wake(this.#queue, job.id);
       this.#ends.set(delayOf(job), NEVER);
     }
     return true;

@@ -15,10 +15,11 @@ import {
   type KeyAccess,
   type QueueListener,
 } from "../job-store.js";
-import { outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
+import { type AttemptOutcome, outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
 import { crashOf, type Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import type { InternalJobs } from "../sagas/internal-jobs.js";
+import { isChild } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { ScheduleTimer } from "../schedule-timer.js";
 import type { Task } from "../validation.js";
@@ -60,6 +61,7 @@ export class Worker {
   readonly #meter: QueueMeter;
   readonly #recorder: Recorder;
   readonly #recording: LoopHealth;
+  readonly #admitting: LoopHealth;
   readonly #schedule: ScheduleTimer;
   readonly #claiming: PollLoop;
   /** A draining worker has only the loop that claims. */
@@ -82,7 +84,7 @@ export class Worker {
   readonly #drained = deferred<Drained>();
   readonly #isDraining: boolean;
   readonly #skipped: SkippedTime | undefined;
-  #hasFiredSchedules = false;
+  #hasBegun = false;
   /** When a draining worker next checks for expired leases. */
   #rescueAt = 0;
   /** How many cancellations were reported, and the check that finds out whether they concern a job of this worker. */
@@ -104,6 +106,9 @@ export class Worker {
     this.#slots = new Slots(task.policy.concurrency);
     this.#recording = reports.outages.loop(
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
+    );
+    this.#admitting = reports.outages.loop(
+      `children of queue ${queue} cannot start, because their parents cannot be read`,
     );
     this.#recorder = new Recorder(shared.sagas, shared.writes, this.#recording);
     this.#recorder.mayGiveUp = isDraining;
@@ -169,6 +174,7 @@ export class Worker {
     suspects.skippedBy.delete(this.#claiming);
     this.#unsubscribe();
     this.#recording.reset();
+    this.#admitting.reset();
     this.#drained.resolve(this.#counts);
   }
 
@@ -260,10 +266,11 @@ export class Worker {
     const slot = this.#slots.take();
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
     if (this.#checking) await this.#checking;
+    const refusal = hasSlot && isChild(claimed) ? await this.#refusalOf(claimed) : undefined;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
-    const runs = hasSlot && job.isHeld && !this.#isHandingBack;
-    const ending = await (runs ? job.run(this.#skipped?.until) : job.skip());
+    const runs = hasSlot && !refusal && job.isHeld && !this.#isHandingBack;
+    const ending = await (runs ? job.run(this.#skipped?.until) : job.skip(refusal));
 
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
@@ -271,8 +278,7 @@ export class Worker {
     if (this.#needsSlot) this.#claiming.wake();
     const recorded = recording ? await recording : "recorded";
     this.#noteRecorded(job, ending, recorded);
-    if (runs)
-      this.#meter.noteEnd(recorded === "fenced" || recorded === "failed" ? "discarded" : outcomeOf(ending), tookMs);
+    if (runs) this.#meter.noteEnd(outcomeAfter(ending, recorded), tookMs);
     // The next suspect may kill the process, which must not cost this job its last attempt.
     if (claimed.isSuspect) freeSuspectSlot();
     this.#jobs.delete(job);
@@ -281,11 +287,24 @@ export class Worker {
     if (this.#needsSlot || this.#isWithheld || this.#isDraining) this.#claiming.wake();
   }
 
+  /** A child whose ancestors cannot be read waits again without using an attempt. */
+  async #refusalOf(job: ClaimedJob): Promise<Ending | undefined> {
+    const [{ keepMs }, startedAt] = [this.task.policy, performance.now()];
+    try {
+      const refusal = await this.#shared.sagas.refusalOf(job, keepMs);
+      this.#admitting.reset();
+      return refusal;
+    } catch (error) {
+      return { kind: "released", job, keepMs, delayMs: this.#admitting.failed(error, startedAt), isUnstarted: true };
+    }
+  }
+
   #noteRecorded(job: RunningJob, ending: Ending | undefined, recorded: Recorded): void {
     if (recorded === "fenced") {
       job.noteFenced();
       return;
     }
+    if (outcomeAfter(ending, recorded) === "done") job.noteDone();
     if (!ending || ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
     else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
     if (ending?.kind !== "failed" || ending.cancels) return;
@@ -310,9 +329,12 @@ export class Worker {
   /** The queue is drained when a claim finds nothing, although all earlier jobs had been recorded before it. */
   async #drain(): Promise<number> {
     if (performance.now() >= this.#rescueAt) this.#rescueAt = performance.now() + (await this.#rescue());
-    if (!this.#hasFiredSchedules) await this.#schedule.fire();
-    this.#hasFiredSchedules = true;
+    const { sagas } = this.#shared;
+    if (!this.#hasBegun) await Promise.all([this.#schedule.fire(), sagas.teardowns.scan()]);
+    this.#hasBegun = true;
     const wasIdle = this.#jobs.size === 0;
+    // The end of a saga can still lead to a compensation in this queue.
+    if (wasIdle && sagas.isBusy) await sagas.catchUp();
     const nextMs = await this.#claim();
     if (this.#jobs.size > 0 || this.#isWithheld) return Math.min(nextMs, this.#rescueAt - performance.now());
     if (!wasIdle || nextMs === 0 || (await this.#skipped?.skip())) return 0;
@@ -325,6 +347,10 @@ export class Worker {
 function mayClaimAhead({ globalConcurrency, rateLimit, maxAttempts }: Policy, latest: readonly ClaimedJob[]): boolean {
   if (latest.some((job) => (job.maxAttempts ?? maxAttempts) < MIN_ATTEMPTS_AHEAD)) return false;
   return globalConcurrency === undefined && rateLimit === undefined && maxAttempts >= MIN_ATTEMPTS_AHEAD;
+}
+
+function outcomeAfter(ending: Ending | undefined, recorded: Recorded): AttemptOutcome {
+  return recorded === "fenced" || recorded === "failed" ? "discarded" : outcomeOf(ending);
 }
 
 function freeSuspectSlot(): void {

@@ -36,6 +36,7 @@ export class Workers {
       polls: new Semaphore(POLL_CONCURRENCY),
       writes: new Semaphore(WRITE_CONCURRENCY),
     };
+    parts.sagas.teardowns.hasWorkers = () => this.#workers.size > 0;
   }
 
   work(task: Task): JobWorker {
@@ -89,6 +90,7 @@ export class Workers {
     if (this.#isClosed) throw new AyesError("closed");
     const worker = new Worker(this.#shared, task, isDraining);
     this.#workers.add(worker);
+    this.#shared.sagas.teardowns.startScanning();
     this.hasStarted = true;
     return worker;
   }

@@ -106,7 +106,7 @@ export const CLAIM_RULES: Rules = {
     t.strictSame(await s.claim(), []);
   },
 
-  "an id deduplicates in every state, also after the job is removed": async (t, s) => {
+  "an id deduplicates in every state, until a job that has not succeeded is removed": async (t, s) => {
     const again = () => s.send("again", { id: "order-7" });
     await s.write([s.sending("first", { id: "order-7" }), s.sending("second", { id: "order-7" })]);
     await Promise.all([again(), again()]);
@@ -117,8 +117,9 @@ export const CLAIM_RULES: Rules = {
     await again();
     await s.send("other", { id: "Order-7" });
     t.equal(await s.store.remove(s.queue, "Order-7"), true);
-    await s.send("other", { id: "Order-7" });
     t.strictSame(await s.counts(), {});
+    await s.send("freed", { id: "Order-7" });
+    t.strictSame(dataOf(await s.claim()), ["freed"]);
   },
 
   "a group runs one job at a time, in order, whatever the priorities": async (t, s) => {

@@ -14,9 +14,10 @@ export function flatStore(jobs: BulkJobs & Pick<Jobs, "internal">) {
     ...bound(store.writer, "send", "sendIn"),
     ...bound(store.leases, "renew", "expired", "leased"),
     ...bound(store.reader, "get", "list", "counts", "queues", "stats"),
-    ...bound(sagas, "finish", "cancel", "wake", "remove"),
+    ...bound(sagas, "finish"),
+    ...bound(sagas.operations, "cancel", "wake", "remove"),
     retry: async (queue: string, id?: string): Promise<number> => {
-      if (id !== undefined) return sagas.retry(queue, id);
+      if (id !== undefined) return sagas.operations.retry(queue, id);
       const bulk = new BulkRun(jobs, queue, "retry");
       await bulk.run();
       return bulk.changed;

@@ -48,7 +48,7 @@ export class Processes {
         this.#stores.push(store);
         return flatStore({
           store,
-          sagas: new Sagas(store, keys),
+          sagas: new Sagas(store, keys, outages),
           internal: keys.jobs.internal,
           stats: keys.jobs.stats,
           keepMsOf: (queue) => keys.jobs.keepMsOf(queue),

@@ -88,7 +88,7 @@ const CASES: Record<string, (t: Test, queue: Queue, app: Store) => Promise<void>
     const { value } = await store.reader.scan(queue.name, "failed", {})[Symbol.asyncIterator]().next();
     await queue.retryAll();
     await failAll();
-    t.equal(await sagas.changeMany({ action: "remove", queue: queue.name, jobs: value.jobs, keepMs: 0 }), 0);
+    t.equal(await sagas.operations.changeMany({ action: "remove", queue: queue.name, jobs: value.jobs, keepMs: 0 }), 0);
     await confirmed.run();
     t.strictSame(await idsOf(queue), ["plain", "saga"]);
   },

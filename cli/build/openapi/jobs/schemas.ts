@@ -66,6 +66,7 @@ const FailedAttempt = z.object({
   at: Time,
   worker: Worker.optional(),
   error: z.string(),
+  step: z.string().describe("The step or call that has failed, if it has attempts of its own.").optional(),
 });
 
 const Details = z.object({
@@ -114,8 +115,8 @@ export const QueueStatus = z.object({
 
 const Waiting = z.object({
   ready: z.int().describe("Waiting jobs that are due."),
-  delayed: z.int().describe("Waiting jobs that are not due yet, and have used no attempt."),
-  retrying: z.int().describe("Waiting jobs that are not due yet, and have used an attempt."),
+  delayed: z.int().describe("Waiting jobs that are not due yet, and are not in a backoff."),
+  retrying: z.int().describe("Waiting jobs that are in the backoff of the job or of a step."),
 });
 
 export const Counts = z.object({

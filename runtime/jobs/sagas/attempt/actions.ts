@@ -5,10 +5,9 @@ import { AyesError } from "../../../api/errors.js";
 import type { StoreTransaction } from "../../../api/store.js";
 import { Semaphore } from "../../../async/semaphore.js";
 import { encodePayload } from "../../../encoding/payloads.js";
-import { isInstance, messageOf } from "../../../support/thrown-values.js";
+import { isInstance, messageOf, reportOf } from "../../../support/thrown-values.js";
 import { isTooLarge } from "../../key-requests.js";
 import { inStepSpan } from "../../observability/spans.js";
-import type { RetryPolicy } from "../../policy.js";
 import { idempotencyKey, type StepRow } from "../layout.js";
 import { errorText, storedError } from "../stored-errors.js";
 import type { Call, Step } from "../validation.js";
@@ -35,14 +34,14 @@ export class Actions {
   }
 
   step(reached: Reached, step: Step): Promise<Outcome> {
-    return this.#retrying(reached, step.retry, () => this.#steps.run(() => this.#tryStep(reached, step)));
+    return this.#retrying(reached, step, () => this.#steps.run(() => this.#tryStep(reached, step)));
   }
 
   call(reached: Reached, call: Call): Promise<Outcome> {
-    return this.#retrying(reached, call.retry, () => this.#tryCall(reached, call));
+    return this.#retrying(reached, call, () => this.#tryCall(reached, call));
   }
 
-  async #retrying(reached: Reached, retry: RetryPolicy | undefined, attempt: () => Promise<StepRow>): Promise<Outcome> {
+  async #retrying(reached: Reached, action: Step | Call, attempt: () => Promise<StepRow>): Promise<Outcome> {
     const journal = this.#journal;
     // A step that has used up its attempts runs again only after a retry by hand, which starts the count again.
     if (reached.row.state === "failed" && !reached.row.retryAt) reached.row = { ...reached.row, failures: undefined };
@@ -57,16 +56,23 @@ export class Actions {
         return journal.outcomeOf(await inStepSpan(this.#host.job, reached.row, attempt));
       } catch (error) {
         journal.order.release(name);
-        await this.#storeFailure(reached, error, retry);
-        if (!retry) return { row: reached.row, error };
+        await this.#storeFailure(reached, error, action);
+        if (!action.retry) return { row: reached.row, error };
+        this.#report(reached.row, error);
         if (reached.row.thrown) return journal.outcomeOf(reached.row);
       }
     }
   }
 
+  #report({ kind, name, failures = 1, retryAt }: StepRow, error: unknown): void {
+    const host = this.#host;
+    const retryMs = retryAt && Math.max(0, retryAt - timerNow(host));
+    host.reports.stepFailed(host.job, { kind, name, attempt: failures, retryMs }, reportOf(error));
+  }
+
   /** Rejects with the error if the attempt of the job is over. The failure then does not count for the step. */
-  async #storeFailure(reached: Reached, error: unknown, retry: RetryPolicy | undefined): Promise<void> {
-    const journal = this.#journal;
+  async #storeFailure(reached: Reached, error: unknown, action: Step | Call): Promise<void> {
+    const [journal, { retry }] = [this.#journal, action];
     const row: StepRow = { ...reached.row, state: "failed", finishedAt: this.#host.now(), error: errorText(error) };
     if (this.#host.whyNotRunning()) {
       // Without this write, the compensation only waits for the deadline. The call's own error matters more.
@@ -80,9 +86,12 @@ export class Actions {
       if (isAborted || row.failures >= retry.maxAttempts) row.thrown = storedError(error);
       else Object.assign(row, { retryAt: timerNow(this.#host) + retry.backoffMs(row.failures), position: undefined });
     }
-    reached.row = await journal
-      .inTurn((t) => journal.write(t, row.retryAt ? row : journal.settled({ ...reached, row }, "failed")))
-      .catch(() => journal.interrupt(error));
+    const undo = row.thrown && "undoIfFailed" in action && action.undoIfFailed ? action.undo : undefined;
+    const write = (t: StoreTransaction): StepRow => {
+      const failed = row.retryAt ? row : journal.settled({ ...reached, row }, "failed");
+      return undo ? journal.writeUndone(t, failed, undo) : journal.write(t, failed);
+    };
+    reached.row = await journal.inTurn(write).catch(() => journal.interrupt(error));
   }
 
   async #tryStep(reached: Reached, { work, undo, pivot, options }: Step): Promise<StepRow> {

@@ -8,7 +8,7 @@ import type { CallContext } from "../../../api/sagas.js";
 type Answer = ({ value: unknown } | { error: unknown }) & { isUnfinished?: true };
 
 /** `attempt` tells jobs apart, because the function of a call may run the handler of another job with `drain()`. */
-type Call = { attempt: object; name: string };
+export type Call = { attempt: object; name: string };
 
 const inside = new AsyncLocalStorage<Call>();
 const running = new Set<Call>();

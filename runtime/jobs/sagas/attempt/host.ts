@@ -1,9 +1,10 @@
 /** What the parts of a saga's attempt share. */
 
 import type { StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
-import type { ClaimedJob, JobStore, KeyAccess } from "../../job-store.js";
+import type { ClaimedJob, JobStore, KeyAccess, StepError } from "../../job-store.js";
 import type { JobReports } from "../../reports.js";
 import type { Head, StepRow } from "../layout.js";
+import type { Sagas } from "../sagas.js";
 
 export type Pause = NonNullable<Head["waitingFor"]>[number];
 
@@ -12,6 +13,7 @@ export type StepHost = {
   readonly job: ClaimedJob;
   readonly keys: KeyAccess;
   readonly store: JobStore;
+  readonly sagas: Sagas;
   readonly reports: JobReports;
   readonly signal: AbortSignal;
   /** The timeout of the attempt. */
@@ -25,7 +27,7 @@ export type StepHost = {
   /** Commits a function only while the job's lease is held, and rejects unless it has committed. */
   commit<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T>;
   /** Ends the attempt without ending the handler, which is left to the garbage collector. */
-  suspend(delayMs: number, waitingFor: Pause[]): void;
+  suspend(delayMs: number, waitingFor: Pause[], stepError?: StepError): void;
   /** Makes the attempt fail and refuses further steps, even if the handler catches the error. */
   interrupt(error: unknown): void;
   /** Like `interrupt`, but dead-letters the job. */
@@ -37,6 +39,9 @@ export type Reached = { row: StepRow; isNew: boolean; isNested: boolean };
 
 /** How a step has settled. `row` is missing if nothing was stored, as for an invalid argument. */
 export type Outcome = { row?: StepRow } & ({ value: unknown } | { error: unknown });
+
+/** A parent is resumed this often, to find the children that an earlier release has ended. */
+export const CHILD_CHECK_MS: number = 60 * 60_000;
 
 /** The time for sleeps, timeouts and backoffs. */
 export function timerNow(host: StepHost): number {

@@ -10,32 +10,41 @@ import { draftOf } from "../../job-draft.js";
 import { commit, readEncoded } from "../../key-requests.js";
 import { resultIn } from "../../outcomes.js";
 import { nameOf } from "../../reports.js";
+import { awaitsRepair, reopened } from "../failures.js";
 import { installationOf } from "../installation.js";
 import {
   childId,
   digest,
   type Head,
   headKey,
+  idempotencyKey,
   partKey,
+  type Repair,
   readSteps,
   runOf,
   type StepRow,
   stepKey,
   storedForm,
+  teardownKey,
+  undoJob,
   writePart,
 } from "../layout.js";
 import { restoredError } from "../stored-errors.js";
-import { ALREADY_ENDED, SagaTransitions } from "../transitions.js";
+import { ALREADY_ENDED } from "../transitions.js";
 import type { CheckedUndo } from "../validation.js";
-import type { Outcome, Reached, StepHost } from "./host.js";
+import { CHILD_CHECK_MS, type Outcome, type Reached, type StepHost } from "./host.js";
 import type { SettlementOrder } from "./settlement-order.js";
 
 export type Parts = { value?: Encoded | undefined; undo?: CheckedUndo | undefined };
 
 export class Journal {
-  readonly run: string;
+  /** It changes while the steps are loaded if the job continues a parked saga. */
+  run: string;
   readonly order: SettlementOrder;
   lingerMs = 0;
+  /** See `Suspended`. */
+  awaitsTeardown = false;
+  #repair: Repair | undefined;
   readonly #host: StepHost;
   #loading: Promise<void> | undefined;
   readonly #rows = new Map<string, StepRow>();
@@ -55,10 +64,15 @@ export class Journal {
     this.run = runOf(host.job);
   }
 
-  /** Undefined if the stored rows may differ, as the row of a running child can. */
+  /** The rows as this attempt has read or written them. */
+  get known(): StepRow[] {
+    return [...this.#rows.values()];
+  }
+
+  /** Undefined if the stored rows may differ, as the row of a child can until the child is done. */
   get rows(): StepRow[] | undefined {
-    const rows = [...this.#rows.values()];
-    const hasOpenChild = rows.some(({ child, state }) => child && state === "waiting");
+    const rows = this.known;
+    const hasOpenChild = rows.some(({ child, state }) => child && state !== "done");
     return this.#isCertain && !hasOpenChild && rows.length > 0 ? rows : undefined;
   }
 
@@ -77,6 +91,11 @@ export class Journal {
     if (isNested) this.order.forget(name);
     else this.order.reach(name);
     return { row: row ?? this.#newRow(name, kind), isNew: !row, isNested };
+  }
+
+  /** Whether a retry of the job has to let the child of this row run again. */
+  reopensChild(row: StepRow): boolean {
+    return row.child !== undefined && awaitsRepair(row, this.#repair);
   }
 
   #newRow(name: string, kind: StepRow["kind"]): StepRow {
@@ -102,24 +121,48 @@ export class Journal {
   }
 
   async #readRows(): Promise<StepRow[]> {
-    const { job, keys } = this.#host;
-    const head = (await keys.read([headKey(job)]))[0]?.value as Head | undefined;
-    if (head?.sentAt !== job.sentAt) {
-      if (head && head.keepMs === undefined) await this.commit((t) => this.#undoReplaced(t));
-      return [];
-    }
+    const head = await this.#readHead();
+    if (!head) return [];
     if (head.state !== "open") {
       this.#host.fail(ALREADY_ENDED);
       throw new AyesError("declined", ALREADY_ENDED);
     }
-    this.lingerMs = head.lingerMs ?? 0;
-    return readSteps(keys, this.run);
+    const { run, lingerMs = 0, repair, skipsBackoff } = head;
+    this.run = run;
+    this.lingerMs = lingerMs;
+    this.#repair = repair;
+    const rows = await readSteps(this.#host.keys, run);
+    if (repair && rows.some(({ child }) => child)) await this.#awaitTeardown(rows);
+    return rows.map((row) => {
+      // A call whose compensation has been sent must not act again under its key.
+      if (awaitsRepair(row, repair) && !row.undo?.run) return reopened(row);
+      return skipsBackoff && row.retryAt !== undefined ? { ...row, retryAt: row.startedAt } : row;
+    });
   }
 
-  async #undoReplaced(t: StoreTransaction): Promise<void> {
-    const sagas = new SagaTransitions(t, this.#host.keys);
-    await sagas.read(this.#host.job);
-    for (const send of sagas.sends) draftOf(t).add(send);
+  async #readHead(): Promise<Head | undefined> {
+    const { job, keys, sagas } = this.#host;
+    let head = (await keys.read([headKey(job)]))[0]?.value as Head | undefined;
+    if (head && head.sentAt !== job.sentAt && head.keepMs === undefined)
+      await this.commit((t) => sagas.teardowns.within(t, async (transitions) => (head = await transitions.read(job))));
+    return head?.sentAt === job.sentAt ? head : undefined;
+  }
+
+  /** After a retry, no step runs before the children that the failure has stopped have ended. It never resolves if the job has to wait. */
+  async #awaitTeardown(rows: readonly StepRow[]): Promise<void> {
+    const { job, keys, sagas } = this.#host;
+    const reopening = rows.filter((row) => this.reopensChild(row));
+    // A child that was retried by hand can have begun its compensation after the last teardown.
+    if (reopening.length > 0) await sagas.teardowns.commit((transitions) => transitions.awaitChildren(job, true));
+    await sagas.teardowns.request(this.run);
+    if (!(await keys.read([teardownKey(this.run)]))[0]?.value) return;
+    this.awaitsTeardown = true;
+    const awaited = reopening.length > 0 ? reopening : rows.filter(({ child }) => child);
+    this.#host.suspend(
+      CHILD_CHECK_MS,
+      awaited.map(({ name }) => ({ kind: "child", name })),
+    );
+    await new Promise(() => undefined);
   }
 
   /** Must precede `outcomeOf` for rows whose values this attempt has not written. */
@@ -184,6 +227,7 @@ export class Journal {
       const data = writePart(t, partKey(name, "undo"), undo.data);
       row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent };
     }
+    if (this.#repair?.orders.includes(row.order)) row.repair = this.#repair.id;
     t.put<StepRow>(stepKey(name), storedForm(row));
     this.#rows.set(row.name, row);
     t.put<Head>(headKey(job), {
@@ -191,8 +235,28 @@ export class Journal {
       sentAt: job.sentAt,
       state: "open",
       lingerMs: this.lingerMs || undefined,
+      repair: this.#repair,
     });
     return row;
+  }
+
+  /** Like `write`, and sends the compensation of the row at once. */
+  writeUndone(t: StoreTransaction, row: StepRow, { queue, data }: CheckedUndo): StepRow {
+    const { job } = this.#host;
+    const name = { run: digest(this.run, row.order), order: row.order };
+    const key = idempotencyKey(this.run, row);
+    const saga = { queue: job.queue, id: job.id, key };
+    const undo = {
+      queue,
+      data: "null",
+      state: "sent",
+      saga,
+      traceparent: job.traceparent,
+      originalRun: this.run,
+    } as const;
+    t.put<StepRow>(stepKey(name), { ...row, key, undo });
+    draftOf(t).add({ kind: "send", job: undoJob(name, undo, data, row.until) });
+    return this.write(t, { ...row, undo: { queue, data: row.undo?.data ?? "null", state: "done", run: name.run } });
   }
 
   /** Resumes a job that was suspended too early. It needs no lease. */

@@ -1,13 +1,15 @@
 /** The calls of a saga's handler in one attempt: replays the steps that are stored, and passes the others to `Actions` or `Waits`. */
 
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
 import { propertyOf } from "../../../support/thrown-values.js";
+import type { NewJob } from "../../job-store.js";
+import type { SeenFailures } from "../failures.js";
 import { childId, type StepRow } from "../layout.js";
 import { type KnownSteps, withSteps } from "../sagas.js";
 import { checkCall, checkChild, checkSleep, checkStep, checkStepName, checkWait } from "../validation.js";
 import { Actions } from "./actions.js";
-import { enclosingCall, requireOutsideCall } from "./call.js";
+import { type Call, enclosingCall, requireOutsideCall } from "./call.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
 import { Journal } from "./journal.js";
 import { SettlementOrder } from "./settlement-order.js";
@@ -19,9 +21,10 @@ const PATIENCE_MS = 3000;
 const WAITING_METHODS: Partial<Record<StepRow["kind"], string>> = { sleep: "sleep", wait: "waitFor", child: "child" };
 
 type Run = (reached: Reached) => Promise<Outcome>;
+type Begun = { retries?: boolean; onOutcome?: () => void };
 
 export class Steps implements KnownSteps {
-  blamed: string | undefined;
+  #blamed: string | undefined;
   readonly #host: StepHost;
   readonly #journal: Journal;
   readonly #suspension: Suspension;
@@ -29,10 +32,13 @@ export class Steps implements KnownSteps {
   /** Created by the first wait. */
   #waits: Waits | undefined;
   readonly #used = new Set<string>();
+  /** The steps within calls, each with the attempt of the call that has last begun it. */
+  readonly #nested = new Map<unknown, { call: Call; outcome: Promise<Outcome> }>();
   /** The calls of `job.transaction()` that are in progress. */
   readonly #completing = new Set<Promise<unknown>>();
   /** Each resolves when a child has been sent or refused. */
   readonly #sends: Promise<void>[] = [];
+  #checks: Promise<void> = Promise.resolve();
 
   constructor(host: StepHost) {
     this.#host = host;
@@ -43,11 +49,13 @@ export class Steps implements KnownSteps {
   }
 
   step(name: unknown, work: unknown, options: unknown): Promise<unknown> {
-    return this.#begin(name, "step", async (reached) => this.#actions.step(reached, await checkStep(work, options)));
+    const run: Run = async (reached) => this.#actions.step(reached, await checkStep(work, options));
+    return this.#begin(name, "step", run, { retries: propertyOf(options, "retry") !== undefined });
   }
 
   call(name: unknown, work: unknown, options: unknown): Promise<unknown> {
-    return this.#begin(name, "call", async (reached) => this.#actions.call(reached, await checkCall(work, options)));
+    const run: Run = async (reached) => this.#actions.call(reached, await checkCall(work, options));
+    return this.#begin(name, "call", run, { retries: propertyOf(options, "retry") !== undefined });
   }
 
   sleep(name: unknown, ms: unknown): Promise<unknown> {
@@ -62,7 +70,9 @@ export class Steps implements KnownSteps {
     const sent = deferred();
     const run: Run = async (reached) => {
       const id = childId({ run: this.#journal.run, order: reached.row.order });
-      const child = reached.isNew ? await checkChild(id, queue, data, options) : undefined;
+      const isSent = reached.isNew || this.#journal.reopensChild(reached.row);
+      const child = isSent ? await checkChild(id, queue, data, options) : undefined;
+      if (child && reached.isNew) await this.#requireStartable(child.job);
       const parent = { queue: this.#host.job.queue, id: this.#host.job.id };
       const { outcome } = await this.#waiting().add(
         reached,
@@ -73,7 +83,17 @@ export class Steps implements KnownSteps {
       return outcome;
     };
     this.#sends.push(sent.promise);
-    return this.#begin(name, "child", run, () => sent.resolve());
+    return this.#begin(name, "child", run, { onOutcome: () => sent.resolve() });
+  }
+
+  /** Children are sent in the order of the calls, which matters within a group. So each check waits for the one before it. */
+  #requireStartable(child: NewJob): Promise<void> {
+    const { sagas, job } = this.#host;
+    const check = this.#checks.then(() => sagas.ancestors.requireStartable(job, child));
+    this.#checks = check.catch(() => undefined);
+    return check.catch((error: unknown) => {
+      throw asAyesError(error).code === "invalid" ? error : this.#journal.interrupt(error);
+    });
   }
 
   async #wait(reached: Reached, ms: number | undefined): Promise<Outcome> {
@@ -90,9 +110,28 @@ export class Steps implements KnownSteps {
     return this.#journal.lingerMs;
   }
 
-  stored(): StepRow[] | undefined {
+  get awaitsTeardown(): boolean {
+    return this.#journal.awaitsTeardown;
+  }
+
+  stored(): { run: string; steps: StepRow[] } | undefined {
     const { hasRunningSteps, holds } = this.#suspension;
-    return hasRunningSteps || holds > this.#completing.size ? undefined : this.#journal.rows;
+    const steps = hasRunningSteps || holds > this.#completing.size ? undefined : this.#journal.rows;
+    return steps && { run: this.#journal.run, steps };
+  }
+
+  failures(): SeenFailures {
+    return { blamed: this.#blamed, reached: this.#used, wentOn: this.#suspension.wentOnFrom };
+  }
+
+  /** Call this when the job has succeeded. */
+  reportLeftovers(): void {
+    const { reports, job } = this.#host;
+    for (const { kind, name, state, until, undo, retryAt } of this.#journal.known) {
+      if (state !== "failed") continue;
+      if (kind === "call" && until !== undefined && undo?.state === "held") reports.droppedUndo(job, name);
+      if (retryAt !== undefined) reports.droppedRetry(job, kind, name);
+    }
   }
 
   /** Returns whether the error that has ended the handler is the final failure of a step, or was caused by such a failure. */
@@ -101,12 +140,20 @@ export class Steps implements KnownSteps {
     const errors = propertyOf(thrown, "errors");
     // `Promise.any` can still succeed while one of its errors is not final.
     const cause = Array.isArray(errors) && errors.every(stepOf) ? errors[0] : propertyOf(thrown, "cause");
-    this.blamed = stepOf(thrown) ?? stepOf(cause);
-    return this.blamed !== undefined;
+    this.#blamed = stepOf(thrown) ?? stepOf(cause);
+    return this.#blamed !== undefined;
   }
 
   /** Runs `job.transaction()` when all children are sent. A step that begins meanwhile waits, and is refused if the job is completed. */
   completeWith<T>(run: () => Promise<T>): Promise<T> {
+    // A call that contains the transaction would wait for itself.
+    if (enclosingCall(this.#host)) return this.#complete(run);
+    this.#suspension.noteProgress();
+    const forgotten = this.#suspension.awaitForgotten(({ retries }) => retries);
+    return forgotten ? forgotten.then(() => this.#complete(run)) : this.#complete(run);
+  }
+
+  #complete<T>(run: () => Promise<T>): Promise<T> {
     const transaction = this.#sends.length > 0 ? Promise.all(this.#sends).then(run) : run();
     const end = (): boolean => this.#completing.delete(transaction);
     this.#completing.add(transaction);
@@ -125,27 +172,43 @@ export class Steps implements KnownSteps {
     this.#suspension.stop();
   }
 
-  #begin(name: unknown, kind: StepRow["kind"], run: Run, onOutcome?: () => void): Promise<unknown> {
+  #begin(name: unknown, kind: StepRow["kind"], run: Run, { retries = false, onOutcome }: Begun = {}): Promise<unknown> {
     if (this.#suspension.state === "suspended") {
       this.#suspension.wentOn(`reached step "${name}"`);
       return new Promise(() => undefined);
     }
-    const outcome = this.#replayOrRun(name, kind, run);
+    const call = enclosingCall(this.#host);
+    const outcome = call ? this.#runNested(name, kind, run, call) : this.#replayOrRun(name, kind, run, false);
     if (onOutcome) outcome.then(onOutcome, onOutcome);
-    return this.#suspension.watch(name, outcome, kind in WAITING_METHODS);
+    return this.#suspension.watch(name, outcome, { isWait: kind in WAITING_METHODS, retries });
   }
 
-  async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run): Promise<Outcome> {
+  /** Each attempt of a call reaches its steps again. It waits for a step that an earlier attempt has begun, which must not commit twice. */
+  #runNested(name: unknown, kind: StepRow["kind"], run: Run, call: Call): Promise<Outcome> {
+    const earlier = this.#nested.get(name);
+    const isRepeated = earlier?.call.name === call.name && earlier.call !== call;
+    const again = (): Promise<Outcome> => {
+      this.#used.delete(String(name));
+      return this.#replayOrRun(name, kind, run, true);
+    };
+    const outcome = isRepeated ? earlier.outcome.then(again, again) : this.#replayOrRun(name, kind, run, true);
+    if (isRepeated || !earlier) this.#nested.set(name, { call, outcome });
+    return outcome;
+  }
+
+  async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, isNested: boolean): Promise<Outcome> {
     const name = checkStepName(given, this.#used);
-    const isNested = enclosingCall(this.#host) !== undefined;
     if (kind in WAITING_METHODS) requireOutsideCall(this.#host, `job.${WAITING_METHODS[kind]}("${name}")`);
     if (this.#suspension.state === "ending")
       throw new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
+    if (!isNested && !this.#host.whyNotRunning()) this.#suspension.noteProgress();
     if (this.#completing.size > 0) await Promise.allSettled(this.#completing);
     const reason = this.#host.whyNotRunning();
     if (reason) throw new AyesError("declined", reason);
     try {
       const reached = await this.#journal.reach(name, kind, isNested);
+      // An earlier attempt of the enclosing call may have received the value already.
+      if (isNested) await this.#journal.readValues([reached.row]);
       return isFinal(reached.row) ? this.#journal.outcomeOf(reached.row) : await run(reached);
     } catch (error) {
       this.#journal.order.forget(name);

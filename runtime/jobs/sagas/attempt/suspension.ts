@@ -7,17 +7,19 @@ import { NoticingPromise } from "../../../async/noticing-promise.js";
 import { observeStartedWork } from "../../../async/started-work.js";
 import { compact } from "../../../support/defined-properties.js";
 import { messageOf } from "../../../support/thrown-values.js";
+import type { StepError } from "../../job-store.js";
 import { DAY_MS } from "../../policy.js";
-import { type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
+import { CHILD_CHECK_MS, type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
 import type { Journal } from "./journal.js";
 
 /** How long the suspension waits for work of the handler that is not a step, such as a query after a race or in a `finally` block. */
 const OTHER_WORK_MS = 5000;
-/** A parent is resumed this often, to find the children that an earlier release has ended. */
-const CHILD_CHECK_MS = 60 * 60_000;
 const MIN_LINGER_MS = 500;
 
-type Step = { name: unknown; promise: NoticingPromise<unknown>; isWait: boolean };
+/** `retries` is set for a step or call with the option `retry`. */
+export type Traits = { isWait: boolean; retries: boolean };
+/** `isForgotten` is set when only Ayes awaits the step. `wentOn` is set when the handler has begun another step after its failure. */
+type Step = Traits & { name: unknown; promise: NoticingPromise<unknown>; isForgotten?: true; wentOn?: true };
 
 export class Suspension {
   state: "running" | "suspended" | "ending" = "running";
@@ -28,6 +30,8 @@ export class Suspension {
   readonly #paused = new Map<unknown, Pause>();
   readonly #failed = new Map<Step, Outcome & { error: unknown }>();
   readonly #backoffs = new Set<NodeJS.Timeout>();
+  /** The latest failure of each step that is in its backoff. */
+  readonly #stepErrors = new Map<unknown, StepError>();
   readonly #ended = deferred();
   /** The number of operations in progress that are not steps. */
   holds = 0;
@@ -49,7 +53,7 @@ export class Suspension {
     return this.#open.size > this.#paused.size;
   }
 
-  watch(name: unknown, work: Promise<Outcome>, isWait: boolean): Promise<unknown> {
+  watch(name: unknown, work: Promise<Outcome>, traits: Traits): Promise<unknown> {
     const promise = new NoticingPromise<unknown>((resolve, reject) => {
       const onOutcome = (outcome: Outcome): void =>
         this.#journal.order.settle(outcome.row, () => {
@@ -58,7 +62,7 @@ export class Suspension {
         });
       work.then(onOutcome, (error: unknown) => onOutcome({ error }));
     });
-    const step: Step = { name, promise, isWait };
+    const step: Step = { name, promise, ...traits };
     this.#open.add(step);
     this.#activeAt = performance.now();
     promise.onHeard = () => {
@@ -95,10 +99,30 @@ export class Suspension {
 
   resume(name: string): void {
     this.#paused.delete(name);
+    this.#stepErrors.delete(name);
+  }
+
+  /** Call this when the handler begins a step. It has then gone on from the failures that it has awaited. */
+  noteProgress(): void {
+    for (const step of this.#failed.keys()) if (step.promise.isHeard && !step.isForgotten) step.wentOn = true;
+  }
+
+  /** See `SeenFailures`. */
+  get wentOnFrom(): Map<string, boolean> {
+    return new Map([...this.#failed.keys()].map(({ name, wentOn = false }) => [String(name), wentOn]));
+  }
+
+  /** Resolves when the selected steps and calls that the handler has not awaited have had all their attempts, even if that suspends the job. */
+  awaitForgotten(isSelected: (step: Traits) => boolean): Promise<unknown> | undefined {
+    const forgotten = [...this.#open].filter((step) => isSelected(step) && (step.isForgotten || !step.promise.isHeard));
+    for (const step of forgotten) step.isForgotten = true;
+    return forgotten.length > 0 ? Promise.allSettled(forgotten.map(({ promise }) => promise)) : undefined;
   }
 
   /** Resolves when the next attempt of a step is due. It never settles if the job is suspended or the handler ends before that. */
-  async backOff({ row: { name }, isNested }: Reached, until: number): Promise<void> {
+  async backOff({ row, isNested }: Reached, until: number): Promise<void> {
+    const { name, failures: attempt = 1, finishedAt: at = 0, error = "" } = row;
+    this.#stepErrors.set(name, { step: name, attempt, at, error });
     const leftMs = (): number => until - timerNow(this.#host);
     this.pause("sleep", name, until);
     await new Promise<void>((resolve) => {
@@ -126,14 +150,11 @@ export class Suspension {
   async end(hasReturned: boolean): Promise<unknown[]> {
     this.#journal.order.stopExpecting();
     this.#busyBranches = 0;
-    // A step or call that was never awaited gets all of its attempts, even if that suspends the job.
-    const forgotten = [...this.#open].filter(({ promise, isWait }) => hasReturned && !isWait && !promise.isHeard);
-    if (forgotten.length > 0) await Promise.allSettled(forgotten.map(({ promise }) => promise));
+    const forgotten = this.awaitForgotten(({ isWait }) => hasReturned && !isWait);
+    if (forgotten) await forgotten;
     this.state = "ending";
     if (!this.#isIdle) await this.#ended.promise;
-    return [...this.#failed].flatMap(([step, { error }]) =>
-      !step.promise.isHeard || forgotten.includes(step) ? [error] : [],
-    );
+    return [...this.#failed].flatMap(([step, { error }]) => (!step.promise.isHeard || step.isForgotten ? [error] : []));
   }
 
   /** Call this when the attempt is over. */
@@ -194,6 +215,7 @@ export class Suspension {
     const delays = pauses.map(({ kind, until = now + LIMITS.ttlMs }) =>
       kind === "child" ? CHILD_CHECK_MS : until - now,
     );
-    host.suspend(Math.max(0, Math.min(LIMITS.ttlMs, ...delays)), pauses);
+    const latest = [...this.#stepErrors.values()].sort((one, other) => one.at - other.at).at(-1);
+    host.suspend(Math.max(0, Math.min(LIMITS.ttlMs, ...delays)), pauses, latest);
   }
 }

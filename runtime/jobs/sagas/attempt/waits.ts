@@ -17,6 +17,7 @@ import { type StepRow, stepKey } from "../layout.js";
 import type { Child } from "../validation.js";
 import { type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
 import type { Journal } from "./journal.js";
+import { reopenChildren } from "./reopening.js";
 import type { Suspension } from "./suspension.js";
 
 /** So many children, with their groups and compensations, fit into a commit of etcd. */
@@ -25,7 +26,7 @@ const WAITS_PER_COMMIT = 12;
 const POLL_BACKOFF: Backoff = { firstMs: 100, maxMs: 1000 };
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** `checked` resolves when the wait is stored. `child` is set if the child has to be sent. */
+/** `checked` resolves when the wait is stored. `child` is set if the child has to be sent, or to be reopened. */
 type Wait = Reached & { child: Child | undefined; checked: Deferred<void>; outcome: Deferred<Outcome> };
 /** What a check has found. `at` is when the wait has ended, or `NEVER`. */
 type Finding = { wait: Wait; at: number; event?: Received | undefined; end?: ChildEnd | undefined };
@@ -96,6 +97,7 @@ export class Waits {
   }
 
   async #check(waits: readonly Wait[]): Promise<void> {
+    await this.#reopen(waits.filter(({ child, isNew }) => child && !isNew));
     const found = await this.#find(waits);
     const ended = found.filter(({ at }) => at !== NEVER).sort((one, other) => one.at - other.at);
     const added = found.filter(({ at, wait }) => at === NEVER && wait.isNew);
@@ -104,6 +106,13 @@ export class Waits {
       this.#suspension.pause(row.kind as Pause["kind"], row.name, row.until);
       checked.resolve();
     }
+  }
+
+  async #reopen(waits: readonly Wait[]): Promise<void> {
+    const children = waits.flatMap(({ row, child }) => (child ? { row, job: child.job } : []));
+    if (children.length === 0) return;
+    const rows = await reopenChildren(this.#host, this.#journal, children);
+    for (const wait of waits) Object.assign(wait, { row: rows.get(wait.row.name), child: undefined });
   }
 
   async #find(waits: readonly Wait[]): Promise<Finding[]> {

@@ -47,7 +47,7 @@ export function isKept(sql: Sql): Fragment {
 
 /** The field of `JobCounts` that a row counts for. */
 export function kindOf(sql: Sql): Fragment {
-  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 or error is null then 'delayed' else 'retrying' end`;
+  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when error is null then 'delayed' else 'retrying' end`;
 }
 
 export class SummaryCursor {

@@ -3,10 +3,11 @@
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import type { Sql } from "../../../participants/database/jobs/sql.js";
-import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../../job-store.js";
+import type { JobPage, JobReader, JobRecord, Located, QueueStats, QueueStatus } from "../../job-store.js";
 import type { JobScan, SummaryPage } from "../../selection/summary.js";
 import type { JobDatabase } from "../job-database.js";
 import { counting, findingQueues, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
+import { locating } from "./locating.js";
 import { countingExpiredLeases, findingBlockers, gatheringStats } from "./stats.js";
 import { SummaryCursor } from "./summaries.js";
 
@@ -19,6 +20,10 @@ export class TableReader implements JobReader {
 
   async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
     return (await this.#read((sql) => getting(sql, queue, ids))) ?? ids.map(() => undefined);
+  }
+
+  async locate(queue: string, ids: readonly string[]): Promise<Located[]> {
+    return (await this.#read((sql) => locating(sql, queue, ids))) ?? ids.map(() => ({}));
   }
 
   async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {

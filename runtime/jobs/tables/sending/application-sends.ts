@@ -12,6 +12,7 @@ import type { NewJob } from "../../job-store.js";
 import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
+import { addressingEvents } from "../reading/locating.js";
 import { inSavepoint, inTurn } from "./batch-savepoints.js";
 import { batchesOf, insertSteps } from "./inserts.js";
 
@@ -109,7 +110,9 @@ function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }
   const insert = creation || all.some(({ replace }) => replace) ? undefined : adapter.jobs.insert;
   if (!insert && (yield* isElsewhere(home, scope, creation))) return false;
   const duplicates = yield* heldByKeys(sql, all, hasKeyIds);
-  const jobs = all.filter((job) => !duplicates.has(job));
+  // Tables that may be missing have no job for an event.
+  const addressed = yield* addressingEvents(sql, creation ? [] : all);
+  const jobs = all.filter((job) => !duplicates.has(job)).map(addressed);
   // The statements leave a table of an earlier release as it is.
   if (creation) noteColumns(sql, yield [...creation.statements.map(trusted), sql.listColumns(place)]);
   yield* requiringColumns(home, jobs);

@@ -25,8 +25,8 @@ import {
   update,
   withIds,
 } from "../../../participants/database/jobs/sql.js";
+import { delayKindOf } from "../../job-errors.js";
 import type { JobRecord, NewJob } from "../../job-store.js";
-import { delayKindOf } from "../../job-store.js";
 import type { JobHome } from "../added-columns.js";
 import { errorColumns } from "../error-columns.js";
 
@@ -66,10 +66,10 @@ function* upsertSteps(sql: Sql, batch: readonly NewJob[], zero: Term): Generator
   // Once the expired ids are free, a single insert keeps the order of the jobs.
   const named = batch.filter(({ isNamed }) => isNamed);
   yield [...groupBy(named, ({ queue }) => queue)].map(
-    ([queue, some]) => q`update ${sql.jobs} ${sql.using("id")} set reserved = null
+    ([queue, some]) => q`update ${sql.jobs} ${sql.using("id")} set reserved = ${RETIRED}
       where id ${sql.among(some.map(({ id }) => id))} and queue = ${sql.value(queue)} and reserved = ${OWNER} and ${isFree(sql)}`,
   );
-  const rows = batch.map((job) => rowOf(sql, job, zero));
+  const rows = batch.map((job) => rowOf(sql, job, zero, job.isNamed));
   yield [q`${tableOf(sql, rows).insert} ${sql.onConflict(trusted(INDEXED.id))}`];
 }
 
@@ -90,16 +90,21 @@ export function batchesOf(jobs: readonly NewJob[], packetBytes: number = Number.
 }
 
 function upserts(sql: Sql, run: readonly NewJob[], zero: Term): Fragment[] {
-  const { names, rows, insert } = tableOf(
-    sql,
-    run.map((job) => rowOf(sql, job, zero)),
-  );
+  const tableFor = (mayFollow: boolean): Table =>
+    tableOf(
+      sql,
+      run.map((job) => rowOf(sql, job, zero, mayFollow)),
+    );
+  const { names, rows, insert } = tableFor(false);
   const [first] = run;
   if (!first?.isNamed) return [insert];
   // The first statement inserts a new id. If it retires the row that has the id instead, the second one inserts.
   const assignments = assign(first.replace ? replacing(sql) : retiring(sql));
-  if (rows.length === 1 && sql.upsertTwice) return sql.upsertTwice(sql.jobs, names, listOf(rows), assignments);
-  return [assignments, undefined].map((some) => q`${insert} ${sql.onConflict(trusted(INDEXED.id), some)}`);
+  const second = tableFor(true);
+  if (rows.length === 1 && sql.upsertTwice)
+    return sql.upsertTwice(sql.jobs, names, [listOf(rows), listOf(second.rows)], assignments);
+  const key = trusted(INDEXED.id);
+  return [q`${insert} ${sql.onConflict(key, assignments)}`, q`${second.insert} ${sql.onConflict(key)}`];
 }
 
 /**
@@ -123,7 +128,8 @@ function runsOf(jobs: readonly NewJob[]): NewJob[][] {
   return runs;
 }
 
-function rowOf(sql: Sql, job: NewJob, zero: Term): Assignments {
+/** With `mayFollow`, an earlier job with the id may still have a lease. The row is then pending, so that a claim checks that. */
+function rowOf(sql: Sql, job: NewJob, zero: Term, mayFollow: boolean): Assignments {
   const { now } = sql;
   const delayed = job.delayMs === undefined ? undefined : q`${now} + ${sql.value(job.delayMs)}`;
   const dueAt = job.at === undefined ? delayed : sql.value(job.at);
@@ -135,7 +141,7 @@ function rowOf(sql: Sql, job: NewJob, zero: Term): Assignments {
     crashes: job.replace ? 0 : null,
     sent_at: now,
     due_at: dueAt ?? now,
-    ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace ? now : undefined)),
+    ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace || mayFollow ? now : undefined)),
     reserved: OWNER,
     turn: job.group === undefined ? null : TURN.sent,
     deduplicates_until: job.isNamed ? q`${now} + ${sql.value(job.deduplicateMs ?? DEDUPLICATION_MS)}` : null,
@@ -161,7 +167,9 @@ function placeOf(priority: number, sentAt: Term, pendingAt: Term | undefined): A
   return { stage: STAGE.pending, sort_rank: 0, sort_at: pendingAt };
 }
 
-function tableOf(sql: Sql, given: readonly Assignments[]): { names: Fragment; rows: Fragment[]; insert: Fragment } {
+type Table = { names: Fragment; rows: Fragment[]; insert: Fragment };
+
+function tableOf(sql: Sql, given: readonly Assignments[]): Table {
   const all = Object.keys(given[0] ?? {}) as JobColumn[];
   const names = listOf(all.map(trusted));
   const rows = given.map((row) => listOf(all.map((column) => row[column] ?? null)));
@@ -176,14 +184,17 @@ function stored(column: JobColumn): Fragment {
   return trusted(`${JOBS_TABLE}.${column}`);
 }
 
+/** The new `reserved` of a row that gives up its id. */
+const RETIRED = q`case when ${stored("lease")} is not null then ${REPLACED} end`;
+
 /** Whether a stored job no longer needs its id. */
 function isFree(sql: Sql): Fragment {
-  return q`${trusted(JOBS_TABLE)}.${IS_FINISHED} and ${stored("lease")} is null and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
+  return q`${trusted(JOBS_TABLE)}.${IS_FINISHED} and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
 }
 
 /** Frees an id whose `deduplicateMs` has passed, because the clean-up may not have run. */
 function retiring(sql: Sql): Assignments {
-  return { reserved: q`case when ${isFree(sql)} then null else ${OWNER} end` };
+  return { reserved: q`case when ${isFree(sql)} then ${RETIRED} else ${OWNER} end` };
 }
 
 /** Updates a waiting or failed job in place, and retires any other. */
@@ -219,7 +230,7 @@ function replacing(sql: Sql): Assignments {
   return Object.fromEntries([
     ...copied.map((column) => inPlace(column, sql.proposed(column))),
     ...cleared.map((column) => inPlace(column, null)),
-    ["reserved", q`case when ${isInPlace} then ${OWNER} when ${stored("lease")} is not null then ${REPLACED} end`],
+    ["reserved", q`case when ${isInPlace} then ${OWNER} else ${RETIRED} end`],
     inPlace("state", q`'waiting'`),
   ]);
 }

@@ -40,7 +40,12 @@ export type JobDialect = {
   /** Follows an INSERT. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */
   onConflict(key: Fragment, assignments?: Fragment): Fragment;
   /** The same as an upsert of one job with these assignments followed by one without, but with fewer locks. Nothing may run between the two. */
-  upsertTwice?(table: Fragment, columns: Fragment, values: Fragment, assignments: Fragment): Fragment[];
+  upsertTwice?(
+    table: Fragment,
+    columns: Fragment,
+    values: [first: Fragment, second: Fragment],
+    assignments: Fragment,
+  ): Fragment[];
   /** The value that an upsert would have inserted. */
   proposed(column: JobColumn | "expires_at"): Fragment;
   /** Selects one row for each list of values, which starts with a number. `columns` gets expressions for them, which may be used in subqueries. */

@@ -46,9 +46,9 @@ const JOB_DIALECT: JobDialect = {
   // A duplicate in the index of ids locks the gaps around it, even if the transaction has just inserted that row. So unless the first
   // statement has changed a stored row, the second one meets its duplicate in the primary key. A conditional INSERT ... SELECT would
   // take MariaDB's AUTO-INC lock on the whole table. IGNORE hides no other error, because the first statement had the same values.
-  upsertTwice: (table, columns, values, assignments) => [
-    q`insert into ${table} (${columns}) values (${values}) on duplicate key update number = last_insert_id(number), ${assignments}`,
-    q`insert ignore into ${table} (number, ${columns}) values (if(row_count() = 2, null, last_insert_id()), ${values})`,
+  upsertTwice: (table, columns, [first, second], assignments) => [
+    q`insert into ${table} (${columns}) values (${first}) on duplicate key update number = last_insert_id(number), ${assignments}`,
+    q`insert ignore into ${table} (number, ${columns}) values (if(row_count() = 2, null, last_insert_id()), ${second})`,
   ],
   proposed: (column) => trusted(`values(${column})`),
   // A subquery cannot use a range of an index if the bounds come from the outer query.

@@ -4,7 +4,7 @@ import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
 import { type Fragment, parameter, q, reusable } from "../../database/fragment.js";
 import type { Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
-import { JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
+import { JOBS_TABLE, OWNER, REPLACED, STAGE, TURN } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
 import { cellsOf } from "../../database/jobs/sql.js";
 import { type Facts, NOW } from "../dialect.js";
@@ -101,26 +101,27 @@ export class PostgresInserts implements StoredInsert {
  *
  * Reading the ids first avoids a conflict with a worker that updates an earlier job. A serializable transaction inserts first, because
  * its read would conflict with all sends of neighboring ids. It reads first only where a second pass could change the order of a group.
- * If an insert adds nothing although no job has the id, its number was taken.
+ * If an insert adds nothing although no job has the id, its number was taken. A job that reuses an id is pending, because the handler of
+ * a cancelled job may still be running.
  *
  * The queue is compared as an expression, because a plan for an empty table could otherwise choose the index of stages.
  */
 export function insertionIn(place: string, source: string, copied: string): string {
   const jobs = place + JOBS_TABLE;
-  const isReady = "num_nonnulls(at_ms, delay_ms, group_name) = 0";
+  const isReady = "num_nonnulls(at_ms, delay_ms, group_name) = 0 and are_over[ordinal] is null";
   const dueAt = "coalesce(at_ms, sent + delay_ms, sent)";
-  const isOver = "state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent";
+  const isOver = "state in ('done', 'cancelled') and coalesce(deduplicates_until, 0) <= sent";
   const hint = dollarQuoted(`Run this SQL as the owner of the table: ${repairOf(jobNumberingIn(place))}`, "hint");
   return `  declare
-    reads_first boolean := has_ids; are_free boolean[]; expired bigint[]; retired bigint; inserted integer;
+    reads_first boolean := has_ids; are_over boolean[]; expired bigint[]; retired bigint; inserted integer;
   begin
   if has_ids and current_setting('transaction_isolation') = 'serializable' then
     select count(group_name) > count(distinct group_name) into reads_first from ${source};
   end if;
   for pass in 1 .. ${ATTEMPTS + 1} loop
     if reads_first or pass > 1 then
-      select array_agg(is_over is not false order by ordinal), count(*) filter (where is_over is not false), array_agg(number) filter (where is_over)
-        into are_free, missing, expired from ${source}
+      select array_agg(is_over order by ordinal), count(*) filter (where is_over is not false), array_agg(number) filter (where is_over)
+        into are_over, missing, expired from ${source}
         left join lateral (select number, ${isOver} as is_over
           from ${jobs} j where j.id = job.id and j.queue || '' = job.queue and reserved = ${OWNER} limit 1) earlier on true;
       exit when missing = 0;
@@ -128,7 +129,7 @@ export function insertionIn(place: string, source: string, copied: string): stri
         raise unique_violation using message = '${NUMBER_TAKEN}. The job was not sent', hint = ${hint};
       elsif expired is not null then
         foreach retired in array expired loop
-          update ${jobs} set reserved = null where number = retired;
+          update ${jobs} set reserved = case when lease is not null then ${REPLACED} end where number = retired;
         end loop;
       elsif pass > 1 then
         ${catchingUpIn(place)}
@@ -142,7 +143,7 @@ export function insertionIn(place: string, source: string, copied: string): stri
         case when ${isReady} then -priority::bigint else 0 end,
         case when group_name is not null then ${TURN.sent} end
       from ${source}
-      where are_free[ordinal] is not false on conflict do nothing;
+      where are_over[ordinal] is not false on conflict do nothing;
     get diagnostics inserted = row_count;
     exit when inserted = missing;
   end loop;

@@ -11,7 +11,7 @@ import { type StoredFunction, storedFunction } from "./stored-function.js";
 
 export const SEND_FUNCTION = "ayes_send";
 /** Raise it with each change to the text of that function, so that older releases leave the new text in place. */
-export const SEND_REVISION = 2;
+export const SEND_REVISION = 3;
 
 /** One overload for each type of `data`. A literal chooses `text`. `name` allows an alias. */
 export function sendFunctionsIn(place: string, name: string = SEND_FUNCTION): StoredFunction[] {

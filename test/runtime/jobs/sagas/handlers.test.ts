@@ -153,7 +153,7 @@ scenario("a parent finds a child that has ended without reporting to it", async 
     allowsSuspects: true,
   });
   await store.writer.finish(jobs.map((job) => ({ kind: "done", job, keepMs: HOUR_MS, result: "7" })));
-  await sagas.wake(s.name, "a");
+  await sagas.operations.wake(s.name, "a");
   await s.queue.drain(handler);
   t.equal(await s.queue.result("a"), 7);
 });

@@ -4,7 +4,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import type { JobInfo, Queue, Store, Undoing } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
-import { runOf } from "../../../../runtime/jobs/sagas/layout.js";
+import { type Head, headsOf, runOf } from "../../../../runtime/jobs/sagas/layout.js";
 import type { Test } from "../../../tap.js";
 
 export const HOUR_MS = 3_600_000;
@@ -21,6 +21,9 @@ export class Scene {
   readonly queue: Queue;
   readonly remote: Queue;
   readonly undos: Queue;
+  /** The queues of children, and of their children. */
+  readonly parts: Queue;
+  readonly leaves: Queue;
 
   constructor([app, other]: readonly [Store, Store]) {
     this.app = app;
@@ -28,6 +31,8 @@ export class Scene {
     this.queue = app.queue(this.name);
     this.remote = other.queue(this.name);
     this.undos = other.queue(`${this.name}.undo`);
+    this.parts = other.queue(`${this.name}.parts`);
+    this.leaves = app.queue(`${this.name}.leaves`);
   }
 
   undo(data: unknown = null) {
@@ -55,6 +60,11 @@ export class Scene {
 
   isSuspended(id = "a"): Promise<void> {
     return until(`job ${id} is suspended`, async () => (await this.get(id))?.waitingFor !== undefined);
+  }
+
+  async headsOf(queue: string): Promise<Head[]> {
+    const { pages } = await jobsIn(this.app).keys.snapshot({ scans: [{ prefix: headsOf(queue) }] });
+    return pages.flatMap(({ entries }) => entries.map(({ value }) => value as Head));
   }
 
   /** The number of hidden keys that the saga of a job has. */

@@ -57,7 +57,7 @@ export const STEP_CASES: Cases = {
     };
     await s.queue.send(null, { id: "a" });
     for (const names of [["one", "two"], ["new", "two", "three"], []]) {
-      await jobsIn(s.app).sagas.wake(s.name, "a");
+      await jobsIn(s.app).sagas.operations.wake(s.name, "a");
       await s.remote.drain(release(names));
     }
     t.strictSame(ran, ["one", "two", "new", "three"]);

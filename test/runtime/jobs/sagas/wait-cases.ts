@@ -27,7 +27,7 @@ export const WAIT_CASES: Cases = {
     const options = { concurrency: 1, globalConcurrency: 1, maxAttempts: 1 };
     await s.queue.drain(handler, options);
     await s.remote.notify("long", "nap", "an event does not end a sleep");
-    t.equal(await jobsIn(s.other).sagas.wake(s.name, "long"), true);
+    t.equal(await jobsIn(s.other).sagas.operations.wake(s.name, "long"), true);
     await s.queue.drain(handler, options);
     await using _ = s.remote.work(handler, options);
     t.strictSame([await s.queue.result("a"), seen], [[1, true], ["finally a"]]);

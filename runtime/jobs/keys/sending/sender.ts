@@ -1,20 +1,22 @@
 /** Writes the changes that a transaction function has made to jobs, and sends jobs in commits of their own. */
 
 import { setImmediate } from "node:timers/promises";
-import { AyesError, reasonOf } from "../../api/errors.js";
-import { LIMITS } from "../../api/limits.js";
-import type { FunctionResult } from "../../api/transactions.js";
-import { abortForLostLease } from "../../participants/database/jobs/job-tables.js";
-import { grouped } from "../../support/text.js";
-import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../job-store.js";
-import { BATCH_SIZE, isSmall, isTooLarge } from "../key-requests.js";
-import { JOB_CHANGED, type JobSummary } from "../selection/summary.js";
-import { isStill } from "./bulk-changes.js";
-import type { KeyTransaction } from "./groups.js";
-import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
+import { AyesError, reasonOf } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { FunctionResult } from "../../../api/transactions.js";
+import { abortForLostLease } from "../../../participants/database/jobs/job-tables.js";
+import { grouped } from "../../../support/text.js";
+import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../../job-store.js";
+import { BATCH_SIZE, isSmall, isTooLarge, scannerOf } from "../../key-requests.js";
+import { addressing, recipientsOf } from "../../sagas/recipients.js";
+import { JOB_CHANGED, type JobSummary } from "../../selection/summary.js";
+import { isStill } from "../bulk-changes.js";
+import type { KeyTransaction } from "../groups.js";
+import { dataKey, groupKey, runningKey, sentKey } from "../layout.js";
+import { sendTimesOf } from "../locating.js";
+import { Transitions } from "../transitions.js";
 import { repeatedSends } from "./repeated-ids.js";
 import { SenderQueue } from "./sender-queue.js";
-import { Transitions } from "./transitions.js";
 
 type Writer = KeyTransaction & Pick<JobTransaction, "abort" | "afterAttempt">;
 type Batch = { jobs: NewJob[]; results: Promise<Promise<FunctionResult<void>>[]> };
@@ -32,7 +34,8 @@ export class Sender {
   /** With `isWhole`, a transaction that is too large fails instead of leaving out the optional writes. */
   write(t: Writer, changes: readonly JobChange[], isWhole = false): Promise<void> | undefined {
     const transitions = new Transitions(t, this.#keys);
-    const end = (): void => transitions.end((writes) => isWhole || (t.hasRoomFor?.(writes) ?? true));
+    const keepsAll = isWhole || changes.some((change) => "isOfTeardown" in change);
+    const end = (): void => transitions.end((writes) => keepsAll || (t.hasRoomFor?.(writes) ?? true));
     const reads = [...new Set(changes.flatMap(firstReadsOf))];
     if (changes.some((change) => change.kind !== "send") || reads.length > 0) {
       return this.#writeInOrder(t, transitions, changes, reads).then(end);
@@ -51,14 +54,28 @@ export class Sender {
     const contended = changes.flatMap(contendedKeysOf);
     if (contended.length > 0 && t.afterAttempt) await this.#queue.enter(contended, (leave) => t.afterAttempt?.(leave));
     try {
-      if (reads.length > 0) await t.read(reads);
+      const [addressed] = await Promise.all([this.#checkOtherJobs(t, changes), reads.length > 0 && t.read(reads)]);
       for (const job of changes.flatMap(expectedKeyJobsOf))
         if (!(await isStill(t, this.#keys, job))) t.abort(JOB_CHANGED);
       const repeated = await repeatedSends(t, this.#keys, changes);
-      for (const change of changes) if (!repeated.has(change)) await apply(t, transitions, change);
+      for (const change of changes.filter((one) => !repeated.has(one)))
+        await apply(t, transitions, change.kind === "send" ? { ...change, job: addressed(change.job) } : change);
     } catch (error) {
       throw error instanceof AyesError && reasonOf(error.why) === "too-many-reads" ? tooManyReads(changes) : error;
     }
+  }
+
+  /** Checks the changes `unreplaced`, and resolves with the function of `addressing`. The commit does not check what this reads. */
+  async #checkOtherJobs(t: Writer, changes: readonly JobChange[]): Promise<(job: NewJob) => NewJob> {
+    const required = changes.filter((change) => change.kind === "unreplaced");
+    const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
+    const times = await sendTimesOf(scannerOf(t, this.#keys), [...required, ...recipientsOf(jobs)]);
+    for (const [index, { sentAt }] of required.entries())
+      if ((times[index]?.running ?? times[index]?.newest ?? sentAt) !== sentAt) abortForLostLease(t);
+    return addressing(
+      jobs,
+      times.slice(required.length).map(({ newest }) => newest),
+    );
   }
 
   /**
@@ -104,7 +121,9 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
     case "send":
       return transitions.send(change.job);
     case "cancel":
-      return (await transitions.cancel(change.queue, change.id, change.keepMs)) && change.onChange?.();
+      return (await transitions.cancel(change.queue, change.id, change.keepMs, change.freesId)) && change.onChange?.();
+    case "unreplaced":
+      return undefined;
     case "wake":
       return (await transitions.wake(change.queue, change.id)) && change.onChange?.();
     case "hold": {

@@ -1,11 +1,11 @@
 /** Finds sends that repeat the generated id of an unfinished job. Such a job may have no data key, by which other ids deduplicate. */
 
-import { LIMITS } from "../../api/limits.js";
-import type { JobChange, KeyAccess, NewJob } from "../job-store.js";
-import { chunksOf, scannerOf } from "../key-requests.js";
-import type { KeyTransaction } from "./groups.js";
-import { failedKey, generatedAt, indexKey, runningKey, waitingKey } from "./layout.js";
-import { JobLookup } from "./lookup.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { JobChange, KeyAccess, NewJob } from "../../job-store.js";
+import { chunksOf, scannerOf } from "../../key-requests.js";
+import type { KeyTransaction } from "../groups.js";
+import { failedKey, generatedAt, indexKey, runningKey, waitingKey } from "../layout.js";
+import { JobLookup } from "../lookup.js";
 
 const KEYS_PER_JOB = 4;
 
@@ -28,8 +28,12 @@ export async function repeatedSends(
     for (const [index, change] of some.entries()) {
       const traces = entries.slice(index * KEYS_PER_JOB, (index + 1) * KEYS_PER_JOB);
       if (traces.every(({ value }) => value === undefined)) continue;
-      const { queued, running } = await new JobLookup(t, scanner, change.job.queue, change.job.id).find(false);
-      if (queued ?? running) repeated.add(change);
+      const { queued, running, replacement } = await new JobLookup(t, scanner, change.job.queue, change.job.id).find(
+        false,
+      );
+      // A send finds a cancelled job that is still running by its data key, and then follows it.
+      const canFollow = running?.row.isCancelled && running.row.data === undefined;
+      if (queued ?? replacement ?? (running && !canFollow)) repeated.add(change);
     }
   }
   return repeated;

@@ -1,0 +1,97 @@
+/** Lets the children run again that a retry of their parent reopens. The replay does it, because only the handler has their data. */
+
+import type { StoreTransaction } from "../../../api/store.js";
+import { draftOf } from "../../job-draft.js";
+import type { NewJob } from "../../job-store.js";
+import { inBatches } from "../../key-requests.js";
+import { type Child, type ChildEnd, endedChildren, isUndoneWholly, locateChildren, withEnd } from "../children.js";
+import { reopened } from "../failures.js";
+import { type Head, hasSucceeded, headKey, type StepRow, stepKey } from "../layout.js";
+import type { StepHost } from "./host.js";
+import type { Journal } from "./journal.js";
+
+const CHILDREN_PER_COMMIT = 100;
+
+/** `job` is the child as the handler sends it now. */
+export type Reopening = { row: StepRow; job: NewJob };
+/** A child that is waiting or running only needs its row to be cleared. One that must not run again keeps its outcome. */
+type Plan = { child: Child; job: NewJob; action: "await" | "retry" | "send" | "keep"; end?: ChildEnd | undefined };
+
+/** Resolves with the new rows, by their names. */
+export async function reopenChildren(
+  host: StepHost,
+  journal: Journal,
+  given: readonly Reopening[],
+): Promise<Map<string, StepRow>> {
+  const rows = new Map<string, StepRow>();
+  const plans = await plansFor(host, journal.run, given);
+  // A crash after a retry leaves its row to be reopened again, and the child then only needs to be awaited.
+  await retryAll(host, plans);
+  await inBatches(plans, CHILDREN_PER_COMMIT, (some) =>
+    journal.inTurn(async (t) => {
+      const keys = some.map(({ child }) => stepKey({ run: journal.run, order: child.row.order }));
+      const stored = await t.read([
+        ...keys,
+        ...some.flatMap(({ child, action }) => (action === "send" ? headKey(child) : [])),
+      ]);
+      for (const [index, plan] of some.entries()) {
+        const row = await carryOut(t, journal.run, plan, reopened((stored[index]?.value ?? plan.child.row) as StepRow));
+        rows.set(row.name, journal.write(t, row));
+      }
+    }),
+  );
+  return rows;
+}
+
+async function plansFor(host: StepHost, run: string, given: readonly Reopening[]): Promise<Plan[]> {
+  const jobs = new Map(given.map(({ row, job }) => [row.order, job]));
+  const keys = given.map(({ row: { order } }) => stepKey({ run, order }));
+  const rows = (await host.keys.read(keys)).map(({ value }, index) => (value ?? given[index]?.row) as StepRow);
+  const plans: Plan[] = [];
+  for (const child of await locateChildren(host, run, rows))
+    plans.push({ child, job: jobs.get(child.row.order) as NewJob, action: await actionFor(host, child) });
+  const kept = plans.filter(({ action }) => action === "keep").map(({ child }) => child.row);
+  const ends = await endedChildren(host.store, run, kept);
+  return plans.map((plan) => ({ ...plan, end: ends.get(plan.child.row.name) }));
+}
+
+/** No step may commit twice. So a child is sent again only if it has no steps, can continue after them, or has been undone as a whole. */
+async function actionFor({ keys }: StepHost, { row, newest, head }: Child): Promise<Plan["action"]> {
+  if (hasSucceeded(row) || newest?.state === "waiting" || newest?.state === "running") return "await";
+  if (newest?.state === "done") return "keep";
+  if (newest?.state === "failed" && (head?.sentAt !== newest.sentAt || head.state === "open")) return "retry";
+  if (head?.parked) return "send";
+  if (head && !row.child.runs?.includes(head.run)) return (await isUndoneWholly(keys, head)) ? "send" : "keep";
+  // An earlier release does not report that a dead-lettered child has succeeded after all.
+  const mayHaveSucceeded = !newest && !row.child.end && row.thrown?.why?.code === "job-failed";
+  return (row.child.canRepeat ?? !mayHaveSucceeded) ? "send" : "keep";
+}
+
+async function retryAll({ sagas }: StepHost, plans: readonly Plan[]): Promise<void> {
+  const failed = plans.flatMap(({ action, child }) => (action === "retry" && child.newest) || []);
+  for (const queue of new Set(failed.map((job) => job.queue))) {
+    for (const place of ["number", "string"]) {
+      const jobs = failed.filter((job) => job.queue === queue && typeof job.locator === place);
+      if (jobs.length > 0) await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 });
+    }
+  }
+}
+
+async function carryOut(
+  t: StoreTransaction,
+  run: string,
+  { child, job, action, end }: Plan,
+  row: StepRow,
+): Promise<StepRow> {
+  const { queue, parent, runs, endedAt } = row.child ?? child.row.child;
+  // The child has reported another outcome since it was looked up.
+  if (hasSucceeded(row) || endedAt !== child.row.child.endedAt) return row;
+  if (action === "keep") return end && ("result" in end || !row.thrown) ? withEnd(t, run, row, end) : row;
+  if (action === "send") {
+    const { value: head } = await t.get<Head>(headKey(child));
+    if (head?.parked) t.put<Head>(headKey(child), { ...head, parked: "resent" });
+    // A replacement does not deduplicate, and waits for a cancelled handler that is still running.
+    draftOf(t).add({ kind: "send", job: { ...job, queue, replace: true } });
+  }
+  return { ...row, thrown: undefined, error: undefined, finishedAt: undefined, child: { queue, parent, runs } };
+}

@@ -1,0 +1,197 @@
+/** What operators do with jobs. Each change keeps a job and its saga consistent, and resolves when the children have been cancelled. */
+
+import { AyesError, asAyesError } from "../../api/errors.js";
+import { eachOf } from "../../async/each-of.js";
+import { isRefusal } from "../../diagnostics/outages.js";
+import { draftOf } from "../job-draft.js";
+import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js";
+import { commit, inBatches } from "../key-requests.js";
+import { nameOf } from "../reports.js";
+import type { BulkChange, JobSummary } from "../selection/summary.js";
+import type { Ancestors } from "./ancestors.js";
+import { belongsToSaga, type Head, headsOf, isChild, type JobName, readHeads } from "./layout.js";
+import type { Teardowns } from "./teardowns.js";
+import type { SagaTransitions } from "./transitions.js";
+
+/** A bulk action can run for minutes, so it leaves most of the pool to the application. */
+const CONCURRENCY = 4;
+const HEADS_PER_COMMIT = 50;
+
+type Parts = { keys: KeyAccess; store: JobStore; teardowns: Teardowns; ancestors: Ancestors };
+type Cancellation = JobChange & { kind: "cancel" };
+type Sent = JobName & { sentAt: number };
+
+/** `followers` receives the teardowns that the commit leads to. */
+export type Followed = { followers?: Promise<void>[] };
+
+export class Operations {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Cancels the waiting, running or failed job with this id, and its replacement. Resolves with whether there was one. A running job
+   * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
+   */
+  async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
+    return (await this.#mayBeUnfinished(queue, id)) && this.#cancel({ kind: "cancel", queue, id, keepMs });
+  }
+
+  /** Makes a delayed job due, and resolves with whether there was one. */
+  async wake(queue: string, id: string): Promise<boolean> {
+    return (await this.#mayBeUnfinished(queue, id)) && this.#commit({ kind: "wake", queue, id });
+  }
+
+  /** Like `wake`, and also ends the backoffs of the job's steps. */
+  async run(queue: string, id: string): Promise<boolean> {
+    const [job] = await this.#parts.store.reader.get(queue, [id]);
+    if (job?.state !== "waiting") return false;
+    await this.#skipBackoffs([job]);
+    return this.#commit({ kind: "wake", queue, id });
+  }
+
+  async remove(queue: string, id: string): Promise<boolean> {
+    const { store } = this.#parts;
+    const [job] = await store.reader.get(queue, [id]);
+    if (!job) return false;
+    const wasUnfinished =
+      isUnfinished(job) && (await this.#cancel({ kind: "cancel", queue, id, keepMs: 0, freesId: true }));
+    // The steps go first, because a repeated call finds them only while their job exists.
+    if (!wasUnfinished) await this.#forget(job);
+    try {
+      return (await store.writer.forget(queue, id)) || wasUnfinished;
+    } catch (error) {
+      if (!(error instanceof AyesError) || (isRefusal(error) && !wasUnfinished)) throw error;
+      // The error of this commit may say that nothing was written, which is not true of the whole call.
+      const detail = `${nameOf(job)} may have been removed only in part: ${error.why.detail}`;
+      throw new AyesError(error.definite ? "timeout" : error.code, detail, { next: "repeat the call" });
+    }
+  }
+
+  async retry(queue: string, id: string): Promise<number> {
+    const { store } = this.#parts;
+    const [job] = await store.reader.get(queue, [id]);
+    return job?.state === "failed" && (await this.#prepareRetry([job])).length > 0 ? store.writer.retry(queue, id) : 0;
+  }
+
+  /** Leaves out the jobs that are being undone, and the children of such jobs. A job that slips through by a race does not get far. */
+  async retryable<Job extends Sent>(jobs: readonly Job[], known?: readonly (Head | undefined)[]): Promise<Job[]> {
+    const heads = known ?? (await this.#headsInQueue(jobs));
+    const open = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt !== sentAt || heads[index].state === "open");
+    const mayRetry = new Map<Job, boolean>();
+    // The children of one parent that are checked together share their reads.
+    await eachOf(open.filter(isChild), 2 * CONCURRENCY, async (job) =>
+      mayRetry.set(job, await this.#parts.ancestors.mayRetry(job)),
+    );
+    return open.filter((job) => mayRetry.get(job) ?? true);
+  }
+
+  /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
+  async changeMany(change: BulkChange): Promise<number> {
+    const { action, jobs, keepMs } = change;
+    const write = (some: readonly JobSummary[]) =>
+      some.length > 0 ? this.#parts.store.writer.changeMany({ ...change, jobs: some }) : 0;
+    if (action === "retry") return write(await this.#prepareRetry(jobs));
+    if (action === "run") return this.#skipBackoffs(jobs).then(() => write(jobs));
+    const heads = await this.#headsInQueue(jobs);
+    if (!jobs.some(isUnfinished)) {
+      const sagas = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt === sentAt);
+      await eachOf(sagas, CONCURRENCY, (job) => this.#forget(job));
+      return write(jobs);
+    }
+    const single = new Set(
+      jobs.filter(
+        (job, index) => heads[index] || job.state === "running" || job.mayFollowAnother || belongsToSaga(job),
+      ),
+    );
+    let count = await write(jobs.filter((job) => !single.has(job)));
+    await eachOf([...single], CONCURRENCY, async (job) => {
+      const { queue, id } = job;
+      if (await this.#cancelUnchanged({ kind: "cancel", queue, id, keepMs, freesId: action === "remove" }, job))
+        count += 1;
+    });
+    return count;
+  }
+
+  async #prepareRetry<Job extends Sent>(jobs: readonly Job[]): Promise<Job[]> {
+    const heads = await this.#headsInQueue(jobs);
+    const unlisted = jobs.filter((_, index) => heads[index]?.state === "open" && !heads[index].repair);
+    await this.#changeHeads(unlisted, (sagas, job) => sagas.listFailures(job));
+    return this.retryable(jobs, heads);
+  }
+
+  async #skipBackoffs(jobs: readonly (JobName & Pick<JobRecord, "startedAt">)[]): Promise<void> {
+    const started = jobs.filter(({ startedAt }) => startedAt !== undefined);
+    const heads = await this.#headsInQueue(started);
+    const mayBackOff = (head: Head | undefined): boolean =>
+      head?.state === "open" && (head.waitingFor?.some(({ kind }) => kind === "sleep") ?? true);
+    await this.#changeHeads(
+      started.filter((_, index) => mayBackOff(heads[index])),
+      (sagas, job) => sagas.skipBackoffs(job),
+    );
+  }
+
+  #changeHeads<Job>(jobs: readonly Job[], change: (sagas: SagaTransitions, job: Job) => Promise<void>): Promise<void> {
+    return inBatches(jobs, HEADS_PER_COMMIT, (some) =>
+      this.#parts.teardowns.commit((sagas) => Promise.all(some.map((job) => change(sagas, job)))),
+    );
+  }
+
+  async #forget(job: JobName): Promise<void> {
+    const followers: Promise<void>[] = [];
+    await this.#parts.teardowns.commit((sagas) => sagas.forget(job), followers);
+    await Promise.all(followers);
+  }
+
+  /** In a database, a commit would create the job tables even for a job that does not exist. */
+  async #mayBeUnfinished(queue: string, id: string): Promise<boolean> {
+    const { store } = this.#parts;
+    return !store.usesTables || isUnfinished((await store.reader.get(queue, [id]))[0]);
+  }
+
+  /** The parent of a child must know whether the child has started, also after the child's job has been deleted. */
+  async #cancel(change: Cancellation): Promise<boolean> {
+    const [{ newest } = {}] = isChild(change) ? await this.#parts.store.reader.locate(change.queue, [change.id]) : [];
+    const isUnstarted = newest?.state === "waiting" && newest.startedAt === undefined;
+    return (isUnstarted && (await this.#cancelUnchanged(change, newest))) || this.#commit(change);
+  }
+
+  async #cancelUnchanged(change: Cancellation, expected: JobSummary): Promise<boolean> {
+    try {
+      return await this.#commit({ ...change, expected });
+    } catch (error) {
+      if (asAyesError(error).code === "declined") return false;
+      throw error;
+    }
+  }
+
+  async #commit(change: JobChange & { kind: "cancel" | "wake" }): Promise<boolean> {
+    const { keys, store } = this.#parts;
+    const followers: Promise<void>[] = [];
+    let hasChanged = false;
+    await commit(keys, (t) => {
+      hasChanged = false;
+      const followed: JobChange & Followed = { ...change, followers, onChange: () => (hasChanged = true) };
+      draftOf(t).add(followed);
+    });
+    await Promise.all(followers);
+    if (!hasChanged) await store.writer.requireChangeable?.(change.queue, change.id);
+    return hasChanged;
+  }
+
+  /** For jobs of one queue. The answer is empty if that queue has no sagas. */
+  async #headsInQueue(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
+    return jobs[1] && !(await this.#hasSagas(jobs[1].queue)) ? [] : readHeads(this.#parts.keys, jobs);
+  }
+
+  async #hasSagas(queue: string): Promise<boolean> {
+    const { pages } = await this.#parts.keys.snapshot({ scans: [{ prefix: headsOf(queue), limit: 1, values: false }] });
+    return pages.some(({ entries, next }) => entries.length > 0 || next);
+  }
+}
+
+function isUnfinished(job: Pick<JobRecord, "state"> | undefined): boolean {
+  return job !== undefined && job.state !== "done" && job.state !== "cancelled";
+}

@@ -1,0 +1,182 @@
+/** Internal jobs stay out of the application's limits, the retries of steps are visible, and an id belongs to one job at a time. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { deferred } from "../../../../runtime/async/deferred.js";
+import type { Job } from "../../../../runtime/client.js";
+import { jobsIn } from "../../../../runtime/jobs/jobs.js";
+import { causesOf } from "../../../../runtime/jobs/observability/failures.js";
+import { takeWarning, warningsWith } from "../warnings.js";
+import { type Cases, HOUR_MS, SKIP } from "./scene.js";
+
+const REUSED = { id: "a", deduplicateMs: 0 };
+
+export const BOOKKEEPING_CASES: Cases = {
+  async "internal jobs use neither the rate nor the concurrency of their queue"(t, s) {
+    const root = (job: Job) => Promise.all([1, 2, 3, 4, 5].map((n) => job.child(`${n}`, s.parts, n)));
+    const limits = { rateLimit: { max: 2, perMs: HOUR_MS }, globalConcurrency: 1 };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(root, limits);
+    await s.parts.drain((job) => job.data);
+    const request = { queue: s.name, limit: 1, leaseMs: HOUR_MS, isRenewed: false, allowsSuspects: true, ...limits };
+    const { store } = jobsIn(s.app);
+    const held = [...(await store.claimer.claim(request)).jobs, ...(await store.claimer.claim(request)).jobs];
+    t.match(held, Array(2).fill({ id: /^ayes-event-/ }));
+    await using _ = s.queue.work(root, limits);
+    t.same(await s.queue.result("a"), [1, 2, 3, 4, 5]);
+  },
+
+  async "a child in the queue and group of an ancestor is refused"(t, s) {
+    const send = (job: Job, group: string) =>
+      job.child(group, s.queue, "leaf", { group }).catch(({ message }) => message);
+    const root = (job: Job) => job.data ?? Promise.all([send(job, "g"), job.child("middle", s.parts, null)]);
+    const middle = (job: Job) => Promise.all([send(job, "g"), send(job, "other")]);
+    await s.queue.send(null, { id: "a", group: "g" });
+    for (const _ of [1, 2, 3]) await s.queue.drain(root).then(() => s.parts.drain(middle));
+    const refused = /group "g".*could never start.*job a /;
+    t.match((await s.get()).result, [refused, [refused, "leaf"]]);
+  },
+
+  async "a step in its backoff is logged, counted, shown under its cause, and run by runAll"(t, s) {
+    let tries = 0;
+    const charge = () => (++tries < 3 ? Promise.reject(new Error("status 503")) : tries);
+    const root = (job: Job) =>
+      Promise.race([job.call("charge", charge, { retry: { backoffMs: HOUR_MS } }), job.waitFor("x")]);
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(root);
+    t.match(
+      await takeWarning(`call "charge" of job a of queue ${s.name} `),
+      /attempt 1 and will be retried.*status 503/,
+    );
+    await jobsIn(s.app).sagas.operations.wake(s.name, "a");
+    await s.queue.drain(root);
+    t.match(await s.get(), { attempt: 0, errors: [{ step: "charge", attempt: 1, error: "status 503" }] });
+    t.match(await s.remote.counts(), { retrying: 1, delayed: 0 });
+    t.match((await causesOf(jobsIn(s.app).store.reader, s.name)).causes, [{ cause: "status 503", count: 1 }]);
+    for (const filter of [{ cause: "status 503" }, { state: "retrying", error: "503" }] as const) {
+      t.equal(await s.remote.runAll(filter), 1);
+      await s.queue.drain(root);
+    }
+    t.match(await s.get(), { state: "done", result: 3 });
+    t.same(jobsIn(s.app).meter.of(s.name).stepFailures, { retry: 2, final: 0 });
+  },
+
+  async "the cause of a parent is the error of its child, at any depth"(t, s) {
+    const root = (job: Job) => job.child("middle", s.parts, job.data);
+    const middle = (job: Job) => job.child("leaf", s.leaves, job.data);
+    const reason = "the label service of the carrier has answered with status";
+    await s.queue.sendMany([503, 401].map((data) => ({ data })));
+    for (const _ of [1, 2]) {
+      await s.parts.drain(middle);
+      await s.queue.drain(root);
+      await s.parts.drain(middle);
+      await s.leaves.drain((job) => job.fail(`${reason} ${job.data}`));
+    }
+    const { causes } = await causesOf(jobsIn(s.app).store.reader, s.name);
+    t.match(
+      causes.map(({ cause }) => cause).sort(),
+      [401, 503].map((code) => new RegExp(`^AyesError: ${reason} ${code}`)),
+    );
+  },
+
+  async "each attempt of a call gets the stored values of its steps"(t, s) {
+    const [tried, large] = [deferred(), "x".repeat(2000)];
+    let tries = 0;
+    const root = (job: Job) => {
+      const charge = async () => {
+        const value = await job.step("note", (t) => t.add(s.name, 1) ?? large);
+        if (++tries === 1) throw new Error("status 503");
+        return value === large;
+      };
+      const charging = job.call("charge", charge, { retry: { maxAttempts: 2, backoffMs: 0 } }).finally(tried.resolve);
+      return Promise.all([charging, job.call("slow", () => tried.promise.then(() => 1))]);
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(root, SKIP);
+    t.same([(await s.get()).result, (await s.app.get(s.name)).value], [[true, 1], 1]);
+  },
+
+  async "job.transaction waits for the attempts of a call that is not awaited, and a lost attempt is logged"(t, s) {
+    const tries = new Map<string, number>();
+    const root = async (job: Job) => {
+      const mail = () =>
+        tries.set(job.id, (tries.get(job.id) ?? 0) + 1).get(job.id) === 2 || Promise.reject(new Error("503"));
+      const mailing = job.call("mail", mail, { retry: { backoffMs: HOUR_MS } });
+      if (job.id === "a") return job.transaction(() => 1);
+      mailing.catch(() => undefined);
+      return job.call("wait", async () => {
+        while (warningsWith(`"mail" of job raced of queue ${s.name} `).length === 0) await sleep(10);
+      });
+    };
+    for (const id of ["a", "raced"]) await s.queue.send(null, { id });
+    t.same(await s.queue.drain(root, SKIP), { done: 2, failed: 0 });
+    t.same([tries.get("a"), tries.get("raced")], [2, 1]);
+    t.match(
+      await takeWarning(`job raced of queue ${s.name} has succeeded`),
+      /call "mail" was waiting for another attempt/,
+    );
+  },
+
+  async "a job that reuses the id of a cancelled job starts when that handler has ended"(t, s) {
+    const ran: unknown[] = [];
+    const [started, mayEnd] = [deferred(), deferred()];
+    await s.queue.send("first", REUSED);
+    const draining = s.queue.drain((job) => ran.push(job.data) && (started.resolve() ?? mayEnd.promise), {
+      concurrency: 1,
+    });
+    await started.promise;
+    for (const data of ["second", "third"]) {
+      t.equal(await s.remote.cancel("a"), true);
+      await s.remote.sendMany([data, "duplicate"].map((one) => ({ data: one, ...REUSED })));
+      await s.remote.send("duplicate", REUSED);
+      t.match(await s.get(), { state: "waiting", data });
+    }
+    await s.remote.remove("a");
+    await s.remote.send("last", REUSED);
+    const request = { queue: s.name, limit: 5, leaseMs: HOUR_MS, isRenewed: false, allowsSuspects: true };
+    t.same((await jobsIn(s.other).store.claimer.claim(request)).jobs, []);
+    mayEnd.resolve();
+    await draining;
+    t.same(ran, ["first", "last"]);
+  },
+
+  async "remove frees the id of a job unless it has succeeded"(t, s) {
+    const ids = ["done", "failed", "cancelled", "waiting"];
+    const sendAll = () =>
+      s.queue.sendMany(ids.map((id) => ({ id, data: null, delayMs: id === "waiting" ? HOUR_MS : 0 })));
+    await sendAll();
+    for (const removeAll of [() => Promise.all(ids.map((id) => s.remote.remove(id))), () => s.remote.removeAll()]) {
+      await s.queue.drain((job) => job.id === "done" || (job.id === "failed" ? job.fail("no") : job.cancel("no")));
+      await removeAll();
+      await sendAll();
+      t.same((await s.queue.list()).map(({ id }) => id).sort(), ["cancelled", "failed", "waiting"]);
+    }
+  },
+
+  async "an event from a transaction reaches only the job that had the id"(t, s) {
+    const approve = (id: string) => s.other.transaction((t) => t.notify(s.name, id, "approved"));
+    for (const id of ["cancelled", "removed"]) await s.queue.send(10, { ...REUSED, id });
+    await s.app.transaction((t) => {
+      t.notify(s.name, "together", "approved");
+      t.send(s.name, 10, { ...REUSED, id: "together" });
+    });
+    for (const id of ["cancelled", "removed", "early"]) await approve(id);
+    // The jobs with one id are told apart by the millisecond of their sends.
+    await sleep(5);
+    for (const id of ["cancelled", "together"]) await s.queue.cancel(id);
+    await s.queue.remove("removed");
+    for (const id of ["cancelled", "removed", "together", "early"]) await s.queue.send(9000, { ...REUSED, id });
+    t.same(await s.queue.drain((job) => job.waitFor("approved")), { done: 1, failed: 0 });
+    t.match(await s.get("early"), { state: "done" });
+  },
+
+  async "a step can return an instance that keeps functions in private fields"(t, s) {
+    class Result {
+      readonly rows = [{ id: 1 }];
+      readonly _id = 7;
+      readonly _types = { parse: Number };
+    }
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain((job) => job.step("insert", () => new Result()), SKIP);
+    t.same((await s.get()).result, { rows: [{ id: 1 }], _id: 7 });
+  },
+};
