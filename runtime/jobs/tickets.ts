@@ -8,6 +8,7 @@ import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
+import { SharedRuns } from "../async/shared-runs.js";
 import { Bell } from "../async/wake-up.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
@@ -80,10 +81,19 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
   }
 }
 
-/** Also does the work of a worker's other loops, because the queue may have no other worker. */
-async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<Omit<Claim, "isWithheld">> {
-  const { store, sagas, internal, keys, meter } = served;
-  const { queue, onFailure } = request;
+/** By queue and `onFailure`. The requests of a burst share these runs. */
+const maintenance = new WeakMap<Jobs, Map<string, SharedRuns<number>>>();
+
+/** Does the work of a worker's other loops, because the queue may have no other worker. Resolves with when that is due again. */
+function maintain(jobs: Jobs, { queue, onFailure }: Request): Promise<number> {
+  const name = `${queue}${SEPARATOR}${onFailure ?? ""}`;
+  const all = maintenance.get(jobs) ?? new Map<string, SharedRuns<number>>();
+  const runs = all.get(name) ?? new SharedRuns(() => rescueAndFire(jobs, queue, onFailure));
+  maintenance.set(jobs, all.set(name, runs));
+  return runs.run();
+}
+
+async function rescueAndFire({ store, sagas, keys, meter }: Jobs, queue: string, onFailure?: string): Promise<number> {
   const [expired, scheduleMs] = await Promise.all([
     store.leases.expired(queue, () => false),
     new ScheduleTimer(keys, queue).fire(),
@@ -93,6 +103,13 @@ async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<
     const recorded = await sagas.finish(crashes);
     meter.of(queue).expiredLeases += recorded.filter(Boolean).length;
   }
+  return Math.min(expired.nextMs, scheduleMs);
+}
+
+async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<Omit<Claim, "isWithheld">> {
+  const { store, sagas, internal, meter } = served;
+  const { queue } = request;
+  const maintenanceMs = await maintain(served, request);
   if (gone.aborted) return { jobs: [], nextMs: 0 };
   let claim = await claimJobs({ store, internal }, request);
   // A backlog is being sorted by priority. A caller that does not wait would take an empty answer for an empty queue.
@@ -102,7 +119,7 @@ async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<
   if (jobs.length < claim.jobs.length && jobs.length === 0) return poll(served, request, gone);
   if (jobs.length === 0) await sagas.teardowns.scan();
   for (const job of jobs) meter.of(queue).noteClaim(job);
-  if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
+  if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, maintenanceMs) };
   // Nobody would receive these tickets, and the jobs would wait for their leases to expire.
   if (jobs.length > 0) await sagas.finish(jobs.map((job) => releaseOf(job, 0)));
   return { jobs: [], nextMs: 0 };

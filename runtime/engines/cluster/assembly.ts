@@ -1,6 +1,6 @@
 /** Assembles an embedded cluster: its parts, how they know each other, and in which order they begin and end. */
 
-import type { NodeId } from "../../../actors/transaction.js";
+import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
 import { isFull } from "../../../storage/lmdb/space.js";
 import type { Shape } from "../../api/cluster/shape.js";
@@ -204,16 +204,16 @@ export class Assembly {
 
   #commitsOf(): Commits {
     const hotKeys = HotKeys.of(this.turns);
-    return new Commits({ router: this.router, hotKeys, claims: this.#claims, clusterFacts: () => this.#facts() });
+    return new Commits({ router: this.router, hotKeys, claims: this.#claims, clusterFacts: (txn) => this.#facts(txn) });
   }
 
-  #facts(): ClusterFacts {
+  #facts(txn: TxnId): ClusterFacts {
     const { shape, distance, options } = this.#parts;
     return {
       replicas: shape.replicas.length,
       hasDecisionLog: shape.register === true,
       isStepped: this.stepping.isOn || this.faults.isArmed,
-      isObserved: !this.faults.none || this.tracing.isOn || isTraced(),
+      isObserved: !this.faults.none || this.tracing.isSampled(txn) || isTraced(),
       areReplicasReady: distance === undefined && shape.replicas.every((node) => this.router.isReady(node)),
       retainsOutcomes: (options.settings?.retainedOutcomes ?? REMEMBERED_LEAST) >= REMEMBERED_LEAST,
     };
@@ -244,6 +244,7 @@ export class Assembly {
       heading: () => headingOf(shape, settings),
       always: trace,
       whole: journal,
+      unfinished: () => this.runner.admission.size,
       listen: (filter) => this.supervisor.listen(filter),
       records: (node, txn) => this.inspection.records(node, txn),
     });

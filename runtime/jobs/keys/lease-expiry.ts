@@ -11,6 +11,8 @@ import { isClaimedByEarlierRelease, type LeasedJob, leasedJob } from "./rows.js"
 
 const POLL_MS = 2000;
 const IDLE_POLL_MS = 30_000;
+/** Each request for tickets asks for expired leases. Beyond this many leases, a poll that finds none counts for a millisecond per lease. */
+const MANY_LEASES = 200;
 
 /** The last heartbeat that was seen for a lease, and how long there has been no other. */
 type Observation = { heartbeat: string | undefined; silentMs: number };
@@ -25,6 +27,7 @@ export class LeaseMonitor {
   #hasClaims = false;
   #pollsSoon = false;
   #hasPaused = false;
+  #restsUntil = 0;
 
   constructor(keys: KeyAccess, heartbeats: Heartbeats, queue: string) {
     this.#keys = keys;
@@ -45,6 +48,8 @@ export class LeaseMonitor {
 
   /** `isWatching` is set for a worker, which polls all the time. After an outage it gives the others time for a heartbeat. */
   async expired(isHeld: (job: ClaimedJob) => boolean, isWatching: boolean): Promise<Expired> {
+    const restMs = this.#restsUntil - performance.now();
+    if (restMs > 0 && !this.#hasPaused) return { jobs: [], nextMs: Math.ceil(restMs) };
     const hadClaims = this.#hasClaims;
     this.#hasClaims = false;
     this.#pollsSoon = true;
@@ -71,6 +76,7 @@ export class LeaseMonitor {
       nextMs = Math.min(nextMs, job.leaseMs - silentMs);
       return false;
     });
+    this.#restsUntil = running.length > MANY_LEASES && jobs.length === 0 ? now + Math.min(nextMs, running.length) : 0;
     this.#pollsSoon = hadClaims || this.#hasClaims || running.length > 0;
     return { jobs, nextMs: this.#pollsSoon ? Math.ceil(nextMs) : IDLE_POLL_MS };
   }

@@ -17,7 +17,7 @@ export type CommitsOptions = {
   router: Router;
   hotKeys: HotKeys;
   claims: Client["claims"];
-  clusterFacts(): ClusterFacts;
+  clusterFacts(txn: Write["txn"]): ClusterFacts;
 };
 
 export class Commits implements RouterListener {

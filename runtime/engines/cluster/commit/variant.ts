@@ -23,7 +23,7 @@ export type ClusterFacts = {
   hasDecisionLog: boolean;
   /** A person steps through transactions, or has set a crash point. */
   isStepped: boolean;
-  /** Transactions are traced, or a fault is injected. */
+  /** This transaction is traced, or a fault is injected. */
   isObserved: boolean;
   /** Every replica runs on this machine, is up and answers. */
   areReplicasReady: boolean;

@@ -16,6 +16,8 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import { SingleFlight } from "../../../async/single-flight.js";
 import { Waiters } from "../../../async/wake-up.js";
+import { refuse } from "../../../encoding/results.js";
+import { Admission } from "../routing/admission.js";
 import type { FollowQuestion, Reads } from "../routing/reads.js";
 import type { Members } from "../routing/router.js";
 
@@ -23,11 +25,15 @@ const PATIENCE_MS = 5000;
 const PAUSE_MS = 50;
 /** Without a question for so long, the stream ends. */
 const IDLE_MS = 10_000;
+/** Watchers that are behind make a replica read its stored changes. One that takes longer is waiting for a change, and needs no slot. */
+const CATCH_UP_SLOTS = 32;
+const CATCH_UP_MS = 250;
 
 export class ChangeStream {
   readonly #source: Source;
   #ring: RecentChanges | undefined;
   readonly #starting = new SingleFlight();
+  readonly #catchingUp = new Admission(CATCH_UP_SLOTS, CATCH_UP_MS);
   #askedAt = 0;
   /** Questions that wait for the next change. */
   #waiting = new Waiters();
@@ -51,13 +57,14 @@ export class ChangeStream {
     if (this.#closed) throw new AyesError("closed");
     const { since, replica, prefix = "", limit, deadlineMs } = question;
     // The memory has no hidden keys.
-    if (replica !== undefined || typeof since !== "number" || isHiddenKey(prefix)) return this.#source(question);
+    if (replica !== undefined || since === undefined || isHiddenKey(prefix)) return this.#source(question);
+    if (since === "begin") return this.#catchUp(question);
     const until = performance.now() + deadlineMs;
     for (let position: Position = since; ; ) {
       const ring = await this.#running();
       const rest = until - performance.now();
       if (!ring.covers(position)) {
-        return this.#source({ ...question, since: position, deadlineMs: Math.max(1, Math.ceil(rest)) });
+        return this.#catchUp({ ...question, since: position, deadlineMs: Math.max(1, Math.ceil(rest)) });
       }
       const stretch = ring.after(position, prefix, limit);
       if (stretch.changes.length > 0 || rest <= 0) return stretch;
@@ -69,8 +76,19 @@ export class ChangeStream {
   /** Ends the stream. Questions that wait reject with `closed`. */
   close(): void {
     this.#closed = true;
+    this.#catchingUp.close();
     this.#ring = undefined;
     this.#waiting.wakeAll();
+  }
+
+  #catchUp(question: Question): Promise<ChangeBatch> {
+    const refusal = () =>
+      this.#closed ? new AyesError("closed") : new AyesError("overloaded", "too many watchers are catching up");
+    return this.#catchingUp.run(question.deadlineMs, {
+      send: (deadlineMs) => this.#source({ ...question, deadlineMs }),
+      refuse: () => refuse(refusal()),
+      isServed: () => true,
+    });
   }
 
   /** The memory of the running stream. A new stream begins where a replica stands. */

@@ -3,7 +3,7 @@
  * a request that is too late is still prepared, aborted and asked about, and that work makes the following requests late too.
  *
  * A request can also wait for a lock, a person or a node that is down, and must not keep others out meanwhile. So it loses its slot when
- * a later request has been served, or after `SLOT_MS`.
+ * a later request has been served, or after a fixed time.
  */
 
 import type { Millis, TxnId } from "../../../../actors/transaction.js";
@@ -31,6 +31,7 @@ type Waiting = { deadlineMs: Millis; until: Millis; resolve(slot: Slot | undefin
 
 export class Admission {
   readonly #slots: number;
+  readonly #slotMs: Millis;
   /** When each request that has a slot was admitted, by its number, oldest first. */
   readonly #admitted = new Map<number, Millis>();
   #waiting: Waiting[] = [];
@@ -41,8 +42,14 @@ export class Admission {
   #latencyMs = 0;
   #sweeper: NodeJS.Timeout | undefined;
 
-  constructor(slots: number) {
+  constructor(slots: number, slotMs: Millis = SLOT_MS) {
+    this.#slotMs = slotMs;
     this.#slots = slots;
+  }
+
+  /** The requests that wait or are in progress. */
+  get size(): number {
+    return this.#waiting.length + this.#inProgress;
   }
 
   /** Sends requests in their order, and synchronously while there is room. */
@@ -66,7 +73,7 @@ export class Admission {
   }
 
   #enter(deadlineMs: Millis): Slot | undefined | Promise<Slot | undefined> {
-    if (this.#waiting.length + this.#inProgress >= MAX_REQUESTS) return undefined;
+    if (this.size >= MAX_REQUESTS) return undefined;
     if (this.#waiting.length === 0 && this.#admitted.size < this.#slots) return this.#admit(deadlineMs);
     this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS);
     return new Promise((resolve) => this.#waiting.push({ deadlineMs, until: performance.now() + deadlineMs, resolve }));
@@ -119,7 +126,7 @@ export class Admission {
 
   #sweep(): void {
     const now = performance.now();
-    this.#freeSlots((_, admittedAt) => now - admittedAt >= SLOT_MS);
+    this.#freeSlots((_, admittedAt) => now - admittedAt >= this.#slotMs);
     for (const waiting of this.#waiting) if (this.#isTooLate(waiting, now)) waiting.resolve(undefined);
     this.#waiting = this.#waiting.filter((waiting) => !this.#isTooLate(waiting, now));
     this.#admitNext();

@@ -16,6 +16,8 @@ export type TracerOptions = TraceBookOptions & {
   /** Receives a recording from the beginning. */
   record: ((entry: RecordingEntry) => void) | undefined;
   heading(): Heading;
+  /** The number of transactions that have no result yet. */
+  unfinished(): number;
   listen(filter: TraceFilter | undefined): void;
 };
 
@@ -87,7 +89,11 @@ export class Tracer implements Tracing {
 
   /** Takes what a program tells of a store, if its transaction is traced. */
   hearOfStore(txn: TxnId, line: JournalLine): void {
-    if (this.isOn && isAmong(txn, this.#share)) this.#show(this.#book.keep(txn, line));
+    if (this.isSampled(txn)) this.#show(this.#book.keep(txn, line));
+  }
+
+  isSampled(txn: TxnId): boolean {
+    return this.isOn && isAmong(txn, this.#share);
   }
 
   /** Whether any transaction is traced. */
@@ -166,8 +172,8 @@ export class Tracer implements Tracing {
     const isBacklog = this.#reported.size > BACKLOG && this.#share > 0;
     const count = Math.max(this.#begun, isBacklog ? this.#reported.size / this.#share : 0);
     const rate = (count * 1000) / Math.max(MIN_PACE_MS, now - this.#pacedAt);
-    // The rate falls slowly: after a short rest, the next burst would be traced as a whole.
-    this.#rate = Math.max(rate, this.#rate / 2);
+    // The rate falls slowly, and not before a burst has ended: otherwise its rest, or the next burst, would be traced as a whole.
+    this.#rate = Math.max(rate, this.#options.unfinished() > BURST ? this.#rate : this.#rate / 2);
     [this.#begun, this.#pacedAt] = [0, now];
     this.#reported.clear();
     this.#adjust();

@@ -116,6 +116,24 @@ t.test(
   },
 );
 
+t.test("a burst of polls for expired leases does not read all leases each time", async (t) => {
+  const { s, engine } = await inCluster(t);
+  await s.write(numbers(1000).map((number) => s.sending(number)));
+  for (const _ of numbers(10)) await s.claim({ limit: 100, isRenewed: false });
+  const snapshot = engine.snapshot.bind(engine);
+  let scans = 0;
+  engine.snapshot = (...args) => {
+    scans += args[0].scans?.length ?? 0;
+    return snapshot(...args);
+  };
+  const polls = await Promise.all(numbers(200).map(() => s.store.expired(s.queue, () => false)));
+  t.same(
+    polls.flatMap(({ jobs }) => jobs),
+    [],
+  );
+  t.ok(scans < 50, `${scans} scans for 200 polls`);
+});
+
 t.test("a worker that has read ahead notices a job with a priority, and a cancellation", async (t) => {
   const { s } = await inCluster(t);
   const heard = { ready: 0, cancelled: 0 };

@@ -8,7 +8,7 @@ import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js
 import { partOf, splitByTransaction } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
 import { t } from "../../../../tap.js";
 
-const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [] };
+const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [], unfinished: () => 0 };
 
 function lineWith(inputs: Event[], messages: JournalLine["messages"] = []): JournalLine {
   return { node: "c1", epoch: 1, turn: 1, at: 1, inputs, records: [], keys: [], messages, flushed: true };
@@ -64,6 +64,17 @@ t.test("tracing stops when the nodes report on a backlog, although no transactio
     tracer.hear(lineWith(Array.from({ length: 500 }, (_, n) => ack(`t${turn}-${n}`))));
   t.equal(tracer.isOn, false);
   t.ok((await tracer.traces({ limit: 5000 })).length <= 2000);
+});
+
+t.test("an observer does not make a burst of additions commit one by one", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 2, trace: true });
+  t.teardown(() => cluster.close());
+  cluster.tracing.observe(() => undefined);
+  const add = () => cluster.transact([{ op: "add", key: "sum", delta: 1 }], { deadlineMs: 120_000 });
+  await Promise.all(Array.from({ length: 500 }, add));
+  t.equal((await cluster.get("sum")).value, 500);
+  const flushes = (await cluster.status()).nodes.at(-1)?.details?.flushes ?? Number.NaN;
+  t.ok(flushes < 500, `${flushes} flushes for 500 additions`);
 });
 
 t.test("the share falls before a burst is sent to the nodes", async (t) => {

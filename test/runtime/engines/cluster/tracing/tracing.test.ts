@@ -138,6 +138,7 @@ t.test("under load only a share is shown, and none without an observer", async (
     folder: undefined,
     nodes: () => ["c1"],
     always: true,
+    unfinished: () => 0,
     whole: undefined,
     record: undefined,
     heading: () => t.fail("nobody records") as never,

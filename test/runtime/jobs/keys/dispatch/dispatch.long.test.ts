@@ -11,6 +11,7 @@ import type { Call } from "../../../../../runtime/engines/remote/wire-format.js"
 import type { ClaimRequest, QueueListener } from "../../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../../runtime/jobs/jobs.js";
 import type { SentClaim } from "../../../../../runtime/jobs/keys/dispatch/calls.js";
+import { takeTickets } from "../../../../../runtime/jobs/tickets.js";
 import { encodeFrame, FrameReader } from "../../../../../runtime/network/frames.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { numbers } from "../../../../contract/jobs/scene.js";
@@ -105,6 +106,23 @@ t.test("one commit serves the claims of several workers, and each gets its own l
   t.equal(new Set(jobs.map(({ lease }) => lease)).size, 10);
   const commits = new Set(jobs.map((job) => Reflect.get(job, "version"))).size;
   t.ok(commits <= 2, `${commits} commits`);
+});
+
+t.test("a burst of requests for tickets shares its claims and its polls for expired leases", async (t) => {
+  await cluster.queue("tickets").sendMany(numbers(300).map((data) => ({ data })));
+  const { leases } = jobsIn(cluster).store;
+  const expired = leases.expired.bind(leases);
+  let polls = 0;
+  leases.expired = (queue, isHeld) => {
+    if (queue === "tickets") polls += 1;
+    return expired(queue, isHeld);
+  };
+  const before = (await cluster.status()).traffic.committed;
+  const take = () => takeTickets(cluster, { queue: "tickets" }, new AbortController().signal);
+  const tickets = (await Promise.all(numbers(300).map(take))).flat();
+  t.equal(new Set(tickets.map(({ id }) => id)).size, 300);
+  t.equal(polls, 5);
+  t.ok((await cluster.status()).traffic.committed - before < 30);
 });
 
 t.test("a backlog reaches all idle workers", async (t) => {
