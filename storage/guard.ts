@@ -37,8 +37,8 @@ export type Progress = Identity & {
   placed: number;
   /** The frames that the environment holds. Absent when the journal is over: the store was closed in order. */
   journal?: JournalPlace | undefined;
-  /** Whether every expiry is in the row of its value. Otherwise the next start migrates the store. */
-  hasInlineExpiries?: true | undefined;
+  /** Whether every expiry is in the row of its value. False during the migration, and absent before it. */
+  hasInlineExpiries?: boolean | undefined;
 };
 
 const UNREACHED: Reach = { clock: 0, begin: 0 };

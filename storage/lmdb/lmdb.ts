@@ -143,7 +143,7 @@ class LmdbStorage implements Storage {
     while (!this.#progress.hasInlineExpiries) {
       this.#transact(() => {
         this.#fence.check();
-        this.#advance(migration.step() ? { hasInlineExpiries: true } : {});
+        this.#advance({ hasInlineExpiries: migration.step() });
       });
     }
   }

@@ -21,6 +21,8 @@ export type Examination = {
   promised: Key[];
   /** The number of the last view, and the members of it that had not failed; only for a replica of an up-set. */
   upSet?: { number: number; up: NodeId[] };
+  /** As in the store's `Progress`. */
+  hasInlineExpiries?: boolean | undefined;
 };
 
 const FORGOTTEN = Buffer.from(FORGOTTEN_ROWS);
@@ -61,7 +63,8 @@ export function* examine(snapshot: Snapshot): Generator<number, Examination> {
     if (rows % STRIDE === 0) yield rows;
   }
   const upSet = view && { number: view.number, up: upSetOf(view, log.survived) };
-  return { keys, records, damages, digest, promised: log.promised, ...(upSet && { upSet }) };
+  const { hasInlineExpiries } = snapshot.progress;
+  return { keys, records, damages, digest, promised: log.promised, hasInlineExpiries, ...(upSet && { upSet }) };
 }
 
 /** Finds the keys that are still promised at the end of a log, and the members that had not failed by then. */

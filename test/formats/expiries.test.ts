@@ -6,6 +6,8 @@ import { expiryIn, isExpiry } from "../../actors/data/expiry.js";
 import { type Cluster, open } from "../../runtime/client.js";
 import { readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { verifyFolder } from "../../runtime/engines/cluster/maintenance/verify.js";
+import type { Progress } from "../../storage/guard.js";
 import { openEnvironment, transact } from "../../storage/lmdb/environment.js";
 import { ExpiryMigration } from "../../storage/lmdb/expiry-migration.js";
 import { exportOf, setDate } from "../runtime/engines/cluster/expiry/dates.js";
@@ -52,18 +54,27 @@ async function expectExpiries(t: Test, cluster: Cluster, expected: Expiries): Pr
   }
 }
 
+/** Leaves the folder as a kill does after the first step of n1's migration. */
+async function interrupt(t: Test, data: string): Promise<void> {
+  const folder = join(data, "nodes", "n1");
+  const tables = openEnvironment(folder, "write");
+  transact(tables, () => {
+    const hasInlineExpiries = new ExpiryMigration(folder, tables).step();
+    t.equal(hasInlineExpiries, false);
+    tables.root.putSync("progress", { ...(tables.root.get("progress") as Progress), hasInlineExpiries });
+  });
+  await tables.root.close();
+  const verification = await verifyFolder(data, { what: "verify", done: 0, of: 0 });
+  t.match(verification, { whole: true, differences: [] }, "replicas do not differ because of the migration");
+}
+
 for (const isInterrupted of [false, true]) {
   t.test(
     `a folder with a transaction that one replica has missed${isInterrupted ? ", after half a migration" : ""}`,
     async (t) => {
       const data = temporaryFolder(t);
       unpack(join(FORMATS, "0.2.0", "expiries.json.gz"), data);
-      if (isInterrupted) {
-        const folder = join(data, "nodes", "n1");
-        const tables = openEnvironment(folder, "write");
-        transact(tables, () => t.equal(new ExpiryMigration(folder, tables).step(), false));
-        await tables.root.close();
-      }
+      if (isInterrupted) await interrupt(t, data);
       await using cluster = await open({ data, chaos: true });
       t.equal((await cluster.get("k/late", { replica: "n2", deadlineMs: 60_000 })).value, 1);
       t.match(readFileSync(join(data, "nodes", "n2", "node.json"), "utf8"), /"format":4/, "0.2.0 refuses the folder");

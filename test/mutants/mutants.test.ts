@@ -21,6 +21,7 @@ const QUICK = [
   "a range that was read is not locked",
   "expiry by the local clock alone: a participant says when",
   "a write leaves the old row in the index of expiries",
+  "a late extension brings back a key that was found expired",
   "files: metadata before content",
   "files: what is promised is collected",
 ];

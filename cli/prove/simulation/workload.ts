@@ -246,34 +246,43 @@ export function drawExpirers(random: Random, setting: Setting, clients: Clients)
       requests: drawRequests(random, setting, address, spanMs),
     };
   });
-  const visitors = names("visitor-", 3).map((address) => {
-    return { address, patienceMs: random.pick([30, 300]), requests: drawVisits(random, setting, address, spanMs) };
-  });
-  return [...expirers, ...visitors];
+  return [...expirers, ...drawVisitors(random, setting, spanMs)];
 }
 
 const SESSION = "session";
-const SESSION_LIFETIMES_MS = [5, 20, 60];
+const VISITS = 16;
 
-/** Starts, extends, adds to and reads one short-lived key, so that it often expires while a transaction is under way. */
-function drawVisits(random: Random, setting: Setting, address: string, spanMs: Millis): Request[] {
-  const count = random.whole(8, 16);
-  return names(`${address}.`, count).map((txn, index): Request => {
-    const afterMs = random.skewed(0, Math.floor((2 * spanMs) / count));
-    const replica = random.pick(setting.replicas);
-    if (random.chance(0.5)) return { kind: "read", afterMs, replica, keys: [SESSION], consistency: "linearizable" };
-    const put: Operation = { op: "put", key: SESSION, value: String(index), ttlMs: random.pick(SESSION_LIFETIMES_MS) };
-    const exists: Check = { key: SESSION, is: "exists" };
-    const deed = random.pick<Pick<Joinable, "operations" | "checks">>([
-      { operations: [put], checks: [] },
-      { operations: [put], checks: [] },
-      { operations: [put], checks: [exists] },
-      { operations: [put], checks: [exists] },
-      { operations: [put], checks: [{ key: SESSION, is: "absent" }] },
-      { operations: [{ op: "add", key: SESSION, delta: 1 }], checks: [] },
-    ]);
+/** One client starts and extends a short-lived session while two others read it, so it often expires during an extension. */
+function drawVisitors(random: Random, setting: Setting, spanMs: Millis): Clients {
+  const ttlMs = random.pick([3, 10, 30]);
+  const startMs = random.whole(0, Math.floor(spanMs));
+  const put: Operation = { op: "put", key: SESSION, value: "1", ttlMs };
+  const extensions: Pick<Joinable, "operations" | "checks">[] = [
+    { operations: [put], checks: [{ key: SESSION, is: "exists" }] },
+    { operations: [put], checks: [{ key: SESSION, is: "absent" }] },
+    { operations: [{ op: "add", key: SESSION, delta: 1 }], checks: [] },
+  ];
+  const writes = names("visit.", VISITS).map((txn, index): Request => {
+    const deed = index % 2 === 0 ? { operations: [put], checks: [] } : random.pick(extensions);
+    const afterMs = index === 0 ? startMs : (index % 2) * random.skewed(0, ttlMs);
     return { kind: "transact", afterMs, txn, ...led(random, setting, true), ...deed, insists: "asks" };
   });
+  const reads = (): Request[] =>
+    Array.from({ length: 2 * VISITS }, (_, index) => {
+      const afterMs = index === 0 ? startMs : random.skewed(0, ttlMs / 3);
+      return {
+        kind: "read",
+        afterMs,
+        replica: random.pick(setting.replicas),
+        keys: [SESSION],
+        consistency: "linearizable",
+      };
+    });
+  return [writes, reads(), reads()].map((requests, index) => ({
+    address: `visitor-${index + 1}`,
+    patienceMs: 300,
+    requests,
+  }));
 }
 
 function drawRequests(random: Random, setting: Setting, address: string, spanMs: Millis): Request[] {

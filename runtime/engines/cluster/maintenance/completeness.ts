@@ -32,6 +32,12 @@ export function behindIn(replicas: readonly Looked[], { founders, running, servi
   return new Map(behind.map(({ node }) => [node, howFor(node)]));
 }
 
+/** Returns the replicas that an interrupted migration has not reached or finished. Their rows differ from migrated rows. */
+export function unmigratedIn(replicas: readonly Looked[]): NodeId[] {
+  if (replicas.every(({ found }) => found?.hasInlineExpiries === undefined)) return [];
+  return replicas.flatMap(({ node, found }) => (found?.damages.length === 0 && !found.hasInlineExpiries ? [node] : []));
+}
+
 /** Ignores a damaged log: it may lack the last change of the up-set. */
 function reportOf({ node, found }: Looked): MemberReport[] {
   if (!found || found.damages.some(({ code }) => code === "corrupt-log")) return [];

@@ -23,7 +23,7 @@ import {
   adviceForOdd,
 } from "../status/advice.js";
 import { readRules } from "../validators/validators.js";
-import { behindIn, type UpSet } from "./completeness.js";
+import { behindIn, type UpSet, unmigratedIn } from "./completeness.js";
 import { withLockedFolder } from "./folder-checks.js";
 
 /** A store to look at. `isAway`: it is on another machine. */
@@ -71,6 +71,8 @@ export async function verify(stores: readonly Store[], parts: VerifyParts): Prom
     await Promise.all(seen.map((one) => attempt(one, () => examine(one, parts.task))));
     const replicas = seen.filter(({ role }) => role === "replica");
     const behind = parts.upSet ? behindIn(replicas, parts.upSet) : new Map<NodeId, string>();
+    for (const node of unmigratedIn(replicas))
+      behind.set(node, "it will finish the upgrade of its storage when it starts");
     const complete = replicas.flatMap(({ node, examiner, found }) =>
       found?.damages.length === 0 && !behind.has(node) ? [{ node, examiner, found }] : [],
     );
