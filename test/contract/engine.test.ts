@@ -2,12 +2,13 @@
 
 import { open } from "../../runtime/client.js";
 import { openCluster } from "../../runtime/engines/cluster/open.js";
-import type { Capabilities, Engine } from "../../runtime/engines/engine.js";
+import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
 import { connectRemote } from "../../runtime/engines/remote/engine.js";
 import { openSqlEngine } from "../../runtime/engines/sql/engine.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
+import { exportOf } from "../runtime/engines/cluster/expiry/dates.js";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { contains, type Test, t } from "../tap.js";
@@ -113,6 +114,23 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     await new EngineStore(engine).transaction((t) => t.put("e", 1), { id: "function 1" });
     for (const id of ["request 1", "function 1"]) t.match(await engine.outcome(id), { outcome: "committed", txn: id });
     t.match((await engine.outcome("never sent")).outcome, /^(expired|not-found)$/);
+  },
+
+  "a key has the expiry of its last write, also in an export": async (t, engine) => {
+    const [soon, later] = [Date.now() + 3_600_000, Date.now() + 7_200_000];
+    const until = (key: string, expiresAt: number) => ({ ...put(key, 1), expiresAt });
+    await engine.transact([until("x/1", later), ...["x/2", "x/3", "x/4", "x/5"].map((key) => until(key, soon))]);
+    await engine.transact([until("x/1", soon), until("x/2", later), put("x/3", 2), { op: "add", key: "x/4", delta: 1 }]);
+    await engine.transact([until("x/5", 1), until("x/6", 1)]);
+    await engine.transact([{ op: "add", key: "x/6", delta: 5 }]);
+    t.strictSame(await valuesOf(engine, "x/4", "x/5", "x/6"), [2, undefined, 5]);
+    const { export: exporter } = engine.capabilities;
+    const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.backup());
+    for await (const { key, expiresAt } of exporter?.entries() ?? []) Object.assign(expiries, { [String(key)]: expiresAt });
+    t.strictSame(
+      Object.fromEntries(Object.entries(expiries).filter(([key]) => key.startsWith("x/"))),
+      { "x/1": soon, "x/2": later, "x/3": undefined, "x/4": undefined, "x/6": undefined },
+    );
   },
 
   "bad input rejects, and writes nothing": async (t, engine) => {
