@@ -120,17 +120,26 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     const [soon, later] = [Date.now() + 3_600_000, Date.now() + 7_200_000];
     const until = (key: string, expiresAt: number) => ({ ...put(key, 1), expiresAt });
     await engine.transact([until("x/1", later), ...["x/2", "x/3", "x/4", "x/5"].map((key) => until(key, soon))]);
-    await engine.transact([until("x/1", soon), until("x/2", later), put("x/3", 2), { op: "add", key: "x/4", delta: 1 }]);
+    await engine.transact([
+      until("x/1", soon),
+      until("x/2", later),
+      put("x/3", 2),
+      { op: "add", key: "x/4", delta: 1 },
+    ]);
     await engine.transact([until("x/5", 1), until("x/6", 1)]);
     await engine.transact([{ op: "add", key: "x/6", delta: 5 }]);
     t.strictSame(await valuesOf(engine, "x/4", "x/5", "x/6"), [2, undefined, 5]);
     const { export: exporter } = engine.capabilities;
-    const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.backup());
-    for await (const { key, expiresAt } of exporter?.entries() ?? []) Object.assign(expiries, { [String(key)]: expiresAt });
-    t.strictSame(
-      Object.fromEntries(Object.entries(expiries).filter(([key]) => key.startsWith("x/"))),
-      { "x/1": soon, "x/2": later, "x/3": undefined, "x/4": undefined, "x/6": undefined },
-    );
+    const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.keeping.backup());
+    for await (const { key, expiresAt } of exporter?.entries() ?? [])
+      Object.assign(expiries, { [String(key)]: expiresAt });
+    t.strictSame(Object.fromEntries(Object.entries(expiries).filter(([key]) => key.startsWith("x/"))), {
+      "x/1": soon,
+      "x/2": later,
+      "x/3": undefined,
+      "x/4": undefined,
+      "x/6": undefined,
+    });
   },
 
   "bad input rejects, and writes nothing": async (t, engine) => {

@@ -152,6 +152,19 @@ t.test("in three-phase commit the participants end without their coordinator wha
   await settled(t, 5);
 });
 
+t.test("participants hide an expired key while their coordinator is down", async (t) => {
+  const put = await ask(COORDINATOR, (cluster) => cluster.put("session", 1, { ttlMs: 2000, deadlineMs: 60_000 }));
+  t.equal(put.outcome, "committed");
+  await settled(t, 5);
+  await kill("A");
+  for (const id of IDS) {
+    await ask(`https://${places[id]}`, async (cluster) => {
+      await until(`${id} hides the key`, async () => (await cluster.get("session")).value === undefined);
+      t.same([await cluster.count("session"), await cluster.keys("session")], [0, []], id);
+    });
+  }
+});
+
 t.test("who has no certificate of the authority, or that of another machine, is refused in words", async (t) => {
   const status = await runAyes(folder, ["status", "--url", `https://${places.B}`, "--ca", "certs/B/ca.pem"]);
   t.match(status, { code: 2, err: /did not present a certificate from the cluster's certificate authority/ });
