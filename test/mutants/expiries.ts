@@ -46,6 +46,13 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     patches: [{ file: "actors/membership/state-transfer.js", find: " && stored.expiresAt === undefined;", put: ";" }],
   },
   {
+    name: "removals displace the outcomes of clients",
+    test: "test/runtime/engines/cluster/expiry/outages.test.js",
+    patches: [
+      { file: "actors/ledger.js", find: "this.#finished.size - this.#removals.size", put: "this.#finished.size" },
+    ],
+  },
+  {
     name: "a read waits for a removal",
     test: GOLDEN,
     patches: [{ file: READERS, find: "lookAt(live, read, locks, isRemoved)", put: "lookAt(live, read, locks)" }],
