@@ -33,6 +33,11 @@ export type Head = {
   repair?: Repair | undefined;
   /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
   parked?: "cancelled" | "resent" | undefined;
+  /**
+   * All compensations are for children that may not have started. If none has, the saga is `open` again after its teardown, and until then
+   * it only looks `compensating`. `keepMs` is that of a cancellation.
+   */
+  tentative?: { keepMs?: number | undefined } | undefined;
   /** An operator has asked to run the job now, so its next attempt does not wait for the backoffs of its steps. */
   skipsBackoff?: true | undefined;
 };
@@ -46,14 +51,16 @@ export type Teardown = JobName & {
   sentAt: number;
   /** Which children are still to be cancelled: `all`, or the `active` ones that wait or run. While it is set, no descendant may run. */
   stops?: "active" | "all" | undefined;
-  /** What follows: the saga stays `open` for a retry, its compensation begins, or its keys expire because it has succeeded. */
-  outcome: "open" | "undo" | "expire";
+  /** What follows: the saga stays `open` for a retry, its compensation begins, or its keys expire after a success. See also `Head`. */
+  outcome: "open" | "undo" | "expire" | "tentative";
 };
 
 /** What the row of a step knows about its child. The child's own commits write it, so it outlasts the child's job and saga. */
 export type ChildState = {
   queue: string;
   parent: JobName;
+  /** The child was sent with a `deduplicateMs` of zero, which earlier releases do not do. */
+  reusesId?: true | undefined;
   /** When and how the child has last ended. The commit also sets `value` or `thrown`. A teardown cancels a child without them. */
   endedAt?: number | undefined;
   end?: "done" | "failed" | "cancelled" | undefined;
@@ -64,7 +71,7 @@ export type ChildState = {
   /** The sagas of the child that have ended without success. There are several if it was replaced or sent again. */
   runs?: string[] | undefined;
   isParked?: true | undefined;
-  /** Whether the child may start again from the beginning, because its latest saga is being undone and has passed no pivot. */
+  /** Whether the child may start again from the beginning, because its latest saga has been undone and has passed no pivot. */
   canRepeat?: boolean | undefined;
   /** The `sentAt` of the child's job whose own compensations have undone it. */
   undoneAt?: number | undefined;
@@ -136,6 +143,12 @@ export function teardownKey(run: string): string {
 /** Whether the child of this row is done. The row keeps an earlier failure that the handler has seen, for replays. */
 export function hasSucceeded({ child, thrown }: StepRow): boolean {
   return child?.endedAt !== undefined && (child.end === "done" || !thrown);
+}
+
+/** The rows whose compensations are held back, and have not been dropped by a pivot. */
+export function heldUndos(steps: readonly StepRow[]): StepRow[] {
+  const lastPivot = steps.findLastIndex(({ pivot }) => pivot);
+  return steps.filter(({ undo }, index) => index >= lastPivot && undo?.state === "held");
 }
 
 /** Whether a compensation of the saga may have to wait for something that this step has begun. */

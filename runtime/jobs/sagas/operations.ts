@@ -116,7 +116,10 @@ export class Operations {
   }
 
   async #prepareRetry<Job extends Sent>(jobs: readonly Job[]): Promise<Job[]> {
-    const heads = await this.#headsInQueue(jobs);
+    let heads = await this.#headsInQueue(jobs);
+    const undecided = heads.flatMap((head) => (head?.tentative ? head.run : []));
+    await eachOf(undecided, CONCURRENCY, (run) => this.#parts.teardowns.request(run));
+    if (undecided.length > 0) heads = await this.#headsInQueue(jobs);
     const unlisted = jobs.filter((_, index) => heads[index]?.state === "open" && !heads[index].repair);
     await this.#changeHeads(unlisted, (sagas, job) => sagas.listFailures(job));
     return this.retryable(jobs, heads);

@@ -10,7 +10,16 @@ import { inBatches, readAll } from "../key-requests.js";
 import { DEFAULT_POLICY } from "../policy.js";
 import type { JobSummary } from "../selection/summary.js";
 import { type Child, isUndoneWholly, locateChildren } from "./children.js";
-import { hasSucceeded, isUnsettled, readSteps, type StepRow, stepKey, type Teardown, teardownKey } from "./layout.js";
+import {
+  hasSucceeded,
+  heldUndos,
+  isUnsettled,
+  readSteps,
+  type StepRow,
+  stepKey,
+  type Teardown,
+  teardownKey,
+} from "./layout.js";
 import type { SagaTransitions } from "./transitions.js";
 
 const SAGAS_PER_COMMIT = 50;
@@ -20,6 +29,8 @@ const MAX_ROUNDS = 10;
 const { keepMs: KEEP_MS } = DEFAULT_POLICY;
 
 export type Transit = (sagas: SagaTransitions, t: StoreTransaction) => Promise<unknown>;
+/** The key of a row whose compensation is not needed, because its child has not started or has undone itself. */
+type Needless = { key: string; isCovered: true | undefined };
 type Parts = { keys: KeyAccess; store: JobStore; commit(work: Transit): Promise<void> };
 
 /** Resolves when the teardown has ended, or has to wait for a child. */
@@ -50,13 +61,15 @@ class Round {
   /** Resolves with whether another round can get further. */
   async run(): Promise<boolean> {
     const { run, stops, outcome } = this.#teardown;
-    const steps = (await readSteps(this.#parts.keys, run)).filter(isUnsettled);
+    const all = await readSteps(this.#parts.keys, run);
+    const steps = all.filter(isUnsettled);
     const children = await locateChildren(this.#parts, run, steps);
     const targets = children.filter((child) => this.#mustCancel(child));
     if (targets.length > 0) await this.#cancel(targets);
     else if (stops) await this.#endStopping(children);
     if (targets.length > 0 || stops) return true;
     const ending = outcome === "expire" ? new Set() : await this.#stillEnding(children);
+    if (outcome === "tentative") return ending.size === 0 && this.#decide(all, children);
     if (outcome === "undo") await this.#dropUndos(children.filter((child) => !ending.has(child)));
     if (ending.size > 0 || (outcome === "undo" && (await this.#hasEarlyUndos(steps)))) return false;
     await this.#commit((sagas) => sagas.endTeardown(this.#teardown));
@@ -76,7 +89,9 @@ class Round {
     if (hasSucceeded(row) || newest?.state === "done") return false;
     if (newest?.state === "failed") return stops === "all";
     if (newest && newest.state !== "cancelled") return stops !== undefined;
-    return head !== undefined && head.keepMs === undefined && (outcome !== "open" || !head.parked);
+    return (
+      head !== undefined && head.keepMs === undefined && (outcome === "undo" || outcome === "expire" || !head.parked)
+    );
   }
 
   /** A child that is not running cannot begin a saga, so most children need only the bulk change of their store. */
@@ -145,20 +160,35 @@ class Round {
     return (await readAll(this.#parts.keys, copies)).some(({ value }) => value !== undefined);
   }
 
+  /** A saga whose compensations are all for children that have not started has nothing to undo. */
+  async #decide(steps: readonly StepRow[], children: readonly Child[]): Promise<true> {
+    const { run } = this.#teardown;
+    const unstarted = new Set(
+      (await this.#needlessUndos(children)).flatMap(({ key, isCovered }) => (isCovered ? [] : key)),
+    );
+    const isNeeded = heldUndos(steps).some(({ order }) => !unstarted.has(stepKey({ run, order })));
+    await this.#commit((sagas) => sagas.decide(this.#teardown, isNeeded));
+    return true;
+  }
+
   /** The rows are read again, because a child can have written its last notes after the round had read its head. */
-  async #dropUndos(children: readonly Child[]): Promise<void> {
+  async #needlessUndos(children: readonly Child[]): Promise<Needless[]> {
     const { keys } = this.#parts;
     const held = children.filter(({ row, newest }) => row.undo?.state === "held" && newest?.state !== "done");
     const keyOf = ({ row: { order } }: Child): string => stepKey({ run: this.#teardown.run, order });
     const rows = await readAll(keys, held.map(keyOf));
-    const dropped: { key: string; isCovered: true | undefined }[] = [];
+    const dropped: Needless[] = [];
     for (const [index, found] of held.entries()) {
       const child = { ...found, row: (rows[index]?.value ?? found.row) as Child["row"] };
       if (hasSucceeded(child.row)) continue;
       const isUndone = await isUndoneByItself(keys, child);
       if (isUndone || !mayHaveStarted(child)) dropped.push({ key: keyOf(child), isCovered: isUndone || undefined });
     }
-    await inBatches(dropped, ROWS_PER_COMMIT, (some) =>
+    return dropped;
+  }
+
+  async #dropUndos(children: readonly Child[]): Promise<void> {
+    await inBatches(await this.#needlessUndos(children), ROWS_PER_COMMIT, (some) =>
       this.#commit(async (_, t) => {
         for (const [index, { key, value }] of (await t.read(some.map((one) => one.key))).entries()) {
           const row = value as StepRow | undefined;

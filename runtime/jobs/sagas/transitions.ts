@@ -11,7 +11,9 @@ import { reopened, repairOf, type SeenFailures } from "./failures.js";
 import { deleteInbox, Inbox } from "./inbox.js";
 import {
   type Head,
+  hasSucceeded,
   headKey,
+  heldUndos,
   internalId,
   internalJob,
   isUnsettled,
@@ -74,15 +76,16 @@ export class SagaTransitions {
     const steps = await readSteps(this.#keys, head.run);
     const repair = repairOf(steps, head.repair, seen);
     const hasBegunUndo = steps.some(({ undo, order }) => undo?.run && repair.orders.includes(order));
-    if (hasBegunUndo) await this.#noteUndone({ ...job, run: head.run }, steps);
-    if (hasBegunUndo || (await hasUndo(steps)))
-      return this.#undo(job, { ...head, state: "compensating" }, steps, "active");
+    if (hasBegunUndo || mustUndo(steps)) {
+      await this.#undo(job, { ...head, state: "compensating" }, steps, "active");
+      return hasBegunUndo ? this.#noteUndone({ ...job, run: head.run }, steps) : undefined;
+    }
     // Earlier releases know nothing of `repair`, and repeat the step that has ended the handler only if its row is reopened.
     const blamed = steps.find(({ name }) => name === seen?.blamed);
     const key = blamed && stepKey({ run: head.run, order: blamed.order });
     const row = key && (blamed.child ? (await this.#t.get<StepRow>(key)).value : blamed);
     if (row) this.#t.put<StepRow>(key, storedForm(reopened(row)));
-    await this.#keepOpen(job, { ...head, repair }, steps, "active");
+    await this.#keepOpen(job, { ...head, repair }, steps);
   }
 
   /** Resolves with false if the job must not be delayed, because an awaited event has arrived or the handler has gone on. */
@@ -97,13 +100,14 @@ export class SagaTransitions {
 
   /** A child with nothing to undo is parked while its parent can still run, unless it `isRemoved`. */
   async cancel(job: JobName, keepMs: number, isRemoved = false): Promise<void> {
-    const head = await this.#readAny(job);
-    if (!head || head.keepMs !== undefined) return;
+    const stored = await this.#readAny(job);
+    if (!stored || stored.keepMs !== undefined) return;
+    const head: Head = stored.tentative ? { ...stored, state: "open", tentative: undefined } : stored;
     const steps = await readSteps(this.#keys, head.run);
-    const parks = !isRemoved && head.state === "open" && (await this.#hasOpenParent(job)) && !(await hasUndo(steps));
+    const parks = !isRemoved && head.state === "open" && !mustUndo(steps) && (await this.#hasOpenParent(job));
     if (!parks) return this.#end(job, { ...head, keepMs }, steps);
     await noteInParent(this.#t, job, head.run, { isParked: true });
-    await this.#keepOpen(job, { ...head, parked: "cancelled", repair: repairOf(steps, head.repair) }, steps, "all");
+    await this.#keepOpen(job, { ...head, parked: "cancelled", repair: repairOf(steps, head.repair) }, steps, keepMs);
   }
 
   /** Deletes the steps of a job that is done or cancelled, as soon as no compensation needs them. */
@@ -159,6 +163,17 @@ export class SagaTransitions {
       this.#expire(saga.queue, { run, keepMs: 0 }, steps);
   }
 
+  /** Call this when the children of a tentative teardown have ended. The teardown goes on with its final outcome. */
+  async decide(teardown: Teardown, isUndoNeeded: boolean): Promise<void> {
+    const head = await this.#readAny(teardown);
+    if (head?.run !== teardown.run)
+      return this.#t.put<Teardown>(teardownKey(teardown.run), { ...teardown, outcome: "undo" });
+    if (!isUndoNeeded && head.keepMs === undefined)
+      return this.#beginTeardown(teardown, { ...head, state: "open", tentative: undefined }, { outcome: "open" });
+    const keepMs = head.keepMs ?? head.tentative?.keepMs;
+    await this.#undo(teardown, { ...head, keepMs }, await readSteps(this.#keys, head.run), undefined);
+  }
+
   /** Call this when the children of a teardown have ended. */
   async endTeardown({ outcome, ...saga }: Teardown): Promise<void> {
     const { queue, id, run } = saga;
@@ -205,7 +220,7 @@ export class SagaTransitions {
   async #hasOpenParent(job: JobName): Promise<boolean> {
     const parent = (await openRowOf(this.#t, job))?.child.parent;
     const head = parent && (await this.#readAny(parent));
-    return head?.state === "open" && head.run === parentStepOf(job.id)?.run;
+    return (head?.state === "open" || head?.tentative !== undefined) && head.run === parentStepOf(job.id)?.run;
   }
 
   #touchParentOf({ id }: JobName): void {
@@ -213,29 +228,36 @@ export class SagaTransitions {
     if (parent) this.touched.add(parent.run);
   }
 
-  async #keepOpen(job: JobName, given: Head, steps: readonly StepRow[], stops: Teardown["stops"]): Promise<void> {
+  /** `keepMs` is given if the job is cancelled, and not if it has failed. */
+  async #keepOpen(job: JobName, given: Head, steps: readonly StepRow[], keepMs?: number): Promise<void> {
     const head = { ...given, waitingFor: undefined };
+    const stops = keepMs === undefined ? "active" : "all";
     (await Inbox.read(this.#t, { ...job, sentAt: head.sentAt })).keep();
-    if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops, outcome: "open" });
+    if (heldUndos(steps).length > 0)
+      this.#beginTeardown(
+        job,
+        { ...head, state: "compensating", tentative: { keepMs } },
+        { stops, outcome: "tentative" },
+      );
+    else if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops, outcome: "open" });
     else this.#t.put<Head>(headKey(job), head);
   }
 
   /** For a saga whose job will not run again. `head` has its `keepMs`. */
   async #end(job: JobName, head: Head, steps: readonly StepRow[]): Promise<void> {
     if (head.state === "open")
-      return this.#undo(job, { ...head, state: (await hasUndo(steps)) ? "compensating" : "ended" }, steps, "all");
+      return this.#undo(job, { ...head, state: heldUndos(steps).length > 0 ? "compensating" : "ended" }, steps, "all");
     if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops: "all", outcome: "undo" });
     else this.#close(job, head, steps);
   }
 
-  /** `given` has the state that follows `open`. */
+  /** `given` has the state that follows `open`. Without `stops`, a teardown has stopped the children already. */
   async #undo(job: JobName, given: Head, steps: readonly StepRow[], stops: Teardown["stops"]): Promise<void> {
     const { run, sentAt, state, keepMs } = given;
     const head: Head = { run, sentAt, state, keepMs };
     deleteInbox(this.#t, { ...job, sentAt });
-    const canRepeat = state === "compensating" && !steps.some(({ pivot }) => pivot);
-    await noteInParent(this.#t, job, run, { canRepeat, isParked: undefined });
-    if (steps.some(isUnsettled)) return this.#beginTeardown(job, head, { stops, outcome: "undo" });
+    await noteInParent(this.#t, job, run, { canRepeat: false, isParked: undefined });
+    if (!stops || steps.some(isUnsettled)) return this.#beginTeardown(job, head, { stops, outcome: "undo" });
     await this.#compensate({ ...job, run, sentAt }, steps);
     this.#close(job, head, steps);
   }
@@ -256,7 +278,8 @@ export class SagaTransitions {
 
   /** The effects up to a pivot stay, so the parent's compensation is still needed for them. */
   async #noteUndone(saga: Saga, steps: readonly StepRow[]): Promise<void> {
-    if (!steps.some(({ pivot }) => pivot)) await noteInParent(this.#t, saga, saga.run, { undoneAt: saga.sentAt });
+    if (!steps.some(({ pivot }) => pivot))
+      await noteInParent(this.#t, saga, saga.run, { undoneAt: saga.sentAt, canRepeat: true });
   }
 
   /** The commit checks the row that shows it, because the scan of the steps may be outdated. */
@@ -313,8 +336,9 @@ export class SagaTransitions {
 /** `awaitsTeardown` says that the attempt has reached no step, because the children that a failure has stopped are still ending. */
 export type Suspended = { readonly lingerMs: number; readonly awaitsTeardown: boolean };
 
-async function hasUndo(steps: readonly StepRow[]): Promise<boolean> {
-  return (await nextToUndo(steps.toReversed())) !== undefined;
+/** Whether a compensation is certain to be needed. That of an unfinished child is needed only if the child has started. */
+function mustUndo(steps: readonly StepRow[]): boolean {
+  return heldUndos(steps).some((row) => !row.child || hasSucceeded(row) || row.child.end === "failed");
 }
 
 async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {

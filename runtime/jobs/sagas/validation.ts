@@ -82,7 +82,7 @@ export async function checkChild(id: string, queue: unknown, data: unknown, give
     throw new AyesError("invalid", detail, { next: "remove the option" });
   }
   const named = namedQueue(queue);
-  const job = checkNewJob(named.name, data, { ...options, id });
+  const job = checkNewJob(named.name, data, { ...options, id, deduplicateMs: 0 });
   await requireValidData(named, data);
   return { job, undo: await checkUndo(undo) };
 }

@@ -83,15 +83,22 @@ async function carryOut(
   { child, job, action, end }: Plan,
   row: StepRow,
 ): Promise<StepRow> {
-  const { queue, parent, runs, endedAt } = row.child ?? child.row.child;
+  const { queue, parent, runs, reusesId, endedAt } = row.child ?? child.row.child;
   // The child has reported another outcome since it was looked up.
   if (hasSucceeded(row) || endedAt !== child.row.child.endedAt) return row;
   if (action === "keep") return end && ("result" in end || !row.thrown) ? withEnd(t, run, row, end) : row;
   if (action === "send") {
     const { value: head } = await t.get<Head>(headKey(child));
     if (head?.parked) t.put<Head>(headKey(child), { ...head, parked: "resent" });
-    // A replacement does not deduplicate, and waits for a cancelled handler that is still running.
-    draftOf(t).add({ kind: "send", job: { ...job, queue, replace: true } });
+    // Only a replacement reads an earlier head. But it counts as having started, so a child without a history is an ordinary job.
+    const replace = !reusesId || head !== undefined || child.newest?.state === "failed";
+    draftOf(t).add({ kind: "send", job: { ...job, queue, replace } });
   }
-  return { ...row, thrown: undefined, error: undefined, finishedAt: undefined, child: { queue, parent, runs } };
+  return {
+    ...row,
+    thrown: undefined,
+    error: undefined,
+    finishedAt: undefined,
+    child: { queue, parent, runs, reusesId },
+  };
 }

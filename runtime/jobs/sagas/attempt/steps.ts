@@ -76,7 +76,7 @@ export class Steps implements KnownSteps {
       const parent = { queue: this.#host.job.queue, id: this.#host.job.id };
       const { outcome } = await this.#waiting().add(
         reached,
-        { child: child && { queue: child.job.queue, parent } },
+        { child: child && { queue: child.job.queue, parent, reusesId: true } },
         child,
       );
       sent.resolve();

@@ -2,7 +2,7 @@
 
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
-import type { Cases, Scene } from "./scene.js";
+import { type Cases, HOUR_MS, type Scene } from "./scene.js";
 
 type Handler = (job: Job) => unknown;
 const ONCE = { retry: { maxAttempts: 1 } };
@@ -98,6 +98,31 @@ export const REPAIR_CASES: Cases = {
     t.match(await s.undone(), [{ key: keys[0] }]);
     await settle(s, root, pay, () => 1);
     t.same([(await s.get()).state, new Set(keys).size, await s.undone()], ["done", 2, []]);
+  },
+
+  async "a saga whose only undo is for a child that has not started is not undone, at any depth"(t, s) {
+    let prepared = 0;
+    const later = { ...s.undo(), delayMs: HOUR_MS };
+    const root = (job: Job) =>
+      Promise.all([
+        job.child("middle", s.parts, null),
+        job.child("own", s.leaves, "own", later),
+        job.child("x", s.leaves, "x"),
+      ]);
+    const middle = async (job: Job) => {
+      await job.call("prepare", () => ++prepared);
+      await job.child("leaf", s.leaves, "leaf", later);
+    };
+    await s.queue.send(null, { id: "a" });
+    for (const _ of [1, 2]) {
+      await settle(s, root, middle, (job) => job.fail("down"));
+      t.match(await s.get(), { state: "failed", compensation: undefined });
+      t.same([await s.undone(), await s.remote.retry("a")], [[], true]);
+    }
+    await settle(s, root, middle, () => 1);
+    await s.leaves.runAll();
+    await settle(s, root, middle, () => 1);
+    t.same([(await s.get()).state, prepared, await s.undone()], ["done", 1, []]);
   },
 
   async "a child that cannot continue after its pivot is not repeated"(t, s) {
