@@ -93,8 +93,9 @@ export class Transitions {
   /** Whether the id is kept only by a cancelled job whose handler is still running. */
   async #isOnlyLeased({ queue, id }: NewJob): Promise<boolean> {
     // Most such sends are duplicates, whose reads must not count towards the limits of the transaction.
-    const { entries } = await this.#keys.snapshot({ keys: [runningKey(queue, id)] });
-    if (!entries[0]?.value) return false;
+    const [leased, data] = (await this.#keys.snapshot({ keys: [runningKey(queue, id), dataKey(queue, id)] })).entries;
+    if (!leased?.value && data?.value !== undefined) return false;
+    // If the lease has ended since the data was read, this read notices it, and the transaction is retried.
     const [running, replacement] = await this.#t.read([runningKey(queue, id), replacementKey(queue, id)]);
     return (running?.value as RunningRow | undefined)?.isCancelled === true && !replacement?.value;
   }

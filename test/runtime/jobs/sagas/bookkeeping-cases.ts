@@ -3,7 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
+import { handedBack } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
+import { dataKey } from "../../../../runtime/jobs/keys/layout.js";
 import { causesOf } from "../../../../runtime/jobs/observability/failures.js";
 import { takeWarning, warningsWith } from "../warnings.js";
 import { type Cases, HOUR_MS, SKIP } from "./scene.js";
@@ -137,6 +139,23 @@ export const BOOKKEEPING_CASES: Cases = {
     mayEnd.resolve();
     await draining;
     t.same(ran, ["first", "last"]);
+  },
+
+  async "a send is not lost if the lease of the cancelled job ends during it"(t, s) {
+    const { store, sagas } = jobsIn(s.app);
+    const request = { queue: s.name, limit: 1, leaseMs: HOUR_MS, isRenewed: false, allowsSuspects: true };
+    await s.queue.send("first", REUSED);
+    const { jobs } = await store.claimer.claim(request);
+    await s.queue.cancel("a");
+    const hasRead = deferred();
+    const ended = hasRead.promise.then(() => sagas.finish(jobs.map((job) => handedBack(job, HOUR_MS))));
+    await s.other.transaction(async (t) => {
+      await t.get(dataKey(s.name, "a"));
+      hasRead.resolve();
+      await ended;
+      t.send(s.name, "second", REUSED);
+    });
+    t.match(await s.get(), { state: "waiting", data: "second" });
   },
 
   async "remove frees the id of a job unless it has succeeded"(t, s) {
