@@ -89,7 +89,7 @@ export const ERRORS = {
   ),
   "job-failed": rule(
     "the job has failed and will not be retried",
-    "read its errors with `queue.get(id)`, fix the cause, and call `queue.retry(id)`",
+    "read its errors with `queue.get(id)`, fix the cause, and call `queue.retry(id)`. For a child, retry its parent. A saga that has been compensated needs a new job",
   ),
   "job-cancelled": rule("the job was cancelled", "send a new job if the work is still needed"),
   "id-reused": misfit(409, "the id was already used for a different transaction", "use a new id"),

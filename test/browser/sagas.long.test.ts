@@ -61,7 +61,7 @@ async function eventIsSent(visit: Visit): Promise<void> {
   await visit.see("dialog [role=alert]", "not JSON, so nothing was sent");
   await visit.page.getByLabel("Value, as JSON").fill('"rejected"');
   await visit.press("Send", "dialog");
-  await visit.see(".job .head", "dead-lettered and a compensation is dead-lettered");
+  await visit.see(".job .head", "dead-lettered and so is a compensation");
 }
 
 async function causeIsFound(t: Test, visit: Visit): Promise<void> {
@@ -123,6 +123,16 @@ async function childIsShown(visit: Visit, app: Store): Promise<void> {
   await visit.see(".job-notice", "the child label of the saga parcels / parcel-1");
 }
 
+async function childsErrorIsShownOnce(t: Test, visit: Visit, app: Store): Promise<void> {
+  await app.queue("labels").drain((job) => job.fail("the printer is out of paper"));
+  await app.queue("parcels").drain((job) => job.child("label", "labels", null));
+  await visit.open("jobs/parcels?job=parcel-1");
+  await visit.see('[data-kind="attempt"]', 'because of the child "label"');
+  const [page = ""] = await visit.texts(".job");
+  t.equal(page.match(/out of paper/g)?.length, 1);
+  t.notMatch(page, /queue\.retry/);
+}
+
 const browser = await browserFor(t);
 if (browser) {
   t.test("a saga is diagnosed and repaired", { skip: SKIP.PostgreSQL }, async (t) => {
@@ -150,6 +160,7 @@ if (browser) {
     await compensationIsRetried(visit);
     await sagaIsCleared(visit);
     await childIsShown(visit, app);
+    await childsErrorIsShownOnce(t, visit, app);
     t.same([(await app.get("stock")).value, payments.charges.size], [8, 0], "all is undone");
     t.same([...visit.wrongs, ...reader.wrongs], []);
   });

@@ -38,7 +38,8 @@ export function firstLine(text: string): string {
 
 export function jobStatusOf(job: ShownJob, now: number): Status {
   const status = statusOf(job, now, clockText);
-  return { ...status, label: stateWord(status.label) };
+  const isTwice = job.state === "failed" && job.compensation === "blocked";
+  return { ...status, label: stateWord(status.label), ...(isTwice && { detail: "and so is a compensation" }) };
 }
 
 /** The API calls the state `failed`. On a page, that word would also stand for a single attempt. */

@@ -59,6 +59,10 @@ function plain(label: string, tone: Tone, detail = ""): Status {
 function failedAttempt({ attempt, startedAt, at, worker, error }: JobError, job: ShownJob): Entry {
   const times = startedAt === undefined ? { from: at } : { from: startedAt, to: at };
   const entry = { kind: "attempt", title: attemptTitle(attempt, startedAt ?? 0, job), ...times } as const;
+  // The row of a child shows its error, and the notices say whether a retry is possible.
+  const child = job.steps?.find((step) => step.child && step.error && error.startsWith(`AyesError: ${step.error}`));
+  if (child)
+    return { ...entry, status: plain("failed", "bad", `because of the child "${child.name}"`), facts: { worker } };
   if (!error.startsWith(CANCELLED_BY_HANDLER))
     return { ...entry, status: plain("failed", "bad"), facts: { worker }, error };
   const reason = error.slice(CANCELLED_BY_HANDLER.length);

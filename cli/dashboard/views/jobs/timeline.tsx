@@ -1,23 +1,21 @@
 /** The timeline of a job: one row for each attempt, step and compensation, with a bar on a common time axis. */
 
 import { spanText } from "../../../diagram/spans.js";
+import { type TimeAxis, timeAxisOf } from "../../../diagram/time-axis.js";
 import { Lines, Text } from "../../parts/text.js";
 import { firstLine, JobLink, StatusMark, Time } from "./labels.js";
 import { type Entry, entriesOf, type History } from "./timeline-entries.js";
 
-type Axis = { start: number; lengthMs: number };
-
 export function Timeline({ history }: { history: History }) {
   const entries = entriesOf(history);
   const times = entries.flatMap(({ from, to }) => [from, to]).filter((at) => at !== undefined);
-  const start = Math.min(...times);
-  const axis = { start, lengthMs: Math.max(1, Math.max(...times) - start) };
+  const axis = timeAxisOf(times);
   return (
     <div class="job-timeline wide">
       <div class="job-axis faint" aria-hidden="true">
         <span>
-          <Time at={start} />
-          <span>+{spanText(axis.lengthMs / 2)}</span>
+          <Time at={axis.start} />
+          <span>{axis.folds.length > 0 ? "long waits are folded" : `+${spanText(axis.lengthMs / 2)}`}</span>
           <span>+{spanText(axis.lengthMs)}</span>
         </span>
       </div>
@@ -30,7 +28,7 @@ export function Timeline({ history }: { history: History }) {
   );
 }
 
-function Row({ entry, axis }: { entry: Entry; axis: Axis }) {
+function Row({ entry, axis }: { entry: Entry; axis: TimeAxis }) {
   const { kind, title, name, status, from, to, facts = {}, error, link } = entry;
   const known = Object.entries(facts).filter((fact): fact is [string, string] => fact[1] !== undefined);
   return (
@@ -59,16 +57,19 @@ function Row({ entry, axis }: { entry: Entry; axis: Axis }) {
   );
 }
 
-function Bar({ entry: { from, to, isOpen, status }, axis: { start, lengthMs } }: { entry: Entry; axis: Axis }) {
+function Bar({ entry: { from, to, isOpen, status }, axis: { folds, shareAt } }: { entry: Entry; axis: TimeAxis }) {
   if (from === undefined) return null;
-  const percent = (ms: number): string => `${(100 * Math.max(0, ms)) / lengthMs}%`;
+  const place = (begin: number, end: number) => ({
+    left: `${100 * shareAt(begin)}%`,
+    width: `${100 * Math.max(0, shareAt(end) - shareAt(begin))}%`,
+  });
   const shape = to === undefined ? "instant" : isOpen ? "ongoing" : "";
   return (
     <div class="entry-track" aria-hidden="true">
-      <span
-        class={`${status?.tone ?? "faint"} ${shape}`}
-        style={{ left: percent(from - start), width: percent((to ?? from) - from) }}
-      />
+      {folds.map((fold) => (
+        <i key={fold.from} class="fold" style={place(fold.from, fold.to)} />
+      ))}
+      <span class={`${status?.tone ?? "faint"} ${shape}`} style={place(from, to ?? from)} />
     </div>
   );
 }
