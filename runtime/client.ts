@@ -43,7 +43,7 @@ export type { OpenOptions } from "./api/cluster/open-options.js";
 export type * from "./api/cluster/repair.js";
 export type { Membership } from "./api/cluster/shape.js";
 export type * from "./api/cluster/sharing.js";
-export type { LockStatus, NodeDetails, NodeState, NodeStatus, Status } from "./api/cluster/status.js";
+export type { LockStatus, LogTailEntry, NodeDetails, NodeState, NodeStatus, Status } from "./api/cluster/status.js";
 export type * from "./api/cluster/stepping.js";
 export type * from "./api/cluster/throwing-cluster.js";
 export type * from "./api/cluster/tracing.js";

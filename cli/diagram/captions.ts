@@ -64,20 +64,6 @@ function isContinued(earlier: PlayedTrace, later: PlayedTrace): boolean {
   return later.steps.some((step) => JSON.stringify(step) === last);
 }
 
-/** Says how the playground stands when more steps would change nothing. */
-export function settledText(film: Film): string {
-  const nodes = sceneAt(film, film.moments.length).members.filter(({ role }) => role !== "client");
-  const down = nodes.flatMap(({ state, lane }) => (state === "down" ? [lane] : []));
-  if (down.length === 0) return "The transaction is over. Start over to try another failure.";
-  const running = nodes.filter(({ state }) => state !== "down");
-  const isDecided = running.some(({ phase }) => phase === "committed" || phase === "aborted" || phase === "ended");
-  const how =
-    isDecided && running.every(({ locked }) => locked.length === 0)
-      ? `The survivors finished without ${listed(down)}`
-      : `Nothing more happens while ${listed(down)} ${down.length > 1 ? "are" : "is"} down`;
-  return `${how}. Click ${down[0]} to restart it.`;
-}
-
 const FATES: Readonly<Record<string, string>> = {
   up: "is up again",
   starting: "restarts and reads its write-ahead log",
@@ -111,7 +97,16 @@ function foldCaption(fold: Fold, diagram: Diagram): Caption {
 
 function lossCaption(dropped: readonly Arrow[]): Caption {
   const sentences = dropped.map(({ body, source, target }) => {
-    return `The network loses ${messageLabel(body)} from ${source} to ${target}.`;
+    const label = messageLabel(body);
+    const copies = dropped.filter((other) => messageLabel(other.body) === label);
+    const ends = (end: "source" | "target", of: readonly Arrow[]) => [...new Set(of.map((one) => one[end]))].sort();
+    if (ends("target", copies).length === 1)
+      return `The network loses ${label} from ${listed(ends("source", copies))} to ${target}.`;
+    const targets = ends(
+      "target",
+      copies.filter((one) => one.source === source),
+    );
+    return `The network loses ${label} from ${source} to ${listed(targets)}.`;
   });
   return { says: [...new Set(sentences)].join(" "), means: "No node notices the loss until a timeout expires." };
 }

@@ -33,8 +33,9 @@ export type Arrow = {
   arrives?: number;
   /** Whether it was dropped, or one of its ends went down before it was taken. */
   isLost: boolean;
-  /** The turn in which a person dropped it. */
+  /** The turn in which a person or a cut link dropped it, and the time of that. */
   droppedAt?: number;
+  droppedMs?: number;
   /** The incarnation that sent it. */
   epoch?: number;
   note: string;
@@ -159,7 +160,7 @@ function arrowIn(row: Row, number: RowNumber, txn: string, since: (point: Point)
   const sent = {
     sentAt: since(leaves) + flushOf(leaves),
     leaves: leaves.row,
-    ...(dropped && { droppedAt: dropped.row }),
+    ...(dropped && { droppedAt: dropped.row, droppedMs: since(dropped) }),
   };
   return [{ row: number, part: row.part, body, source, target, ...sent, ...taken, ...sender, note }];
 }

@@ -16,7 +16,13 @@ export type Moment = {
 };
 
 /** A message that is on its way after the moment `leaves`, until the moment `arrives`. Moments count from 1. */
-export type Flight = { arrow: Arrow; leaves: number; arrives: number };
+export type Flight = {
+  arrow: Arrow;
+  leaves: number;
+  arrives: number;
+  /** In a race, the client whose transaction the message belongs to. */
+  owner?: string;
+};
 
 export type Film = { diagram: Diagram; moments: readonly Moment[]; flights: readonly Flight[] };
 
@@ -116,9 +122,9 @@ function eventsIn(diagram: Diagram): Event[] {
 /** A message has one row, at one of its ends. The turn at its other end is an event too, such as a resend after a timeout. */
 function rowlessIn({ turns, arrows }: Diagram): Event[] {
   const known = new Set(turns.map(({ number }) => number));
-  const ends = arrows.flatMap(({ source, target, leaves, arrives, droppedAt, sentAt, takenAt }) => [
+  const ends = arrows.flatMap(({ source, target, leaves, arrives, droppedAt, droppedMs, sentAt, takenAt }) => [
     { number: leaves, lane: source, ms: sentAt },
-    { number: arrives ?? droppedAt ?? -1, lane: target, ms: takenAt ?? sentAt },
+    { number: arrives ?? droppedAt ?? -1, lane: target, ms: takenAt ?? droppedMs ?? sentAt },
   ]);
   return ends.flatMap((end): Event[] => {
     const last = turns.findLastIndex(({ number }) => number < end.number);
@@ -133,7 +139,8 @@ function isAtOnce(event: Event, open: readonly Event[], diagram: Diagram): boole
   const { arrows, trace } = diagram;
   const [first = event] = open;
   if ([event, first].some((one) => isAlone(one, diagram))) return false;
-  if (arrows.some(({ droppedAt }) => droppedAt === first.number || droppedAt === event.number)) return false;
+  const losses = [first, event].filter(({ number }) => arrows.some(({ droppedAt }) => droppedAt === number));
+  if (losses.length > 0) return losses.length === 2 && event.ms - first.ms <= LONG_MS;
   if (!trace.stepped && isAftermath(first, event, diagram)) return true;
   if (event.ms - first.ms > LONG_MS) return false;
   if (arrows.some(({ arrives, leaves }) => arrives === event.number && leaves >= first.number)) return false;

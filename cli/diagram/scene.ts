@@ -6,7 +6,8 @@ import { type PhaseName, phaseAfter } from "./bars.js";
 import type { Mark } from "./diagram.js";
 import { type Film, type Flight, isTaken } from "./film.js";
 import type { RowNumber } from "./rows.js";
-import { cutsIn, type Suspicion } from "./suspicions.js";
+import type { Pair } from "./stage.js";
+import { cutsIn } from "./suspicions.js";
 import { DECISIONS, type Role, roleOf } from "./terms.js";
 
 export type Member = {
@@ -32,7 +33,7 @@ export type Scene = {
   atMs: number;
   members: readonly Member[];
   underWay: readonly Flight[];
-  cuts: readonly Suspicion[];
+  cuts: readonly Pair[];
 };
 
 /** A film up to a frame, whose last row is `row`. */
@@ -51,7 +52,9 @@ export function sceneAt(film: Film, number: number): Scene {
     return { ...facts, says: stateText(facts, past) };
   });
   const underWay = flights.filter(({ leaves, arrives }) => leaves <= number && number < arrives);
-  const cuts = cutsIn(diagram.suspicions).filter(({ turn }) => turn <= (diagram.turns[row]?.number ?? -1));
+  const cuts = cutsIn(diagram.suspicions)
+    .filter(({ turn }) => turn <= (diagram.turns[row]?.number ?? -1))
+    .map(({ lane, suspect }): Pair => [lane, suspect]);
   return { number, atMs: diagram.times[row] ?? 0, members, underWay, cuts };
 }
 
@@ -123,11 +126,11 @@ function isBlocked({ lane, state, phase }: Facts, nodes: readonly Facts[], { fil
   return running.every((node) => node.lane !== wait.missing && (isInDoubt(node.phase) || !isSeen(node.lane)));
 }
 
-function isInDoubt(phase: PhaseName | undefined): boolean {
+export function isInDoubt(phase: PhaseName | undefined): boolean {
   return phase === "prepared" || phase === "precommitted";
 }
 
-const STATES: Readonly<Partial<Record<Member["state"], string>>> = {
+export const STATES: Readonly<Partial<Record<Member["state"], string>>> = {
   down: "down",
   starting: "reading its log",
   silent: "unreachable",

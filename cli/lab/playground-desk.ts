@@ -14,10 +14,22 @@ export type PlaygroundReply = PlaygroundState & { id: string };
 
 type Entry = { playground: Promise<Playground>; idle: NodeJS.Timeout };
 
-/** Each playground runs four threads. A further one replaces the playground that was used least recently. */
+/** Each playground runs four or five threads. A further one replaces the playground that was used least recently. */
 const OPEN_MOST = 4;
 const IDLE_MS = 10 * 60_000;
-const ACTIONS = ["read", "end", "step", "kill", "restart", "vote-no", "deliver", "drop", "delay"] as const;
+const ACTIONS = [
+  "read",
+  "end",
+  "step",
+  "kill",
+  "restart",
+  "vote-no",
+  "deliver",
+  "drop",
+  "delay",
+  "cut",
+  "mend",
+] as const;
 const FIELDS: Partial<Record<(typeof ACTIONS)[number], readonly string[]>> = {
   kill: ["node"],
   restart: ["node"],
@@ -25,6 +37,8 @@ const FIELDS: Partial<Record<(typeof ACTIONS)[number], readonly string[]>> = {
   deliver: ["messages"],
   drop: ["messages"],
   delay: ["messages"],
+  cut: ["between"],
+  mend: ["between"],
 };
 
 export class PlaygroundDesk {
@@ -43,25 +57,26 @@ export class PlaygroundDesk {
       path: "/v1/playgrounds",
       summary: "Start a transaction on a temporary cluster, to step through it",
       word: "lab",
-      fields: ["protocol"],
-      answer: ({ protocol = "2pc" }) => this.start(protocol),
+      fields: ["protocol", "race"],
+      answer: ({ protocol = "2pc", race }) => this.start(protocol, race),
     },
     {
       name: "actInPlayground",
       path: "/v1/playgrounds/{id}",
       summary: "Take a step in a playground, inject a fault, or end it",
       word: "lab",
-      fields: ["action", "node", "messages"],
+      fields: ["action", "node", "messages", "between"],
       answer: (body, id = "") => this.act(id, body),
     },
   ];
 
-  async start(asked: unknown): Promise<PlaygroundReply> {
+  async start(asked: unknown, race: unknown = false): Promise<PlaygroundReply> {
+    if (typeof race !== "boolean") throw mustBe("race", "true or false", race);
     const protocol = checkChoice(asked, ["2pc", "3pc"] as const, "protocol");
     const [oldest] = this.#entries.keys();
     const room = oldest !== undefined && this.#entries.size >= OPEN_MOST ? this.#end(oldest) : Promise.resolve();
     const id = newId();
-    const playground = room.then(() => Playground.start(this.#open, protocol));
+    const playground = room.then(() => Playground.start(this.#open, protocol, race));
     this.#entries.set(id, { playground, idle: setTimeout(() => void this.#end(id), IDLE_MS).unref() });
     try {
       return { id, ...(await playground).state };
@@ -109,9 +124,13 @@ export class PlaygroundDesk {
   }
 }
 
-function actionOf(action: Action["action"], { node, messages }: Record<string, unknown>): Action {
+function actionOf(action: Action["action"], { node, messages, between }: Record<string, unknown>): Action {
   if (action === "step") return { action };
   if (action === "kill" || action === "restart" || action === "vote-no") return { action, node: checkNode(node) };
+  if (action === "cut" || action === "mend") {
+    if (!Array.isArray(between) || between.length !== 2) throw mustBe("between", "an array of two nodes", between);
+    return { action, between: [checkNode(between[0]), checkNode(between[1])] };
+  }
   if (!Array.isArray(messages)) throw mustBe("messages", "an array of message ids", messages);
   return { action, messages: messages.map(checkHeldNumber) };
 }

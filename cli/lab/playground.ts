@@ -1,6 +1,6 @@
 /**
- * Runs one transaction on a temporary cluster, one action at a time. The nodes are real, but they hold every message and
- * their clocks stand still, so nothing happens between two actions.
+ * Runs one transaction, or two that race, on a temporary cluster, one action at a time. The nodes are real, but they hold every
+ * message and their clocks stand still, so nothing happens between two actions.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,19 +10,23 @@ import { VOTE_NO } from "../../runtime/api/cluster/crash-points.js";
 import type { Held } from "../../runtime/api/cluster/stepping.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { PlayedTrace } from "../diagram/causality.js";
+import type { Recorded } from "../diagram/shows/playground-show.js";
+import type { Pair } from "../diagram/stage.js";
 import { until } from "../terminal/polling.js";
 import { PlaygroundRecorder } from "./playground-recorder.js";
 import type { TourOptions } from "./tour.js";
 
-/** `step` delivers all messages that are not delayed. If there are none, it lets time pass until the next timeout. */
+/** `step` delivers all messages that are not delayed, and loses those on cut links. If there are none, time passes until the next timeout. */
 export type Action =
   | { action: "step" }
   | { action: "kill" | "restart" | "vote-no"; node: string }
+  | { action: "cut" | "mend"; between: Pair }
   | { action: "deliver" | "drop" | "delay"; messages: readonly number[] };
 
 /** A message that was sent and has not been received. A message that `isNext` is the oldest one on its link. */
 export type InFlight = {
   id: number;
+  txn: string | undefined;
   source: string;
   target: string;
   kind: string;
@@ -30,19 +34,22 @@ export type InFlight = {
   isNext: boolean;
 };
 
-export type PlaygroundState = {
+export type PlaygroundState = Recorded & {
   protocol: ProtocolName;
-  trace: PlayedTrace;
   inFlight: InFlight[];
   /** The participants that were told to vote no. */
   refusing: string[];
-  /** Whether more steps would change nothing: the transaction is finished, or it waits for a node that is down. */
+  /** Whether more steps would change nothing: the transaction is finished, or it waits for a node or a link. */
   isSettled: boolean;
 };
 
 type HeldMessage = Extract<Held, { kind: "message" }>;
 
-export const TXN = "order-1";
+type Write = { id: string; key: string; value: string | number };
+
+const ALONE: readonly Write[] = [{ id: "order-1", key: "stock", value: 8 }];
+/** A link keeps its order, so only requests from two coordinators can arrive in different orders. These ids belong to c1 and c2. */
+const RACE: readonly Write[] = ["Alice", "Bob"].map((id) => ({ id, key: "seat", value: id }));
 /** The coordinator's timeout is the shortest, so a lost PREPARE or vote leads straight to an abort. */
 const VOTE_TIMEOUT_MS = 2000;
 const RETRY_MS = 3000;
@@ -66,29 +73,48 @@ export class Playground {
   #elapsedMs = 0;
   /** The recorder's progress when time last passed. */
   #progressAtWait: number | undefined;
+  /** The cluster time of the last progress. Every timer of the nodes expires within `RETRY_MS` of it. */
+  #lastProgress = { count: 0, atMs: 0 };
   #queue: Promise<unknown> = Promise.resolve();
 
-  private constructor(cluster: Cluster, protocol: ProtocolName, nodes: readonly string[]) {
+  private constructor(cluster: Cluster, protocol: ProtocolName, recorder: PlaygroundRecorder) {
     this.cluster = cluster;
     this.#protocol = protocol;
-    this.#recorder = new PlaygroundRecorder(TXN, nodes);
+    this.#recorder = recorder;
     cluster.tracing.observe((event) => this.#recorder.observe(event));
   }
 
-  /** Resolves when the coordinator has sent PREPARE. */
-  static async start(open: TourOptions["open"], protocol: ProtocolName): Promise<Playground> {
+  /** Resolves when each coordinator has sent PREPARE. */
+  static async start(open: TourOptions["open"], protocol: ProtocolName, isRace = false): Promise<Playground> {
+    const writes = isRace ? RACE : ALONE;
     const settings = { resendAfterMs: RETRY_MS, inquireAfterMs: RETRY_MS };
-    const cluster = await open({ temporary: true, chaos: true, trace: true, coordinators: 1, protocol, settings });
+    const cluster = await open({
+      temporary: true,
+      chaos: true,
+      trace: true,
+      coordinators: writes.length,
+      protocol,
+      settings,
+    });
     try {
       const nodes = (await cluster.status()).nodes.map(({ id }) => id);
-      const playground = new Playground(cluster, protocol, nodes);
-      await cluster.step({ txn: TXN });
-      // The picture shows the reply. Reading the outcome here prevents the warning about an unchecked abort.
-      cluster.put("stock", 8, { id: TXN, deadlineMs: VOTE_TIMEOUT_MS }).then(
-        ({ outcome }) => outcome,
-        () => undefined,
+      const playground = new Playground(
+        cluster,
+        protocol,
+        new PlaygroundRecorder(
+          writes.map(({ id }) => id),
+          nodes,
+        ),
       );
-      await until("the coordinator has the transaction", async () => (await cluster.held()).held.length > 0);
+      await cluster.step({});
+      for (const [index, { id, key, value }] of writes.entries()) {
+        // The picture shows the reply. Reading the outcome here prevents the warning about an unchecked abort.
+        cluster.put(key, value, { id, deadlineMs: VOTE_TIMEOUT_MS, retry: false }).then(
+          ({ outcome }) => outcome,
+          () => undefined,
+        );
+        await until("the coordinator has the transaction", async () => (await cluster.held()).held.length > index);
+      }
       await playground.#settle();
       return playground;
     } catch (error) {
@@ -98,9 +124,10 @@ export class Playground {
   }
 
   get state(): PlaygroundState {
-    const inFlight = this.#held.map(({ id, source, node, body, after }) => {
+    const inFlight = this.#held.map(({ id, txn, source, node, body, after }) => {
       return {
         id,
+        txn,
         source,
         target: node,
         kind: body.kind,
@@ -108,10 +135,15 @@ export class Playground {
         isNext: after === undefined,
       };
     });
-    const isSettled = inFlight.length === 0 && this.#progressAtWait === this.#recorder.progress;
+    const hasWaited =
+      this.#progressAtWait === this.#recorder.progress && this.#elapsedMs - this.#lastProgress.atMs >= RETRY_MS;
+    const isSettled = inFlight.length === 0 && hasWaited;
+    const [trace, rival] = this.#recorder.traces as [PlayedTrace, PlayedTrace?];
     return {
       protocol: this.#protocol,
-      trace: this.#recorder.trace,
+      trace,
+      ...(rival && { rival }),
+      links: this.#recorder.links,
       inFlight,
       refusing: [...this.#refusing],
       isSettled,
@@ -121,11 +153,13 @@ export class Playground {
   /** Runs the actions of all callers in order. */
   act(action: Action): Promise<PlaygroundState> {
     const result = this.#queue.then(async () => {
-      if (this.#recorder.trace.steps.length > STEPS_MOST) {
+      if (this.#recorder.events > STEPS_MOST) {
         throw new AyesError("too-large", `this transaction has more than ${STEPS_MOST} steps`, { next: "start over" });
       }
       this.#recorder.beginAction();
       await this.#run(action).finally(() => this.#settle());
+      const count = this.#recorder.progress;
+      if (count !== this.#lastProgress.count) this.#lastProgress = { count, atMs: this.#elapsedMs };
       return this.state;
     });
     this.#queue = result.catch(() => undefined);
@@ -157,10 +191,24 @@ export class Playground {
         for (const { id } of this.#find(asked.messages)) this.#delayed.set(id, this.#elapsedMs + DELAY_MS);
         return;
       case "drop":
-        for (const { id, source, node, body } of this.#find(asked.messages)) {
-          await cluster.drop(id);
-          this.#recorder.lose(source, node, body.kind);
-        }
+        return this.#drop(this.#find(asked.messages));
+      case "cut":
+      case "mend":
+        return this.#changeLink(asked.between, asked.action === "cut");
+    }
+  }
+
+  #changeLink(between: Pair, isCut: boolean): void {
+    const unknown = between.find((node) => !this.#recorder.nodes.includes(node));
+    if (unknown !== undefined) throw new AyesError("no-such-node", `this playground has no node ${unknown}`);
+    if (between[0] === between[1]) throw new AyesError("invalid", "a link needs two different nodes");
+    this.#recorder.changeLink(between, isCut);
+  }
+
+  async #drop(messages: readonly HeldMessage[]): Promise<void> {
+    for (const message of messages) {
+      await this.cluster.drop(message.id);
+      this.#recorder.lose(message);
     }
   }
 
@@ -198,7 +246,12 @@ export class Playground {
     });
   }
 
-  async #deliver(messages: readonly HeldMessage[]): Promise<void> {
+  async #deliver(sent: readonly HeldMessage[]): Promise<void> {
+    const lost = sent.filter(({ source, node }) => this.#recorder.isCut(source, node));
+    await this.#drop(lost);
+    // The losses get a frame of their own.
+    if (lost.length > 0) this.#recorder.beginAction();
+    const messages = sent.filter((message) => !lost.includes(message));
     // Decisions arrive first, so that no node answers "don't know" in the frame in which it learns the outcome.
     const decisions = messages.filter(({ body }) => body.kind === "decide");
     const rank = ({ source, node }: HeldMessage) =>
@@ -211,7 +264,7 @@ export class Playground {
 
   /** Releases the flushes and the client's requests. A crash before a flush looks like a crash before the message arrived. */
   async #releaseUnseen(): Promise<Held[]> {
-    const { nodes } = this.#recorder.trace;
+    const { nodes } = this.#recorder;
     for (;;) {
       const { held } = await this.cluster.held();
       const unseen = held.find(

@@ -14,6 +14,7 @@ import type { Whole, WorldAnswers } from "../api/cluster/journal.js";
 import type { Clock } from "./clock.js";
 import type { Faults, Strike } from "./instrumentation/fault-plan.js";
 import { type Journal, released } from "./instrumentation/journal.js";
+import type { LogTail } from "./instrumentation/log-tail.js";
 import { noteAnswers } from "./instrumentation/recorded-world.js";
 import type { SteppingGate } from "./instrumentation/stepping-gate.js";
 import { Mailbox } from "./mailbox.js";
@@ -35,6 +36,7 @@ export type LoopOptions = {
   clock: Clock;
   faults: Faults;
   journal: Journal;
+  logTail?: LogTail;
   /** The contents of files. A coordinator has none. */
   contents?: NodeContents | undefined;
   /** Shows threads that read the store what is undecided. */
@@ -309,6 +311,7 @@ export class Loop {
     { records, writes, messages }: Omit<TurnOutput, "isForced">,
   ): void {
     this.counts.turns += 1;
+    this.#options.logTail?.add(records);
     const { journal, self, storage } = this.#options;
     if (!journal.listening) return;
     const keys = writes.map(({ key }) => key);

@@ -4,7 +4,7 @@ import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";
-import { commitIsDisturbed, eachClickIsOneFrame } from "./playground-view.js";
+import { commitIsDisturbed, cutLinkBlocks, eachClickIsOneFrame, writesCollide } from "./playground-view.js";
 import { Stage } from "./stage.js";
 
 const browser = await browserFor(t);
@@ -22,6 +22,8 @@ if (browser) {
   const picture = (view: View) => takePicture(t, browser, stage.url, view);
   see("each click advances the playground by one frame", (t) => eachClickIsOneFrame(t, proposer));
   see("a commit is disturbed in the playground", (t) => commitIsDisturbed(t, proposer, stage));
+  see("two writes collide in the playground", (t) => writesCollide(t, proposer));
+  see("a participant that is cut off keeps its lock until a link is mended", (t) => cutLinkBlocks(t, proposer));
   see("stepping that was left on can be turned off", async () => {
     await stage.run("step on");
     await proposer.press("Turn stepping off");

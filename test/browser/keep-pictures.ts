@@ -6,7 +6,7 @@ import { PICTURES } from "./pictures.js";
 
 const KEPT = join(PICTURES, "..", "..", "docs", "pictures");
 const CHOSEN = [
-  "cluster-1280-light",
+  "first-page",
   "transaction-1280-light",
   "doubt-1280-dark",
   "load-1280-dark",

@@ -8,7 +8,7 @@ import { keep, LOOKS, PICTURES } from "./pictures.js";
 import type { Stage } from "./stage.js";
 
 /** The texts of cards and captions that do not fit into their boxes. */
-const CUT_OFF = `[...document.querySelectorAll(".member, .member .identity, .member .holds, .caption")]
+export const CUT_OFF = `[...document.querySelectorAll(".member, .member .identity, .member .holds, .caption")]
   .filter((box) => box.scrollHeight > box.clientHeight + 1 || box.scrollWidth > box.clientWidth + 1)
   .map((box) => box.textContent)`;
 
@@ -88,19 +88,64 @@ export async function commitIsDisturbed(t: Test, visit: Visit, stage: Stage): Pr
   await page.emulateMedia({ reducedMotion: "no-preference" });
 }
 
+export async function writesCollide(t: Test, visit: Visit): Promise<void> {
+  const { page } = visit;
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await visit.open("cluster");
+  await page.getByRole("link", { name: "Race two writes" }).click();
+  await choose(visit, "participant n1", "Deliver Alice's request");
+  await visit.see("[data-member=n1] .holds", "seat: Alice");
+  await choose(visit, "participant n2", "Deliver Bob's request");
+  await visit.see("[data-member=n2] .holds", "seat: Bob");
+  await choose(visit, "participant n1", "Deliver Bob's request");
+  await visit.see("[data-member=n1]", "Bob: voted no");
+  for (const look of LOOKS) {
+    await visit.wear(look);
+    await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
+    t.same(await page.evaluate(CUT_OFF), [], `all text is whole at ${look.width} pixels`);
+    await keep(t, visit, "race", look);
+  }
+  await visit.wear({ width: 1280, scheme: "light" });
+  await visit.press("Play");
+  for (const client of ["Alice", "Bob"]) await visit.see(`[data-member=${client}] .says`, "aborted");
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+}
+
+export async function cutLinkBlocks(_t: Test, visit: Visit): Promise<void> {
+  await visit.page.emulateMedia({ reducedMotion: "reduce" });
+  await visit.press("One client");
+  await visit.see("[data-member=client]");
+  await step(visit, "vote YES");
+  await step(visit, "flushes a commit record");
+  for (const other of ["c1 and n3", "n1 and n3", "n2 and n3"]) {
+    await visit.see(".playground[aria-busy=false]");
+    await visit.press(`Cut the link between ${other}`);
+    await visit.see(".caption", `The link between ${other} is cut.`);
+  }
+  await visit.press("Play");
+  await visit.see(".hint[data-settled]", /n3/);
+  await visit.see("[data-member=n1] .says", "committed");
+  await visit.see("[data-member=n3] .holds", "stock");
+  await visit.press("Mend the link between n1 and n3");
+  await visit.see(".caption", "n1 and n3");
+  await visit.press("Play");
+  await visit.see("[data-member=n3] .says", "committed");
+  await visit.page.emulateMedia({ reducedMotion: "no-preference" });
+}
+
 async function takePictures(t: Test, visit: Visit): Promise<void> {
   const { page } = visit;
   await visit.see(".playground[aria-busy=false]");
   for (const look of LOOKS) {
     await visit.wear(look);
     await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
+    if (look.width === 1280 && look.scheme === "light") {
+      await page.locator(".player").screenshot({ path: join(PICTURES, "player.png") });
+    }
     await visit.press("coordinator c1", ".stage");
     await visit.see(".choices button", "Restart");
     t.same(await page.evaluate(CUT_OFF), [], `all text is whole at ${look.width} pixels`);
     await keep(t, visit, "playground", look);
-    if (look.width === 1280 && look.scheme === "light") {
-      await page.locator(".player").screenshot({ path: join(PICTURES, "player.png") });
-    }
     await page.keyboard.press("Escape");
   }
   await visit.wear({ width: 1280, scheme: "light" });

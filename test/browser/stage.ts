@@ -19,9 +19,9 @@ export class Stage {
     this.#shell = shell;
   }
 
-  static async begin(t: Test): Promise<Stage> {
+  static async begin(t: Test, flags = ["--hosts", "processes"]): Promise<Stage> {
     const shell = new Shell(t, t.testdir({}));
-    const [url, server] = await shell.serve("--hosts", "processes", "--chaos");
+    const [url, server] = await shell.serve(...flags, "--chaos");
     const stage = new Stage(`${url}/`, shell);
     stage.#server = server;
     return stage;

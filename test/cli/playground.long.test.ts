@@ -1,67 +1,77 @@
 /** The playground: after every action, the picture agrees with the real nodes, and every caption is true. */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import { captionOf, settledText } from "../../cli/diagram/captions.js";
-import { diagramOf } from "../../cli/diagram/diagram.js";
 import { isDuplicate } from "../../cli/diagram/duplicates.js";
-import { filmOf } from "../../cli/diagram/film.js";
-import { sceneAt } from "../../cli/diagram/scene.js";
+import { PlaygroundShow } from "../../cli/diagram/shows/playground-show.js";
 import { type Action, Playground } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
 import { open } from "../../cli/terminal/engine.js";
 import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
+import { errorsInShow } from "./diagram/shows.js";
 
-/** `kill c1`, `drop c1 n2`, `step`, or `run`, which steps until nothing more happens. */
+/** `kill c1`, `drop c1 n2`, `cut c1 n2`, `step`, or `run`, which steps until nothing more happens. */
 type Script = readonly string[];
 
 function actionOf(line: string, { state }: Playground): Action {
   const [action, one = "", other] = line.split(" ");
   if (other === undefined) return { action, node: one } as Action;
+  if (action === "cut" || action === "mend") return { action, between: [one, other] };
   const messages = state.inFlight.filter(({ source, target }) => source === one && target === other);
   return { action, messages: messages.map(({ id }) => id) } as Action;
 }
 
 async function compareWithNodes(t: Test, { state, cluster }: Playground, after: string): Promise<void> {
-  const film = filmOf(diagramOf(state.trace));
-  const { members, underWay } = sceneAt(film, film.moments.length);
+  const show = new PlaygroundShow(state);
+  const { members, underWay } = show.sceneAt(show.length);
   const [{ nodes }, locks] = await Promise.all([cluster.status(), cluster.locks()]);
   const running = members.filter((member) => member.state !== "down");
-  const duplicates = film.diagram.arrows.filter(
-    (arrow) => arrow.arrives === undefined && isDuplicate(arrow, film.diagram),
+  const duplicates = show.films.flatMap(({ diagram }) =>
+    diagram.arrows.filter((arrow) => arrow.arrives === undefined && isDuplicate(arrow, diagram)),
   );
   const shown = {
     down: members.flatMap((member) => (member.state === "down" ? [member.lane] : [])),
-    locking: running.flatMap(({ lane, locked }) => (locked.includes("stock") ? [lane] : [])),
+    locking: running.flatMap(({ lane, locked }) => locked.map((key) => `${lane} ${key}`)),
     inFlight: [...underWay.map(({ arrow }) => arrow), ...duplicates]
       .flatMap(({ source, target, body, isLost }) => (isLost ? [] : [`${source} ${target} ${body.kind}`]))
       .sort(),
   };
   const real = {
     down: nodes.flatMap((node) => (node.state === "up" ? [] : [node.id])),
-    locking: [...new Set(locks.map(({ node }) => node))].sort(),
+    locking: locks.map(({ node, txn, writes }) => `${node} ${writes}${state.rival ? `: ${txn}` : ""}`).sort(),
     inFlight: state.inFlight.map(({ source, target, kind }) => `${source} ${target} ${kind}`).sort(),
   };
   t.strictSame(shown, real, `after ${after}`);
 }
 
-/** Returns the captions of all frames, and the sentence about the outcome. */
-async function play(t: Test, protocol: ProtocolName, script: Script, outcome: string): Promise<string> {
-  const playground = await Playground.start(open, protocol);
+/** Returns the captions of all frames, and the sentences about the outcome. Two `outcomes`, as in `aborted committed`, make it a race. */
+async function play(t: Test, protocol: ProtocolName, script: Script, outcomes: string): Promise<string> {
+  const [outcome = "", rival] = outcomes.split(" ");
+  const playground = await Playground.start(open, protocol, rival !== undefined);
   t.teardown(() => playground.close());
+  const pauses: string[] = [];
   for (const line of script) {
     do {
       await playground.act(actionOf(line === "run" ? "step" : line, playground));
       await compareWithNodes(t, playground, line);
     } while (line === "run" && !playground.state.isSettled);
+    if (line === "run") pauses.push(new PlaygroundShow(playground.state).settledText());
   }
-  const film = filmOf(diagramOf(playground.state.trace));
-  const captions = film.moments.map((_, index) => Object.values(captionOf(film, index + 1)).join(" ")).join("\n");
-  t.same(errorsIn(film, outcome), [], "every frame is true", { captions });
+  const show = new PlaygroundShow(playground.state);
+  const captions = Array.from({ length: show.length }, (_, index) =>
+    Object.values(show.captionAt(index + 1)).join(" "),
+  ).join("\n");
+  const errors = show.films.flatMap((film, index) => errorsIn(film, index === 0 ? outcome : (rival ?? "")));
+  t.same([...errors, ...errorsInShow(show, playground.state)], [], "every frame is true", { captions });
   t.notMatch(captions, protocol === "2pc" ? /ACK to (c1(,| and) )?n\d/ : /The protocol blocks/);
-  const { value } = await playground.cluster.get("stock", { replica: "n3" });
-  t.equal(value, outcome === "committed" ? 8 : undefined);
-  return `${captions}\n${film.diagram.end.sentence}\n${settledText(film)}`;
+  const { value } = await playground.cluster.get(rival ? "seat" : "stock", { replica: "n3" });
+  t.equal(value, valueAfter(outcome, rival));
+  return [captions, ...show.films.map(({ diagram }) => diagram.end.sentence), ...pauses].join("\n");
+}
+
+function valueAfter(outcome: string, rival: string | undefined): string | number | undefined {
+  if (outcome === "committed") return rival ? "Alice" : 8;
+  return rival === "committed" ? "Bob" : undefined;
 }
 
 const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told: RegExp][] = [
@@ -137,6 +147,56 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "committed",
     /n2 restarts.*can forget/s,
   ],
+  [
+    "a partition blocks the participants until a link is mended",
+    "2pc",
+    ["step", "step", "cut c1 n1", "cut c1 n2", "cut c1 n3", "run", "mend c1 n2", "run"],
+    "committed",
+    /c1 and n3 is cut\. n1, n2 and n3 can reach no node.*loses COMMIT from c1 to n1, n2 and n3\..*is mended.*n1 and n3 receive COMMIT from n2.*n1, n2 and n3 wait with their locks/s,
+  ],
+  [
+    "a participant that is cut off from everybody waits, while the others abort",
+    "2pc",
+    ["step", "cut c1 n3", "cut n1 n3", "cut n2 n3", "run", "mend n2 n3", "run"],
+    "aborted",
+    /n3 can reach no node.*loses YES from n3 to c1.*c1 times out.*n3 receives ABORT from n2.*n3 waits with its locks/s,
+  ],
+  [
+    "nobody takes a cut link for a crash",
+    "3pc",
+    ["step", "step", "cut c1 n3", "run", "mend c1 n3", "run"],
+    "committed",
+    /loses PRE-COMMIT from c1 to n3.*no node has crashed, so nobody takes over/s,
+  ],
+  [
+    "the first request wins every replica",
+    "2pc",
+    ["run"],
+    "committed aborted",
+    /^Bob: Participants n1, n2 and n3 receive PREPARE from c2 and vote NO\. "seat" is locked by Alice.*Alice came first and committed/ms,
+  ],
+  [
+    "the second request is delivered first",
+    "2pc",
+    ["deliver c2 n1", "deliver c2 n2", "deliver c2 n3", "run"],
+    "aborted committed",
+    /"seat" is locked by Bob.*Bob came first and committed, and Alice aborted/s,
+  ],
+  [
+    "each request wins a replica",
+    "2pc",
+    ["deliver c1 n1", "deliver c2 n2", "run"],
+    "aborted aborted",
+    /Alice: Participant n1 receives PREPARE from c1, flushes.*Bob: Participant n2 receives PREPARE from c2, flushes.*both aborted/s,
+  ],
+  ["each request wins a replica", "3pc", ["deliver c1 n1", "deliver c2 n2", "run"], "aborted aborted", /both aborted/],
+  [
+    "a replica crashes in a race",
+    "2pc",
+    ["step", "step", "kill n2", "run", "restart n2", "run"],
+    "committed aborted",
+    /^Participant n2 crashes\..*^Participant n2 restarts/ms,
+  ],
 ];
 
 for (const [name, protocol, script, outcome, told] of CASES) {
@@ -157,22 +217,24 @@ for (const [protocol, reason] of [
 t.test("3pc: survivors do not block, even if they all fail later", async (t) => {
   const playground = await Playground.start(open, "3pc");
   t.teardown(() => playground.close());
-  const filmAfter = async (...script: Script) => {
-    for (const line of script) await playground.act(actionOf(line, playground));
-    return filmOf(diagramOf(playground.state.trace));
-  };
-  const allDown = await filmAfter("step", "kill c1", "kill n1", "kill n2", "kill n3");
-  t.same(errorsIn(allDown, "aborted"), []);
-  t.match(settledText(allDown), /^Nothing more happens while c1, n1, n2 and n3 are down/);
+  for (const line of ["step", "kill c1", "kill n1", "kill n2", "kill n3"])
+    await playground.act(actionOf(line, playground));
+  const allDown = new PlaygroundShow(playground.state);
+  t.same(errorsIn(allDown.films[0], "aborted"), []);
+  t.match(allDown.settledText(), /^Nothing more happens while c1, n1, n2 and n3 are down/);
 });
 
 t.test("wrong actions are refused, and leave the playground usable", async (t) => {
   const desk = new PlaygroundDesk(open);
   t.teardown(() => desk.close());
   await t.rejects(desk.start("4pc"), { code: "invalid" });
+  await t.rejects(desk.start("2pc", "yes"), { code: "invalid" });
   const { id, inFlight } = await desk.start("2pc");
   await t.rejects(desk.act(id, { action: "explode" }), { code: "invalid" });
   await t.rejects(desk.act(id, { action: "kill", node: "n9" }), { code: "no-such-node" });
+  await t.rejects(desk.act(id, { action: "cut", between: ["c1", "n9"] }), { code: "no-such-node" });
+  for (const between of ["c1", ["c1"], ["c1", "c1"]])
+    await t.rejects(desk.act(id, { action: "cut", between }), { code: "invalid" });
   await t.rejects(desk.act(id, { action: "drop", messages: "all" }), { code: "invalid" });
   await t.rejects(desk.act(id, { action: "drop", messages: [999] }), { code: "not-waiting" });
   t.same((await desk.act(id, { action: "read" })).inFlight, inFlight);

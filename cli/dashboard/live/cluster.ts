@@ -25,6 +25,8 @@ const HURRY_PAUSE_MS = 100;
 const HURRY_MS = 6000;
 
 let hurryUntil = 0;
+/** Polls that other requests have taken the place of. */
+let pollsSpent = 0;
 let wake: () => void = () => undefined;
 
 /** Begins to ask, and never ends. */
@@ -39,11 +41,21 @@ export function hurry(): void {
   wake();
 }
 
+/** Asks at once, and then at the usual pace. */
+export function refresh(): void {
+  wake();
+}
+
+/** Leaves out one poll, so that a view can make a request of its own without adding to the server's load. */
+export function spendPoll(): void {
+  pollsSpent += 1;
+}
+
 async function follow(): Promise<void> {
   for (;;) {
     await look();
-    const pauseMs = Date.now() < hurryUntil ? HURRY_PAUSE_MS : PAUSE_MS;
-    await pause(pauseMs);
+    const rest = () => pause(Date.now() < hurryUntil ? HURRY_PAUSE_MS : PAUSE_MS);
+    while ((await rest()) === "elapsed" && pollsSpent > 0) pollsSpent -= 1;
   }
 }
 
@@ -80,15 +92,15 @@ function miss(): void {
 }
 
 /** Waits while the page is hidden. */
-function pause(ms: number): Promise<void> {
+function pause(ms: number): Promise<"elapsed" | "woken"> {
   return new Promise((resolve) => {
-    const done = () => {
+    const done = (how: "elapsed" | "woken") => {
       if (document.hidden) return;
       clearTimeout(timer);
       wake = () => undefined;
-      resolve();
+      resolve(how);
     };
-    const timer = setTimeout(done, ms);
-    wake = done;
+    const timer = setTimeout(() => done("elapsed"), ms);
+    wake = () => done("woken");
   });
 }

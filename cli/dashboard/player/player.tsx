@@ -2,8 +2,8 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { type Caption, captionOf } from "../../diagram/captions.js";
-import type { Film } from "../../diagram/film.js";
+import type { Caption } from "../../diagram/captions.js";
+import type { Show } from "../../diagram/shows/show.js";
 import { spanText } from "../../diagram/spans.js";
 import { visible } from "../parts/text.js";
 import { useWidth } from "../parts/width.js";
@@ -13,7 +13,7 @@ import { CopyLink, Save } from "./share.js";
 import { StageView } from "./stage.js";
 
 type PlayerProps = {
-  film: Film;
+  show: Show;
   playing: Playing;
   /** The moment that is told about. */
   number: number;
@@ -29,7 +29,7 @@ type PlayerProps = {
 };
 
 export function Player({
-  film,
+  show,
   playing,
   number,
   isOurs = false,
@@ -40,8 +40,8 @@ export function Player({
 }: PlayerProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
-  const last = film.moments.length;
-  const captions = useMemo(() => Array.from({ length: last + 1 }, (_, frame) => captionOf(film, frame)), [film]);
+  const last = show.length;
+  const captions = useMemo(() => Array.from({ length: last + 1 }, (_, frame) => show.captionAt(frame)), [show]);
   const whole = useRef<HTMLElement>(null);
   // On a phone its buttons lie below the first screen.
   useEffect(() => {
@@ -52,12 +52,12 @@ export function Player({
     <section ref={whole} class="player" aria-label="Player" onKeyDown={(event) => takeKey(event, playing, last)}>
       {hint}
       <div class="on-stage" ref={box}>
-        {width > 0 && <StageView film={film} at={Math.min(last, playing.at)} width={width} interaction={interaction} />}
+        {width > 0 && <StageView show={show} at={Math.min(last, playing.at)} width={width} interaction={interaction} />}
       </div>
       <Captions captions={captions} number={number} />
-      <Controls film={film} playing={playing} number={number} says={says} isLive={interaction !== undefined}>
+      <Controls show={show} playing={playing} number={number} says={says} isLive={interaction !== undefined}>
         {isOurs && <CopyLink />}
-        {!isSaved && <Save film={film} />}
+        {!isSaved && <Save show={show} />}
       </Controls>
       {children}
     </section>
@@ -73,7 +73,7 @@ function Captions({ captions, number }: { captions: readonly Caption[]; number: 
   );
   const lines = ({ says, means }: Caption) => (
     <>
-      <span>{visible(says)}</span>
+      <span>{says.split("\n").map(visible).join("\n")}</span>
       <span class="faint">{visible(means)}</span>
     </>
   );
@@ -91,11 +91,11 @@ function Captions({ captions, number }: { captions: readonly Caption[]; number: 
   );
 }
 
-type ControlsProps = Pick<PlayerProps, "film" | "playing" | "number" | "children"> & { says: string; isLive: boolean };
+type ControlsProps = Pick<PlayerProps, "show" | "playing" | "number" | "children"> & { says: string; isLive: boolean };
 
-function Controls({ film, playing, number, says, isLive, children }: ControlsProps) {
+function Controls({ show, playing, number, says, isLive, children }: ControlsProps) {
   const { at, isPlaying, isSlow } = playing;
-  const last = film.moments.length;
+  const [last, [film]] = [show.length, show.films];
   const ms = film.diagram.times[film.moments[number - 1]?.last ?? -1] ?? 0;
   // A button that is disabled would drop the focus, and the arrow keys with it.
   return (
@@ -121,7 +121,7 @@ function Controls({ film, playing, number, says, isLive, children }: ControlsPro
         step="any"
         value={at}
         aria-label="Moment"
-        aria-valuetext={`${number} of ${last}: ${visible(says)}`}
+        aria-valuetext={`${number} of ${last}: ${visible(says.replaceAll("\n", " "))}`}
         onInput={({ currentTarget }) => playing.go(Number(currentTarget.value))}
         onChange={({ currentTarget }) => playing.go(Math.round(Number(currentTarget.value)))}
       />

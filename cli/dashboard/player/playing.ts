@@ -88,7 +88,7 @@ export function numberAt(at: number, last: number): number {
 }
 
 /** Whether the reader wants no movement. Then moments follow each other without any. */
-function isStill(): boolean {
+export function isStill(): boolean {
   return matchMedia("(prefers-reduced-motion: reduce)").matches;
 }
 

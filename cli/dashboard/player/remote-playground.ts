@@ -7,12 +7,14 @@ import type { PlaygroundReply } from "../../lab/playground-desk.js";
 import { part, type Refusal, tell } from "../live/ask.js";
 import { refine, route } from "../parts/route.js";
 
+export type Setup = { protocol: ProtocolName; race: boolean };
+
 export type RemotePlayground = {
   state: PlaygroundReply | undefined;
   isBusy: boolean;
   failure: string | undefined;
   act(action: Action): void;
-  startOver(protocol: ProtocolName): void;
+  startOver(setup: Setup): void;
 };
 
 /** The playground to return to after a visit to another view. */
@@ -31,14 +33,19 @@ export function usePlayground(): RemotePlayground {
     };
     request.then(show, (error: Refusal) => setFailure(error.text)).finally(() => setPending((count) => count - 1));
   };
-  useEffect(() => run(resume(route.value.query.get("id") ?? latest)), []);
+  useEffect(() => {
+    const { query } = route.value;
+    const setup: Setup = { protocol: query.get("protocol") === "3pc" ? "3pc" : "2pc", race: query.has("race") };
+    // A link that names a setup invites a new experiment.
+    run(query.has("protocol") ? replace(latest, setup) : resume(query.get("id") ?? latest, setup));
+  }, []);
   useEffect(() => state && refine({ id: state.id }), [state?.id]);
   return {
     state,
     isBusy: pending > 0,
     failure,
     act: (action) => state && run(send(state.id, action)),
-    startOver: (protocol) => run(replace(state?.id, protocol)),
+    startOver: (setup) => run(replace(state?.id, setup)),
   };
 }
 
@@ -46,17 +53,17 @@ function send(id: string, action: Action | { action: "read" | "end" }): Promise<
   return tell(`v1/playgrounds/${part(id)}`, "lab", action);
 }
 
-function start(protocol: ProtocolName): Promise<PlaygroundReply> {
-  return tell("v1/playgrounds", "lab", { protocol });
+function start(setup: Setup): Promise<PlaygroundReply> {
+  return tell("v1/playgrounds", "lab", setup);
 }
 
 /** The server closes idle playgrounds. A new one then takes the place of the old one. */
-function resume(id: string | undefined): Promise<PlaygroundReply> {
-  return id === undefined ? start("2pc") : send(id, { action: "read" }).catch(() => start("2pc"));
+function resume(id: string | undefined, setup: Setup): Promise<PlaygroundReply> {
+  return id === undefined ? start(setup) : send(id, { action: "read" }).catch(() => start(setup));
 }
 
-async function replace(id: string | undefined, protocol: ProtocolName): Promise<PlaygroundReply> {
+async function replace(id: string | undefined, setup: Setup): Promise<PlaygroundReply> {
   // The old playground may be closed already.
   if (id !== undefined) await send(id, { action: "end" }).catch(() => undefined);
-  return start(protocol);
+  return start(setup);
 }

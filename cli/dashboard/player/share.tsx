@@ -1,8 +1,8 @@
 /** Shares a film: by the address of its moment, or as a file that needs no server. */
 
 import { useState } from "preact/hooks";
-import type { Film } from "../../diagram/film.js";
 import { savedPage } from "../../diagram/saved.js";
+import type { Show } from "../../diagram/shows/show.js";
 
 /** Where the cluster serves the page without data. */
 const PAGE = "assets/saved.html";
@@ -24,14 +24,14 @@ export function CopyLink() {
   );
 }
 
-export function Save({ film: { diagram } }: { film: Film }) {
+export function Save({ show: { films } }: { show: Show }) {
   const [failed, setFailed] = useState(false);
   const save = async () => {
-    const { trace, txn } = diagram;
+    const traces = films.map(({ diagram }) => diagram.trace);
+    const txn = traces.map((trace) => trace.txn).join(" and ");
     const page = await fetch(PAGE, { cache: "no-cache" });
     setFailed(!page.ok);
-    if (page.ok)
-      download(`${txn}.html`, savedPage(await page.text(), { title: `Transaction ${txn}`, traces: [trace] }));
+    if (page.ok) download(`${txn}.html`, savedPage(await page.text(), { title: `Transaction ${txn}`, traces }));
   };
   return (
     <button type="button" onClick={() => void save().catch(() => setFailed(true))}>

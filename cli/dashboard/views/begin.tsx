@@ -7,7 +7,7 @@ import { explain } from "../../../runtime/api/errors.js";
 import type { Result } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask, type Refusal, tell } from "../live/ask.js";
-import { hurry } from "../live/cluster.js";
+import { refresh } from "../live/cluster.js";
 import { may, mayWithChaos, session } from "../live/session.js";
 import { hrefOf } from "../parts/route.js";
 import { Text } from "../parts/text.js";
@@ -26,7 +26,7 @@ export function Begin() {
         {may("transact") ? <Put /> : <p class="faint">Your token may only read.</p>}
       </li>
       <li class="card">
-        <h2>Watch it commit</h2>
+        <h2>Step through it</h2>
         <Watch />
       </li>
       <li class="card">
@@ -46,7 +46,9 @@ function Put() {
     setBusy(true);
     done.value = await putText(key, value);
     setBusy(false);
-    hurry();
+    refresh();
+    // On a phone, the picture in which the write travels lies above the screen.
+    if (done.value.good) document.querySelector(".living")?.scrollIntoView({ block: "nearest" });
   };
   return (
     <form onSubmit={put}>
@@ -125,10 +127,13 @@ function Break() {
   if (!mayWithChaos("record")) return <p class="faint">Your token may not do that.</p>;
   return (
     <>
-      <p>Pause a commit, kill a node, drop a message. It runs on a temporary cluster, not on your data.</p>
+      <p>Kill a node, cut a link, or let two writes collide. It runs on a temporary cluster, not on your data.</p>
       <p class="filters">
         <a class="button" href={hrefOf("playground")}>
           Open the playground
+        </a>
+        <a class="button" href={hrefOf("playground", undefined, { protocol: "2pc", race: "1" })}>
+          Race two writes
         </a>
       </p>
     </>

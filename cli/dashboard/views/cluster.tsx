@@ -1,4 +1,4 @@
-/** The first page: how the cluster is, its nodes, where to begin, and guided tours. */
+/** The first page: how the cluster is, a live picture of its nodes, where to begin, and guided tours. */
 
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../runtime/api/cluster/tracing.js";
@@ -13,6 +13,7 @@ import { Text } from "../parts/text.js";
 import { Begin } from "./begin.js";
 import { headlinesOf, silentFor } from "./headline.js";
 import { Links } from "./links.js";
+import { LivingCluster } from "./living/living.js";
 import { Headlines } from "./overview/headlines.js";
 import { JobProblems, jobHeadlines, useJobHealth } from "./overview/job-health.js";
 import { Processes } from "./processes.js";
@@ -33,11 +34,12 @@ export function ClusterView() {
   return (
     <section>
       <Headlines headlines={headlines} chaos={status.chaos} />
-      <h2>Processes</h2>
+      <LivingCluster status={status} />
+      {has("server") && <Begin />}
+      <h2>Nodes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>
       <Processes status={status} />
       <JobProblems health={jobs} />
-      {has("server") && <Begin />}
       {labs && <Tours labs={labs} />}
       <div class="pair">
         <Links status={status} />

@@ -9,6 +9,7 @@ import type { Diagram } from "../../diagram/diagram.js";
 import type { Item } from "../../diagram/drawing.js";
 import { filmOf, type Moment } from "../../diagram/film.js";
 import { folded } from "../../diagram/folding.js";
+import { showOf } from "../../diagram/shows/show.js";
 import { spanText } from "../../diagram/spans.js";
 import { inTextbookTerms } from "../../diagram/terms.js";
 import { hrefOf, refine, route } from "../parts/route.js";
@@ -35,6 +36,7 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
   const [unfolded, unfold] = useState(false);
   const short = useMemo(() => (whole.trace.stepped ? whole : folded(whole)), [whole]);
   const film = useMemo(() => filmOf(inTextbookTerms(unfolded ? whole : short)), [whole, unfolded]);
+  const show = useMemo(() => showOf(film), [film]);
   const last = film.moments.length;
   const seen = useMemo(() => (earlier ? sharedFrames(filmOf(folded(earlier)), film) : 0), [earlier, film]);
   const playing = usePlaying(last, children ? "play" : isOurs ? addressed() : undefined, seen);
@@ -46,7 +48,7 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
   return (
     <>
       {!children && ending}
-      <Player film={film} playing={playing} number={number} isOurs={isOurs} isSaved={isSaved}>
+      <Player show={show} playing={playing} number={number} isOurs={isOurs} isSaved={isSaved}>
         {children}
       </Player>
       {children && ending}

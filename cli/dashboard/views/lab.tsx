@@ -3,6 +3,7 @@
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { diagramOf } from "../../diagram/diagram.js";
 import { withoutPolls } from "../../diagram/folding.js";
+import type { Experiment } from "../../lab/lab.js";
 import type { LabList, LabState } from "../../lab/lab-desk.js";
 import type { StepResult } from "../../lab/tour.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";
@@ -104,14 +105,14 @@ function Running(props: RunningProps) {
   );
 }
 
-function Next({ running: { taken, steps, next: say, failed }, busy, next }: RunningProps) {
+function Next({ running: { taken, steps, next: say, failed, experiment }, busy, next }: RunningProps) {
   if (say === undefined) {
     return (
       <p class={failed ? "hint bad" : "hint"} role="status">
         {failed
           ? "A check of this tour failed. Please report this as a bug."
           : "The tour is over, and all its checks passed."}{" "}
-        <a href={hrefOf("playground")}>Try it yourself in the playground</a>
+        {experiment && <Invitation experiment={experiment} />}
       </p>
     );
   }
@@ -127,6 +128,15 @@ function Next({ running: { taken, steps, next: say, failed }, busy, next }: Runn
         {busy ? "…" : "Do it"}
       </button>
     </div>
+  );
+}
+
+function Invitation({ experiment: { says, protocol, race } }: { experiment: Experiment }) {
+  return (
+    <>
+      {says}:{" "}
+      <a href={hrefOf("playground", undefined, { protocol, ...(race && { race: "1" }) })}>try it in the playground</a>.
+    </>
   );
 }
 

@@ -44,7 +44,7 @@ export function NodeActions({ node, status }: { node: NodeStatus; status: Status
   );
 }
 
-async function deed(id: string, what: string, body: object = {}): Promise<void> {
+export async function actOnNode(id: string, what: string, body: object = {}): Promise<void> {
   hurry();
   try {
     await tell(`v1/nodes/${part(id)}/${what}`, "chaos", body);
@@ -76,7 +76,7 @@ export function askToKill({ id, host }: NodeStatus): void {
       </>
     ),
     yes: "Kill",
-    act: () => deed(id, "crash", stay ? { restart: false } : {}),
+    act: () => actOnNode(id, "crash", stay ? { restart: false } : {}),
   });
 }
 
@@ -85,7 +85,7 @@ function askToPause(id: string): void {
     title: `Pause ${id}?`,
     body: <p>Its process gets SIGSTOP: it neither answers nor dies, and the others take it for slow.</p>,
     yes: "Pause",
-    act: () => deed(id, "pause"),
+    act: () => actOnNode(id, "pause"),
   });
 }
 
@@ -94,7 +94,7 @@ function askToResume(id: string): void {
     title: `Resume ${id}?`,
     body: <p>Its process gets SIGCONT and reads what has come for it meanwhile.</p>,
     yes: "Resume",
-    act: () => deed(id, "resume"),
+    act: () => actOnNode(id, "resume"),
   });
 }
 
@@ -104,7 +104,7 @@ export function askToRestart(id: string): void {
     title: `Restart ${id}?`,
     body: <p>It reads its write-ahead log, takes its locks again, and resolves its in-doubt transactions.</p>,
     yes: "Restart",
-    act: () => deed(id, "restart"),
+    act: () => actOnNode(id, "restart"),
   });
 }
 
@@ -118,7 +118,7 @@ function askForCrash(node: NodeStatus, { nodes, protocol }: Status): void {
     title: `Crash ${node.id} at which point?`,
     body: <Menu points={pointsFor(node, protocol)} others={nodes.filter(({ id }) => id !== node.id)} choose={choose} />,
     yes: "Arm",
-    act: () => deed(node.id, "crash", plan),
+    act: () => actOnNode(node.id, "crash", plan),
   });
 }
 

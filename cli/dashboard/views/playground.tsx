@@ -1,56 +1,64 @@
-/** A live transaction on a temporary cluster: play it, pause it, kill and restart nodes, and drop or delay messages. */
+/** Live transactions on a temporary cluster: play them, kill and restart nodes, cut links, and drop or delay messages. */
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { settledText } from "../../diagram/captions.js";
-import { diagramOf } from "../../diagram/diagram.js";
-import { type Film, type Flight, filmOf } from "../../diagram/film.js";
-import { sceneAt } from "../../diagram/scene.js";
-import { inTextbookTerms } from "../../diagram/terms.js";
+import type { Flight } from "../../diagram/film.js";
+import { cutsAfter, isAmong } from "../../diagram/shows/links.js";
+import { PlaygroundShow } from "../../diagram/shows/playground-show.js";
 import type { Action, InFlight, PlaygroundState } from "../../lab/playground.js";
 import { hrefOf } from "../parts/route.js";
 import { Alert } from "../parts/text.js";
 import type { Choice, Interaction } from "../player/menu.js";
 import { Player } from "../player/player.js";
 import { numberAt, type Playing, usePlaying } from "../player/playing.js";
-import { usePlayground } from "../player/remote-playground.js";
+import { type Setup, usePlayground } from "../player/remote-playground.js";
 import { Ending, Sequence } from "./drawn.js";
 
 const PROTOCOLS = [
   ["2pc", "Two-phase"],
   ["3pc", "Three-phase"],
 ] as const;
+const CLIENTS = [
+  [false, "One client"],
+  [true, "Two clients"],
+] as const;
+const HINT = "Click a node to kill or restart it, a message to drop or delay it, or a link to cut it.";
+const RACE_HINT =
+  "Click a participant to choose which request reaches it first. Play delivers the rest, Alice's before Bob's.";
 /** How long a frame stands before the next step. A person can pause meanwhile, and its messages are still in flight. */
 const REST_MS = 1200;
 
 export function PlaygroundView() {
   const { state, isBusy, failure, act, startOver } = usePlayground();
-  const protocol = state?.protocol ?? "2pc";
+  const setup: Setup = { protocol: state?.protocol ?? "2pc", race: state?.rival !== undefined };
+  const choice = (label: string, change: Partial<Setup>, isPressed?: boolean) => (
+    <button
+      key={label}
+      type="button"
+      aria-pressed={isPressed}
+      onClick={() => !isBusy && startOver({ ...setup, ...change })}
+    >
+      {label}
+    </button>
+  );
   return (
     <section class="playground" aria-busy={isBusy}>
       <div class="head">
         <h1>Playground</h1>
         <p class="faint">
-          <code>put stock = 8</code> on a temporary cluster, not on your data
+          {setup.race ? "Alice and Bob each put the key " : ""}
+          <code>{setup.race ? "seat" : "put stock = 8"}</code> on a temporary cluster, not on your data
         </p>
         <p class="filters">
-          {PROTOCOLS.map(([name, label]) => (
-            <button
-              key={name}
-              type="button"
-              aria-pressed={name === protocol}
-              onClick={() => !isBusy && startOver(name)}
-            >
-              {label}
-            </button>
-          ))}
-          <button type="button" onClick={() => !isBusy && startOver(protocol)}>
-            Start over
-          </button>
+          <span class="segments">{CLIENTS.map(([race, label]) => choice(label, { race }, race === setup.race))}</span>
+          <span class="segments">
+            {PROTOCOLS.map(([protocol, label]) => choice(label, { protocol }, protocol === setup.protocol))}
+          </span>
+          {choice("Start over", {})}
         </p>
       </div>
       <Alert>{failure}</Alert>
       {state && <Live key={state.id} state={state} isBusy={isBusy} hasFailed={failure !== undefined} act={act} />}
-      {!state && !failure && <p class="empty">Starting a coordinator and three participants…</p>}
+      {!state && !failure && <p class="empty">Starting a temporary cluster…</p>}
     </section>
   );
 }
@@ -59,29 +67,28 @@ type LiveProps = { state: PlaygroundState; isBusy: boolean; hasFailed: boolean; 
 
 function Live(props: LiveProps) {
   const { state, act } = props;
-  const film = useMemo(() => filmOf(inTextbookTerms(diagramOf(state.trace))), [state]);
-  const last = film.moments.length;
+  const show = useMemo(() => new PlaygroundShow(state), [state]);
+  const last = show.length;
   const [playing, pause] = useLivePlaying(last, props);
   const number = numberAt(playing.at, last);
-  const { end } = film.diagram;
   const isOver = state.isSettled && number === last;
+  const isOpen = state.rival !== undefined && state.inFlight.some(({ kind }) => kind === "prepare");
+  const interaction = useMemo(() => interactionOf(show, state, act), [show]);
   const hint = (
     <p class="hint" data-settled={isOver}>
-      {isOver ? settledText(film) : "Click a node to kill or restart it. Click a message to drop or delay it."}{" "}
-      <a href={hrefOf("lab")}>Guided tours</a>
+      {isOver ? show.settledText() : isOpen ? RACE_HINT : HINT} <a href={hrefOf("lab")}>Guided tours</a>
     </p>
   );
   return (
     <>
-      <Player
-        film={film}
-        playing={playing}
-        number={number}
-        interaction={interactionOf(film, state, act, pause)}
-        hint={hint}
-      />
-      {isOver && (end.outcome !== "undecided" || end.blocked) && <Ending diagram={film.diagram} />}
-      <Sequence diagram={film.diagram} moment={film.moments[number - 1]} />
+      <Player show={show} playing={playing} number={number} interaction={{ ...interaction, pause }} hint={hint} />
+      {show.films.map(({ diagram, moments }, index) => (
+        <div key={diagram.txn}>
+          {state.rival && <h2>{diagram.txn}'s transaction</h2>}
+          {isOver && (diagram.end.outcome !== "undecided" || diagram.end.blocked) && <Ending diagram={diagram} />}
+          <Sequence diagram={diagram} moment={moments[(show.numbersAt(number)[index] ?? 0) - 1]} />
+        </div>
+      ))}
     </>
   );
 }
@@ -123,22 +130,30 @@ function useLivePlaying(last: number, { state, isBusy, hasFailed, act }: LivePro
   return [{ ...playing, isPlaying: isRunning, go, step, toggle }, () => go(last)];
 }
 
-function interactionOf(film: Film, state: PlaygroundState, act: LiveProps["act"], pause: () => void): Interaction {
-  const { members } = sceneAt(film, film.moments.length);
+function interactionOf(
+  show: PlaygroundShow,
+  state: PlaygroundState,
+  act: LiveProps["act"],
+): Omit<Interaction, "pause"> {
+  const { members } = show.sceneAt(show.length);
   const choice = (label: string, action: Action): Choice => ({ label, run: () => act(action) });
-  const heldOf = (flights: readonly Flight[]) => flights.flatMap((flight) => inFlightOf(flight, film, state) ?? []);
+  const heldOf = (flights: readonly Flight[]) => flights.flatMap((flight) => inFlightOf(flight, show, state) ?? []);
+  const isCut = (one: string, other: string) => isAmong(cutsAfter(state.links), one, other);
   return {
-    pause,
+    toggleLink: (between) => act({ action: isCut(...between) ? "mend" : "cut", between }),
     nodeChoices(node) {
       const member = members.find(({ lane }) => lane === node);
       if (!member || member.role === "client") return [];
       if (member.state === "down") return [choice("Restart", { action: "restart", node })];
-      const isAsked = state.inFlight.some(({ target, kind }) => target === node && kind === "prepare");
-      const mayRefuse = isAsked && !state.refusing.includes(node);
-      return [
-        choice("Kill", { action: "kill", node }),
-        ...(mayRefuse ? [choice("Vote no", { action: "vote-no", node })] : []),
-      ];
+      const requests = state.inFlight.filter(({ target, kind }) => target === node && kind === "prepare");
+      const kill = choice("Kill", { action: "kill", node });
+      if (state.rival) {
+        const deliver = ({ txn, id }: InFlight) =>
+          choice(`Deliver ${txn}'s request`, { action: "deliver", messages: [id] });
+        return [...requests.filter(({ source }) => !isCut(source, node)).map(deliver), kill];
+      }
+      const mayRefuse = requests.length > 0 && !state.refusing.includes(node);
+      return [kill, ...(mayRefuse ? [choice("Vote no", { action: "vote-no", node })] : [])];
     },
     messageChoices(flights) {
       const held = heldOf(flights);
@@ -147,7 +162,9 @@ function interactionOf(film: Film, state: PlaygroundState, act: LiveProps["act"]
       return [
         choice("Drop", { action: "drop", messages }),
         ...(held.some(({ isDelayed }) => isDelayed) ? [] : [choice("Delay", { action: "delay", messages })]),
-        ...(held.some(({ isNext }) => isNext) ? [choice("Deliver now", { action: "deliver", messages })] : []),
+        ...(held.some(({ isNext, source, target }) => isNext && !isCut(source, target))
+          ? [choice("Deliver now", { action: "deliver", messages })]
+          : []),
       ];
     },
     badge(item) {
@@ -158,12 +175,15 @@ function interactionOf(film: Film, state: PlaygroundState, act: LiveProps["act"]
 }
 
 /** The film and the cluster list the messages of a link in the same order. */
-function inFlightOf(flight: Flight, { flights }: Film, { inFlight }: PlaygroundState): InFlight | undefined {
+function inFlightOf(flight: Flight, { films }: PlaygroundShow, { inFlight }: PlaygroundState): InFlight | undefined {
   const { source, target, body } = flight.arrow;
+  const { diagram, flights } = films.find((film) => film.diagram.txn === flight.owner) ?? films[0];
   const open = flights.filter(({ arrow, arrives }) => {
     const isLike = arrow.source === source && arrow.target === target && arrow.body.kind === body.kind;
     return isLike && arrives === Number.POSITIVE_INFINITY;
   });
-  const held = inFlight.filter((one) => one.source === source && one.target === target && one.kind === body.kind);
-  return held[open.indexOf(flight)];
+  const held = inFlight.filter((one) => {
+    return one.txn === diagram.txn && one.source === source && one.target === target && one.kind === body.kind;
+  });
+  return held[open.findIndex(({ arrow }) => arrow === flight.arrow)];
 }

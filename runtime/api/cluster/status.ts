@@ -1,6 +1,7 @@
 /** The results of `status()` and `locks()`. */
 
-import type { ProtocolName } from "../../../actors/transaction.js";
+import type { LogRecord } from "../../../actors/record.js";
+import type { Outcome, ProtocolName } from "../../../actors/transaction.js";
 import type { Validator } from "../../../actors/validator.js";
 import type { Key } from "../composite-keys.js";
 import type { ErrorCode } from "../error-codes.js";
@@ -89,6 +90,20 @@ export type NodeDetails = {
   slowestFlushMs: number;
   /** The time of the last flush, in milliseconds since 1970. */
   flushedAt?: number;
+  /** The last four records that the node has written or replayed, oldest first. Absent if the node runs an older version. */
+  logTail?: readonly LogTailEntry[];
+};
+
+/** A record of a node's write-ahead log, without its contents. */
+export type LogTailEntry = {
+  /** The kind of record, as `log()` reports it. */
+  kind: LogRecord["kind"];
+  /** The transaction that it belongs to. */
+  txn?: string;
+  /** The outcome that it records. */
+  outcome?: Outcome;
+  /** Whether the protocol required a flush for it. A replayed record counts as flushed. */
+  forced: boolean;
 };
 
 /** The result of `status()`. */
@@ -109,6 +124,8 @@ export type Status = {
   delayMs?: number;
   /** With membership `up-set`: the current coordinator, if there is one. */
   leader?: string;
+  /** Present while transactions are traced. */
+  traced?: true;
   /** Whether fault injection is allowed. */
   chaos: boolean;
   /** The URL of the cluster's server, if it has one. */

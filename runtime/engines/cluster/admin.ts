@@ -66,7 +66,11 @@ async function describeCluster({ folder, shape, options, distance }: Parts, asse
   const tasks = [...repairs.tasks, ...files.mender.tasks];
   const { cluster, protocol, membership, register } = shape;
   const delayMs = pausesMs("2pc", distance);
-  const special = { ...(register && { register }), ...(delayMs > 0 && { delayMs }) };
+  const special = {
+    ...(register && { register }),
+    ...(delayMs > 0 && { delayMs }),
+    ...(tracing.isOn && { traced: true as const }),
+  };
   const named = { cluster, data: folder, hosts, protocol, membership, chaos, ...special };
   const links = [...faults.links];
   const busy = { ...(tasks.length > 0 && { tasks }), ...(links.length > 0 && { links }) };

@@ -23,6 +23,7 @@ import { PausableClock, SystemClock } from "../clock.js";
 import type { NodeControl, NodeDoubts, NodeReport } from "../control.js";
 import { FaultPlan } from "../instrumentation/fault-plan.js";
 import { Journal } from "../instrumentation/journal.js";
+import type { LogTail } from "../instrumentation/log-tail.js";
 import type { Measured, NodeMeter } from "../instrumentation/node-meter.js";
 import { type HeldAtNode, Stepper } from "../instrumentation/stepper.js";
 import { SteppingGate } from "../instrumentation/stepping-gate.js";
@@ -69,6 +70,7 @@ type NodeParts = {
   core: Node;
   signals: SignalWriter | undefined;
   meter: NodeMeter;
+  logTail: LogTail;
 };
 
 export class HostedNode implements NodeControl {
@@ -122,6 +124,7 @@ export class HostedNode implements NodeControl {
       gate: this.#gate,
       faults: this.#faults,
       journal: this.#journal,
+      logTail: this.#parts.logTail,
       contents: this.#contents,
       exact: true,
       crash: (moment) => host.die(moment),
@@ -160,7 +163,8 @@ export class HostedNode implements NodeControl {
     const { counts = NOTHING_YET, mailboxSize: mailbox = 0, flushedAt } = this.#loop ?? {};
     const position = positionText(this.#parts.spec.cluster, this.#core.positions.frontier);
     const flushes = { ...this.#meter.flushTimes, ...(flushedAt !== undefined && { flushedAt }) };
-    return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes };
+    const logTail = this.#parts.logTail.entries;
+    return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes, logTail };
   }
 
   measured(): Measured {

@@ -1,6 +1,7 @@
 /** Starts a node: opens its storage, replays its write-ahead log, and then serves. */
 
 import { REGISTER } from "../../../actors/two-phase/register.js";
+import { LogTail } from "../instrumentation/log-tail.js";
 import { NodeMeter } from "../instrumentation/node-meter.js";
 import { TimedNode } from "../instrumentation/phases.js";
 import { type NodeSpec, ROUTER } from "../node-spec.js";
@@ -20,15 +21,17 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
     const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
     const core = new TimedNode(options, meter.phases);
     const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
+    const logTail = new LogTail();
     let records = 0;
     for (const record of storage.replay()) {
       records += 1;
       core.replay(record);
       signals?.note(record);
+      logTail.add([{ record, forced: true }]);
     }
     if (epoch > 1) for (const entry of replayReport(core, spec, records)) host.notify({ notice: "log", entry });
     signals?.after(false, storage.frame, core);
-    const node = new HostedNode({ spec, host, storage, core, signals, meter });
+    const node = new HostedNode({ spec, host, storage, core, signals, meter, logTail });
     if (spec.timed) node.time();
     await node.open(nodes);
     host.serve(node);

@@ -1,0 +1,74 @@
+/** Compares two statuses of a running cluster, and picks the frames that tell what has happened between them. */
+
+import type { LogTailEntry, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import type { Life } from "../../../runtime/api/cluster/tracing.js";
+import type { Caption } from "../captions.js";
+import { type Film, isTaken } from "../film.js";
+import { ALL_TO_ALL } from "../terms.js";
+
+/** `txns` are the transactions that have advanced, oldest first. */
+export type News = { txns: string[]; lives: Life[] };
+
+/** A long recovery is cut short, so that the picture soon shows the present again. */
+const FRAMES_MOST = 14;
+
+export function newsBetween(before: Status, after: Status): News {
+  const txns = after.nodes.flatMap((node) => {
+    const earlier = before.nodes.find(({ id }) => id === node.id);
+    return newRecordsOf(earlier, node).flatMap(({ txn }) => txn ?? []);
+  });
+  const lives = after.lives.filter((life) => !before.lives.some((one) => isSame(one, life)));
+  // A crash continues the story of an open transaction without adding a record.
+  const struck = lives.length > 0 ? after.inDoubt.slice(0, 1).map(({ txn }) => txn) : [];
+  return { txns: [...new Set([...txns, ...struck])], lives };
+}
+
+/** After a restart, the end of a log consists of replayed records, which are not new. */
+function newRecordsOf(before: NodeStatus | undefined, after: NodeStatus): LogTailEntry[] {
+  const known = before?.details?.logTail;
+  if (!known || before.epoch !== after.epoch) return [];
+  const isKnown = ({ txn, kind }: LogTailEntry) => known.some((one) => one.txn === txn && one.kind === kind);
+  return (after.details?.logTail ?? []).filter((entry) => !isKnown(entry));
+}
+
+export function isSame(one: Life, other: Life): boolean {
+  return one.node === other.node && one.at === other.at && one.state === other.state;
+}
+
+/** The frames after `sinceMs` in which a node does more than to ask in vain. With `afterBreaks`, they begin after the last restart. */
+export function framesToReplay({ diagram, moments, flights }: Film, sinceMs: number, afterBreaks: boolean): number[] {
+  const from = afterBreaks ? (diagram.breaks.at(-1)?.row ?? -1) : -1;
+  const numbers = moments.flatMap(({ first, last, turns }, index) => {
+    const number = index + 1;
+    const hasRow = [...diagram.marks, ...diagram.breaks].some(({ row }) => first <= row && row <= last);
+    const hasMessage = flights.some(({ arrow, leaves, arrives }) => {
+      return !ALL_TO_ALL.has(arrow.body.kind) && (leaves === number || (arrives === number && isTaken(arrow)));
+    });
+    return (hasRow || hasMessage) && first > from && turns.some(({ ms }) => ms > sinceMs) ? [number] : [];
+  });
+  return numbers.slice(-FRAMES_MOST);
+}
+
+export function lifeCaption({ node, state, epoch, reason = "" }: Life): Caption {
+  const why = reason.replace(/^./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
+  switch (state) {
+    case "starting":
+      return {
+        says: `The supervisor starts ${node}, which replays its write-ahead log.`,
+        means: "The log restores its locks and its unfinished transactions.",
+      };
+    case "up":
+      return {
+        says: `${node} is up${epoch === undefined ? "" : `, in epoch ${epoch}`}.`,
+        means: "The other nodes drop late messages from its earlier epochs.",
+      };
+    case "catching-up":
+      return { says: `${node} copies the commits that it has missed.`, means: why };
+    case "silent":
+      return { says: `${node} does not answer.`, means: why };
+    case "stopped":
+      return { says: `${node} stops.`, means: why };
+    default:
+      return { says: `${node} is down. Its memory and its mailbox are lost.`, means: why };
+  }
+}

@@ -1,0 +1,26 @@
+/** Keeps the names of a node's last log records, so that a status can show them without reading the log. */
+
+import type { Append } from "../../../actors/record.js";
+import type { LogTailEntry } from "../../api/cluster/status.js";
+
+/** Two transactions leave this many records. */
+const KEPT = 4;
+
+export class LogTail {
+  #entries: readonly LogTailEntry[] = [];
+
+  get entries(): readonly LogTailEntry[] {
+    return this.#entries;
+  }
+
+  add(appends: readonly Append[]): void {
+    if (appends.length > 0) this.#entries = [...this.#entries, ...appends.slice(-KEPT).map(entryOf)].slice(-KEPT);
+  }
+}
+
+function entryOf({ record, forced }: Append): LogTailEntry {
+  const entry: LogTailEntry = { kind: record.kind, forced };
+  if ("txn" in record) entry.txn = record.txn;
+  if ("outcome" in record) entry.outcome = record.outcome;
+  return entry;
+}

@@ -1,0 +1,109 @@
+/** The picture of the running cluster on the dashboard's first page. */
+
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../../cli/terminal/polling.js";
+import { type Test, t } from "../tap.js";
+import { browserFor, Visit } from "./browser.js";
+import { keep, LOOKS, PICTURES } from "./pictures.js";
+import { CUT_OFF } from "./playground-view.js";
+import { Stage } from "./stage.js";
+
+const PHONE = { width: 390, scheme: "dark" } as const;
+
+const card = (node: string) => `.living [data-member=${node}]`;
+const showing = (what: string) => `.living[data-showing=${what}]`;
+
+/** Collects every caption, so that the test does not depend on looking at the right moment. */
+const COLLECT = `window.captions = new Set();
+  new MutationObserver(() => captions.add(document.querySelector(".living .caption").textContent))
+    .observe(document.querySelector(".living"), { subtree: true, childList: true, characterData: true })`;
+
+async function captionsUntil({ page }: Visit, last: string): Promise<string> {
+  const read = async () => (await page.evaluate<string[]>("[...captions]")).join("\n");
+  await until(`a caption says "${last}"`, async () => (await read()).includes(last));
+  const captions = await read();
+  await page.evaluate("captions.clear()");
+  return captions;
+}
+
+async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await visit.see(card("n1"), /replica.*process \d+.*mailbox 0.*unlocked.*write-ahead log/);
+  await visit.page.evaluate(COLLECT);
+  const before = visit.asked.size;
+  await stage.run("put stock 8");
+  t.match(await captionsUntil(visit, "The last replay was put stock = 8"), /sends PREPARE.*YES.*sends COMMIT.*ACK/s);
+  await visit.see(`${card("n1")} .log-end`, /prepare.*commit/);
+  t.match([...visit.asked].slice(before), [/v1\/traces\/\w+$/], "the page asks for the trace");
+}
+
+async function keyboardKillsNode(t: Test, visit: Visit): Promise<void> {
+  const { page } = visit;
+  await page.locator(card("n2")).getByRole("button").focus();
+  await page.keyboard.press("Enter");
+  await visit.see(".choices button:focus", "Kill");
+  await page.keyboard.press("Enter");
+  t.match(await captionsUntil(visit, "n2 is up, in epoch 2"), /n2 is down.*The supervisor starts n2/s);
+}
+
+async function crashBlocks(_t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await stage.block();
+  await visit.see(`${showing("present")} [data-member=c1].is-down .log-end`, "commit");
+  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last replay/);
+  await visit.see(`${card("n3")}.is-blocked .holds`, "tea");
+  await visit.see(card("supervisor"), "leave c1 down");
+  await visit.page.locator("main h1").click();
+  const box = await visit.page.locator(".living").boundingBox();
+  const clip = { x: 0, y: 0, width: 1280, height: box ? box.y + box.height + 10 : 800 };
+  await visit.page.screenshot({ path: join(PICTURES, "first-page.png"), fullPage: true, clip });
+  await visit.press("coordinator c1", ".living");
+  await visit.press("Restart", ".choices");
+  await captionsUntil(visit, "until c1 was back");
+  await visit.see(`${card("n3")} .holds`, "unlocked");
+}
+
+async function loadShowsRates(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  let isLoaded = true;
+  const load = (async () => {
+    while (isLoaded) await stage.run("put a 1; put b 2; put c 3");
+  })();
+  await visit.see(`${showing("rates")} [data-member=n1]`, /msg\/s.*flushes\/s/);
+  await visit.see(`${showing("rates")} [data-member=client]`, "commits/s");
+  isLoaded = false;
+  await load;
+  t.pass("the cards show rates");
+}
+
+async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await visit.page.emulateMedia({ reducedMotion: "reduce" });
+  await stage.block();
+  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last replay/);
+  for (const look of LOOKS.some(({ width }) => width === PHONE.width) ? LOOKS : [...LOOKS, PHONE]) {
+    await visit.wear(look);
+    await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
+    t.equal(await visit.page.locator(".living .member.is-blocked").count(), 9);
+    t.same(await visit.page.evaluate(CUT_OFF), [], `all text is whole at ${look.width} pixels`);
+    await keep(t, visit, "nine-replicas", look);
+  }
+}
+
+const browser = await browserFor(t);
+if (browser) {
+  mkdirSync(PICTURES, { recursive: true });
+  await t.test("three replicas", async (t) => {
+    const stage = await Stage.begin(t);
+    const visit = await Visit.begin(browser, stage.url);
+    await t.test("a write from the prompt travels through the nodes", (t) => writeTravels(t, visit, stage));
+    await t.test("a node is killed with the keyboard, and restarts", (t) => keyboardKillsNode(t, visit));
+    await t.test("a crashed coordinator blocks until a click restarts it", (t) => crashBlocks(t, visit, stage));
+    await t.test("under load, rates replace the messages", (t) => loadShowsRates(t, visit, stage));
+    t.same(visit.wrongs, []);
+    await visit.page.close();
+  });
+  await t.test("nine replicas fit, also on a phone", async (t) => {
+    const stage = await Stage.begin(t, ["--replicas", "9"]);
+    const visit = await Visit.begin(browser, stage.url);
+    await nineReplicasFit(t, visit, stage);
+    t.same(visit.wrongs, []);
+  });
+}
