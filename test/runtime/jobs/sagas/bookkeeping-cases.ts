@@ -5,7 +5,7 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
 import { handedBack } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
-import { dataKey } from "../../../../runtime/jobs/keys/layout.js";
+import { dataKey, sentKey } from "../../../../runtime/jobs/keys/layout.js";
 import { causesOf } from "../../../../runtime/jobs/observability/failures.js";
 import { takeWarning, warningsWith } from "../warnings.js";
 import { type Cases, HOUR_MS, SKIP } from "./scene.js";
@@ -150,7 +150,7 @@ export const BOOKKEEPING_CASES: Cases = {
     const hasRead = deferred();
     const ended = hasRead.promise.then(() => sagas.finish(jobs.map((job) => handedBack(job, HOUR_MS))));
     await s.other.transaction(async (t) => {
-      await t.get(dataKey(s.name, "a"));
+      await t.read([dataKey(s.name, "a"), sentKey(s.name, "a")]);
       hasRead.resolve();
       await ended;
       t.send(s.name, "second", REUSED);
