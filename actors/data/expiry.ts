@@ -76,7 +76,7 @@ export function expired({ key, at }: Expire, version: TxnId, env: Pick<Env, "rea
   return [row, ...(isAsPut ? [key] : [])].map((gone) => ({ key: gone, value: undefined, version }));
 }
 
-/** The rows that an operation locks. The row that a write deletes needs no check, because whoever holds a row also holds its key. */
+/** The rows that an operation locks. The row that a write deletes needs no check, because a transaction that locks a row also locks its key. */
 export function rowsOf(operation: Operation): Key[] {
   if (operation.op === "expire") return [expiryKey(operation.at, operation.key)];
   return operation.op === "put" && operation.expiresAt !== undefined
