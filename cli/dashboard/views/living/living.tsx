@@ -90,6 +90,7 @@ function Picture({ status, clip, latest, traffic, width, interaction }: PictureP
   );
   const motion = frame && scenes && motionBetween(...scenes, frame.share);
   const cards = frame && motion ? withScene(present, motion.shown, frame.film) : present;
+  const hasRoom = stage.boxes.get(CLIENT)?.height === stage.boxes.get(status.nodes[0]?.id ?? "")?.height;
   const cuts = (status.links ?? []).filter(({ cut }) => cut).map(({ between }) => between);
   const looks = ["stage", stage.isNarrow && "is-narrow", isCompact(status, width) && "is-compact"];
   return (
@@ -106,7 +107,7 @@ function Picture({ status, clip, latest, traffic, width, interaction }: PictureP
         >
           {card.locks !== undefined && <Locks text={card.locks} />}
           {card.log && <LogEnd log={card.log} />}
-          {ABOUT[card.lane] && <span class="about">{ABOUT[card.lane]}</span>}
+          {hasRoom && ABOUT[card.lane] && <span class="about">{ABOUT[card.lane]}</span>}
         </Card>
       ))}
       {motion && <Messages motion={motion} stage={stage} clicks={undefined} />}
