@@ -144,10 +144,10 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
 /**
  * Changes apply in their order. An ending and `hold` abort the transaction with `declined` and `LEASE_LOST` unless the job is still running
  * under its lease, and so does `unreplaced` if its job has been replaced. `onChange` is called before the commit if there is a job to
- * change. A cancellation aborts with `declined` and `JOB_CHANGED` if its job differs from `expected`.
+ * change. A cancellation aborts with `declined` and `JOB_CHANGED` if its job differs from `expected`. For `waitsBriefly`, see `SendBatches`.
  */
 export type JobChange =
-  | { kind: "send"; job: NewJob }
+  | { kind: "send"; job: NewJob; waitsBriefly?: boolean }
   /**
    * Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished.
    * With `freesId`, the id no longer deduplicates.

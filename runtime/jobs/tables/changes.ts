@@ -40,6 +40,8 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
   yield* requiringColumns(home, [...jobs, ...adopted]);
   const statements = yield* adoptStatements(sql, adopted);
+  if (sql.briefLockWaits && changes.some((change) => change.kind === "send" && change.waitsBriefly))
+    statements.unshift(sql.briefLockWaits);
   const addressed = yield* addressingEvents(sql, jobs);
   const guards: Fragment[] = [];
   const sent: NewJob[] = [];

@@ -49,12 +49,12 @@ export class TableJobStore implements JobStore, JobWriter {
     this.reader = new TableReader(database);
     this.#commits = commits;
     this.#batches = new SendBatches(keys);
-    this.#applicationSends = new ApplicationSends(database);
     this.#finisher = new Finisher(database);
     this.#reserve = reserve;
     this.leases = leases;
     this.#cleanup = cleanup;
     this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
+    this.#applicationSends = new ApplicationSends(database, this.#subscriptions.notifications);
     this.claimer = new TableClaimer({
       database,
       reserve,
@@ -75,17 +75,12 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   send(job: NewJob): Promise<FunctionResult<void>> {
-    // A job that the table may refuse must not take other sends along.
-    return this.#batches.send(job, job.maxAttempts !== undefined && !this.database.home?.sql.hasMaxAttempts);
+    return this.#batches.send(job);
   }
 
   sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     this.database.requireOpen();
-    const announce = (): undefined => {
-      if (jobs[0]) this.#subscriptions.notifications.announceLater(jobs[0].queue);
-    };
-    const sending = this.#applicationSends.send(transaction, jobs);
-    return sending ? sending.then(announce) : announce();
+    return this.#applicationSends.send(transaction, jobs);
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {

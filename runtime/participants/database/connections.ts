@@ -27,7 +27,16 @@ export type ApplicationTransaction = {
    * A synchronous driver returns the rows, or throws, without a promise.
    */
   ask(statements: readonly Statement[]): Promise<readonly Row[]> | readonly Row[];
+  /**
+   * Calls the listener when the transaction ends, and only once if it is added several times. Returns false if the library does not
+   * show the end. It must follow an `ask` that has succeeded.
+   */
+  onEnd?(listener: EndListener): boolean;
 };
+
+/** After `unknown`, the transaction may have committed or may commit later, for example because it is prepared. */
+export type TransactionEnd = "committed" | "rolled back" | "unknown";
+export type EndListener = (end: TransactionEnd) => void;
 
 /** It takes its connection at once, and another one after a failure. Until it has one, `ask` uses the pool. */
 export type Reserved = { ask: Ask; release(): void };

@@ -14,25 +14,33 @@ const ENDS = /^(?:commit|rollback)$/;
  * Returns a function that lends the transaction's connection, while the application's other queries wait. Older versions of Kysely also
  * lend it after the transaction has ended, so `work` must first ask the database whether a transaction is open.
  */
-export function kyselyTransaction(trx: object): UseKysely {
+export function kyselyTransaction(trx: object, onConnection?: (connection: object) => void): UseKysely {
   if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Kysely");
   return async <Result>(work: (run: KyselyRun) => Promise<Result>): Promise<Result> => {
     if (propertyAt(trx, "isCommitted") || propertyAt(trx, "isRolledBack")) throw notOpen("Kysely");
     try {
       const executor = call(trx, "getExecutor") as object;
-      return (await call(executor, "provideConnection", (connection: object) => untilEnd(connection, work))) as Result;
+      const use = (connection: object): Promise<Result> => {
+        onConnection?.(connection);
+        return untilEnd(connection, work);
+      };
+      return (await call(executor, "provideConnection", use)) as Result;
     } catch (error) {
       throw ENDED.test(String(propertyAt(error, "message"))) ? notOpen("Kysely", error) : error;
     }
   };
 }
 
+/** The method to call from its replacement. The connection of `t.join` is a proxy, whose method would call the replacement again. */
+export function executeQueryOf(connection: object): (...given: unknown[]) => unknown {
+  return (
+    Object.getOwnPropertyDescriptor(connection, "executeQuery")?.value ?? Object.getPrototypeOf(connection).executeQuery
+  );
+}
+
 /** Older versions of Kysely send COMMIT and ROLLBACK without waiting for `work`, whose next statement would then commit by itself. */
 async function untilEnd<Result>(connection: object, work: (run: KyselyRun) => Promise<Result>): Promise<Result> {
-  // The connection of `t.join` is a proxy, whose method would call the replacement again.
-  const execute =
-    Object.getOwnPropertyDescriptor(connection, "executeQuery")?.value ??
-    Object.getPrototypeOf(connection).executeQuery;
+  const execute = executeQueryOf(connection);
   let hasEnded = false;
   Reflect.set(connection, "executeQuery", function (this: object, ...given: unknown[]): unknown {
     hasEnded ||= ENDS.test(String(propertyAt(given[0], "sql")));

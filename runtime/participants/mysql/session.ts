@@ -212,6 +212,9 @@ export function limit(product: Product, deadlineMs: number): string {
   return `set ${assignments.join(", ")}`;
 }
 
+/** Follows `limit`, and lets `unlimit` restore this timeout too. MySQL allows no shorter wait. */
+export const BRIEF_LOCK_WAITS = "set innodb_lock_wait_timeout = 1, @ayes_set_innodb_lock_wait_timeout = 1";
+
 /** Restores the timeouts that still have the value which `limit` has given them. */
 export function unlimit(product: Product): string {
   const assignments = timeoutsOf(product, 0).map(

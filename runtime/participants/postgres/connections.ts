@@ -5,7 +5,7 @@ import type { ApplicationTransaction, Connections, Reserved } from "../database/
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
-import { askIn } from "./drivers/application-transactions.js";
+import { applicationTransaction } from "./drivers/application-transactions.js";
 import { listen, notify } from "./notifications.js";
 
 /** All schemas of a database share the channel. */
@@ -19,7 +19,7 @@ export class PostgresConnections implements Connections {
   }
 
   transactionOf(given: unknown): ApplicationTransaction {
-    return { ask: askIn(given, this.#database.facts) };
+    return applicationTransaction(given, this.#database.facts);
   }
 
   reserve(): Reserved | undefined {

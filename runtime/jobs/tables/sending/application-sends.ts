@@ -13,6 +13,7 @@ import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
 import { addressingEvents } from "../reading/locating.js";
+import type { Notifications } from "../wake-ups/notifications.js";
 import { inSavepoint, inTurn } from "./batch-savepoints.js";
 import { batchesOf, insertSteps } from "./inserts.js";
 
@@ -24,18 +25,24 @@ type Setting = { home: JobHome; scope: string; hasKeyIds(): boolean; creation?: 
 
 export class ApplicationSends {
   readonly #database: JobDatabase;
+  readonly #notifications: Notifications;
   /** The scope of the decision log, if that was replaced since the member has read it. */
   #newScope: { replaces: string | undefined; scope: string } | undefined;
 
-  constructor(database: JobDatabase) {
+  constructor(database: JobDatabase, notifications: Notifications) {
     this.#database = database;
+    this.#notifications = notifications;
   }
 
   send(given: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     const { home } = this.#database;
     const { adapter } = home ?? this.#database.expected;
     const transaction = adapter.connections.transactionOf(given);
-    const send = () => (home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs));
+    const announce = (): undefined => void (jobs[0] && this.#notifications.announceAfter(transaction, jobs[0].queue));
+    const send = (): Promise<void> | undefined => {
+      const sending = home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
+      return sending ? sending.then(announce) : announce();
+    };
     if (adapter.jobs.dialect.abortsOnError) return send();
     const isBatch = jobs.length > 1;
     return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);

@@ -1,20 +1,26 @@
 /** Tells other processes about new and cancelled jobs, where the database passes that on. A notification that is lost costs a poll. */
 
 import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
+import type { ApplicationTransaction, EndListener } from "../../../participants/database/connections.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
 const COALESCE_MS = 5;
+/**
+ * That wait grows with the commits of the application that the last notification has covered. Above 500 commits a second, the
+ * notifications would otherwise take 5% of the throughput.
+ */
+const UNDER_LOAD = { msPerCommit: 2, maxMs: 25 };
 /** With names of 64 characters, so many events fit into one payload. */
 const MAX_EVENTS = 90;
 /** How long to do without notifications where the library or a pooler does not pass them on. */
 const RETRY_LISTEN_MS = 60_000;
-/** When a job that was sent in the application's transaction is first announced, how often at most, and for how long. */
+/** When a job whose commit we cannot see is first announced, how often at most, and for how long. */
 const UNSEEN = { firstMs: 3, everyMs: 40, untilMs: 600 };
 
 export type QueueEvent = "ready" | "cancelled";
@@ -29,8 +35,12 @@ export class Notifications {
   readonly #sender = randomBytes(6).toString("hex");
   readonly #outgoing = new Set<string>();
   #sending: Promise<void> | undefined;
-  #sentAt = Number.NEGATIVE_INFINITY;
-  /** The queues that have got a job in a transaction of the application, with the time of the latest one. */
+  #quietUntil = Number.NEGATIVE_INFINITY;
+  /** The commits of the application since the last notification. */
+  #commits = 0;
+  /** One for each queue, so that the sends of a transaction share it. */
+  readonly #endListeners = new Map<string, EndListener>();
+  /** The queues that have got a job whose commit we cannot see, with the time of the latest one. */
   readonly #unseen = new Map<string, number>();
   readonly #announcing = new Rounds(async () => this.#announceUnseen());
   #nextUnseenAt = Number.POSITIVE_INFINITY;
@@ -56,8 +66,22 @@ export class Notifications {
     this.#sending ??= this.#send();
   }
 
-  /** We cannot see when the application's transaction commits, so its job is announced several times, with growing delays. */
-  announceLater(queue: string): void {
+  /** Announces the jobs that were sent in a transaction of the application, when that transaction has committed. */
+  announceAfter(transaction: ApplicationTransaction, queue: string): void {
+    const listener: EndListener =
+      this.#endListeners.get(queue) ??
+      ((end) => {
+        if (end === "unknown") this.#announceRepeatedly(queue);
+        if (end !== "committed") return;
+        this.#commits += 1;
+        this.announce("ready", queue);
+      });
+    this.#endListeners.set(queue, listener);
+    if (!transaction.onEnd?.(listener)) this.#announceRepeatedly(queue);
+  }
+
+  /** The delays grow, and the poll finds a job that commits even later. */
+  #announceRepeatedly(queue: string): void {
     const now = performance.now();
     this.#unseen.set(queue, now);
     const at = Math.max(now + UNSEEN.firstMs, this.#announcedAt + UNSEEN.everyMs);
@@ -105,20 +129,22 @@ export class Notifications {
   };
 
   async #send(): Promise<void> {
-    // The other events of the same commit go along.
-    await Promise.resolve();
+    // The other events of the same commit go along. The application releases its connection first, so the pool need not open another.
+    await setImmediate();
     while (this.#outgoing.size > 0) {
-      const restMs = this.#sentAt + COALESCE_MS - performance.now();
+      const restMs = this.#quietUntil - performance.now();
       if (restMs > 0) await sleep(restMs);
       const events = [...this.#outgoing].slice(0, MAX_EVENTS);
       for (const event of events) this.#outgoing.delete(event);
-      this.#sentAt = performance.now();
+      const [sentAt, { msPerCommit, maxMs }] = [performance.now(), UNDER_LOAD];
+      this.#quietUntil = sentAt + Math.max(COALESCE_MS, Math.min(maxMs, msPerCommit * this.#commits));
+      this.#commits = 0;
       try {
         await this.#database.home?.adapter.connections.notify?.([this.#sender, ...events].join(" "));
         this.#health.reset();
       } catch (error) {
         this.#outgoing.clear();
-        this.#noteFailure(error, this.#sentAt);
+        this.#noteFailure(error, sentAt);
       }
     }
     this.#sending = undefined;

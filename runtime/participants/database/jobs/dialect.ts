@@ -35,6 +35,8 @@ export type JobDialect = {
   beginWriting?(table: Fragment): Fragment;
   /** Zero, or an error if the previous statement has failed. It is present where `ApplicationTransaction.ask` cannot stop at a failure. */
   guardedZero?: Fragment;
+  /** Shortens the waits for the locks of rows, until our transaction ends. It selects nothing. */
+  briefLockWaits?: Fragment;
   /** Whether a failed statement aborts its whole transaction. */
   abortsOnError?: boolean;
   /** Follows an INSERT. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */

@@ -13,7 +13,7 @@ import type { Connection, Server } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { mayBeMissing } from "../schema.js";
-import { limit, ON_PRIMARY, unlimit } from "../session.js";
+import { BRIEF_LOCK_WAITS, limit, ON_PRIMARY, unlimit } from "../session.js";
 import { addColumnIn, jobTablesIn, listColumnsIn } from "./schema.js";
 
 const SYNTAX_ERROR = 1064;
@@ -32,6 +32,7 @@ const JOB_DIALECT: JobDialect = {
   ...VALUES,
   now: trusted(NOW),
   guardedZero: trusted(GUARDED_ZERO),
+  briefLockWaits: trusted(BRIEF_LOCK_WAITS),
   onPrimary: (query) => [trusted(ON_PRIMARY), query],
   listColumns: (place) => trusted(listColumnsIn(place)),
   forUpdate: q`for update`,

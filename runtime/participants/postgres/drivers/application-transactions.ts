@@ -8,6 +8,7 @@ import {
   notOpen,
   recognize,
 } from "../../database/application-transaction.js";
+import type { ApplicationTransaction } from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
@@ -18,10 +19,13 @@ import type { PoolFacts } from "../session/opening.js";
 import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
+import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
 /** Runs the statements as this role. The role is undefined until the pool has provided a connection. */
 type AskAs = (statements: readonly Statement[], role: string | undefined) => ReturnType<Ask>;
+/** Where a library shows the end of its transaction. Some libraries provide their connection only with the first statement. */
+type End = { listeners?: EndListeners | undefined };
 
 /** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
 const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
@@ -35,33 +39,37 @@ const ENDED =
 const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
 
 const LIBRARIES = {
-  pg: (client) => together(inPgClient(client, "pg")),
+  pg: (client, end) => together(inPgClient(client, "pg", end)),
   "postgres.js": (sql) => together(inPostgresJs(sql, "postgres.js")),
   PGlite: (tx) => together(inPglite(tx, "PGlite")),
   Drizzle: inDrizzle,
-  Kysely: (trx) => {
-    const use = kyselyTransaction(trx);
+  Kysely: (trx, end) => {
+    const use = kyselyTransaction(trx, (connection) => {
+      end.listeners = endOfKyselyConnection(connection);
+    });
     return (statements, role) =>
       use(async (run) => {
         await run(PROBE_TRANSACTION);
         return apart(trx, run)(statements, role);
       });
   },
-  Knex: (trx) => together(inKnex(trx)),
-  TypeORM: (given) => together(inTypeorm(given)),
+  Knex: (trx, end) => together(inKnex(trx, end)),
+  TypeORM: (given, end) => together(inTypeorm(given, end)),
   Prisma: inPrisma,
-} satisfies Partial<Record<LibraryName, (given: object) => AskAs>>;
+} satisfies Partial<Record<LibraryName, (given: object, end: End) => AskAs>>;
 
-export function askIn(given: unknown, facts: PoolFacts): Ask {
+export function applicationTransaction(given: unknown, facts: PoolFacts): ApplicationTransaction {
   const name = recognize(given, "PostgreSQL", Object.keys(LIBRARIES) as (keyof typeof LIBRARIES)[]);
-  const ask = LIBRARIES[name](Object(given));
-  return async (statements) => {
+  const end: End = {};
+  const askAs = LIBRARIES[name](Object(given), end);
+  const ask: Ask = async (statements) => {
     try {
-      return await ask(statements, facts.known?.role);
+      return await askAs(statements, facts.known?.role);
     } catch (error) {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
   };
+  return { ask, onEnd: (listener) => end.listeners?.add(listener) !== undefined };
 }
 
 /** For a library that sends our statements in one message. The server then gives the role back even if the client has timed out. */
@@ -84,8 +92,9 @@ function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus
   return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
 }
 
-function inPgClient(client: object, name: LibraryName): Ask {
+function inPgClient(client: object, name: LibraryName, end: End): Ask {
   if ("totalCount" in client) throw notATransaction(name);
+  end.listeners = endOfPgClient(client);
   return async (statements) =>
     valuesIn(await sendAll(client, isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements]));
 }
@@ -94,7 +103,8 @@ function inPgClient(client: object, name: LibraryName): Ask {
  * A client to put below an ORM, which still logs the statements and wraps their errors. An ORM sends a statement later than it is
  * asked to, so the application's ROLLBACK can overtake it, and only the server can tell whether the transaction is open.
  */
-function sending(client: object, statements: readonly Statement[]): object {
+function sending(client: object, statements: readonly Statement[], end: End): object {
+  end.listeners = endOfPgClient(client);
   return { query: async () => ({ rows: rowsIn(await sendAll(client, [...REQUIRE_TRANSACTION, ...statements])) }) };
 }
 
@@ -110,52 +120,56 @@ function inPglite(tx: object, name: LibraryName): Ask {
 }
 
 /** A transaction of Drizzle does not know whether it has ended, so the driver below it decides. */
-function inDrizzle(tx: object): AskAs {
+function inDrizzle(tx: object, end: End): AskAs {
   const driver = objectAt(tx, "session", "client");
   const run: Run = (...given) => runDrizzle(tx, ...given);
   const name = libraryNameOf(driver);
-  if (name === "pg") return together(inDrizzleOverPg(tx, driver));
+  if (name === "pg") return together(inDrizzleOverPg(tx, driver, end));
   if (name === "postgres.js") return together(inPostgresJs(driver, "Drizzle", run));
   if (name === "PGlite") return together(inPglite(driver, "Drizzle"));
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
   return apart(tx, run);
 }
 
-function inDrizzleOverPg(tx: object, client: object): Ask {
+function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
   if ("totalCount" in client) throw notATransaction("Drizzle");
   return async (statements) => {
-    const session: object = Object.create(objectAt(tx, "session"), { client: { value: sending(client, statements) } });
+    const session: object = Object.create(objectAt(tx, "session"), {
+      client: { value: sending(client, statements, end) },
+    });
     return valuesIn(await runDrizzle(Object.create(tx, { session: { value: session } }), loggedText(statements)));
   };
 }
 
 /** Uses the client of `pg`, because `raw` takes each question mark for a placeholder. */
-function inKnex(trx: object): Ask {
+function inKnex(trx: object, end: End): Ask {
   if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Knex");
   return async (statements) => {
     const client = (await call(objectAt(trx, "client"), "acquireConnection")) as object;
     if (call(trx, "isCompleted")) throw notOpen("Knex");
-    return inPgClient(client, "Knex")(statements);
+    return inPgClient(client, "Knex", end)(statements);
   };
 }
 
-function inTypeorm(given: object): Ask {
+function inTypeorm(given: object, end: End): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
   return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
-    const connect = async (): Promise<object> => sending((await call(runner, "connect")) as object, statements);
+    const connect = async (): Promise<object> => sending((await call(runner, "connect")) as object, statements, end);
     return valuesIn(
       await call(Object.create(runner, { connect: { value: connect } }), "query", loggedText(statements)),
     );
   };
 }
 
-function inPrisma(tx: object): AskAs {
+function inPrisma(tx: object, end: End): AskAs {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
   return apart(tx, async (text, parameters = []) => {
     try {
-      return await call(tx, "$queryRawUnsafe", text, ...parameters);
+      const rows = await call(tx, "$queryRawUnsafe", text, ...parameters);
+      end.listeners ??= endOfPrismaTransaction(tx);
+      return rows;
     } catch (error) {
       // Applications retry on P2034, but Prisma reports every failure of a raw query as P2010.
       const state = stateOf(error) ?? propertyAt(error, "meta", "code");

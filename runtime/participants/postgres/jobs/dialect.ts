@@ -1,6 +1,6 @@
 /** The dialect for jobs in PostgreSQL. A list or a set of rows is one parameter, so its length does not change the text of a statement. */
 
-import { type Fragment, listOf, parameter, q, trusted } from "../../database/fragment.js";
+import { type Fragment, listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
 import { type Cell, type JobDialect, STANDARD_SQL } from "../../database/jobs/dialect.js";
 import { IS_PRIMARY } from "../connection.js";
 import type { Facts } from "../dialect.js";
@@ -16,6 +16,8 @@ export function jobDialectOf(facts: Facts): JobDialect {
   return {
     ...STANDARD_SQL,
     abortsOnError: true,
+    // It is far below the default `deadlock_timeout`, so a deadlock ends our transaction and not that of the application.
+    briefLockWaits: reusable(q`select 1 as one where set_config('lock_timeout', '200', true) is null`),
     among,
     value: (value = null) => {
       if (value === null) return q`null`;

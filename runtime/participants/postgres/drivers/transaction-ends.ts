@@ -1,0 +1,105 @@
+/**
+ * Learns from the library when a transaction of the application ends, without sending anything. A NOTIFY inside the transaction would
+ * make PostgreSQL run such commits one at a time, and would keep the application from preparing the transaction.
+ */
+
+import type { EndListener, TransactionEnd } from "../../database/connections.js";
+import { executeQueryOf } from "../../database/kysely-transaction.js";
+import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+
+/** The listeners for the end of one transaction. */
+export type EndListeners = Set<EndListener>;
+
+/** How the statements begin that end a transaction. */
+const ENDING = /^\s*(?:(commit|end)|(prepare transaction)|(?:rollback|abort)(?!.*\bto\b))\b/is;
+/** Prisma 5 and 6 have the first property, and later versions have the second. */
+const PRISMA_ID = Symbol.for("prisma.client.transaction.id");
+const PRISMA_SCOPE = Symbol.for("prisma.client.transaction.scope_context");
+/** More transactions than a pool has connections. */
+const MAX_OPEN = 2000;
+
+/** `scopes` has an entry for the transaction and for each nested one that is open. */
+type PrismaTransaction = { listeners: EndListeners; scopes: readonly unknown[] };
+
+/** By the connection of `pg`, or by our replacement for the method of a connection of Kysely. */
+const byConnection = new WeakMap<object, EndListeners>();
+const byPrismaEngine = new WeakMap<object, Map<unknown, PrismaTransaction>>();
+
+function report(listeners: EndListeners, end: TransactionEnd): void {
+  for (const listener of listeners) listener(end);
+  listeners.clear();
+}
+
+/** Undefined for `pg-native`, which hides the protocol. */
+export function endOfPgClient(client: object): EndListeners | undefined {
+  const connection = objectAt(client, "connection");
+  const known = byConnection.get(connection);
+  if (known || !hasAll(connection, ["on"])) return known;
+  const listeners: EndListeners = new Set();
+  byConnection.set(connection, listeners);
+  call(connection, "on", "commandComplete", ({ text }: { text: string }) => {
+    if (text === "COMMIT") report(listeners, "committed");
+    else if (text === "PREPARE TRANSACTION") report(listeners, "unknown");
+  });
+  // The tag ROLLBACK can also stand for a savepoint, and a commit that fails has no tag.
+  call(connection, "on", "readyForQuery", ({ status }: { status: string }) => {
+    if (status === "I") report(listeners, "rolled back");
+  });
+  return listeners;
+}
+
+/** Kysely hides the client of its driver, but sends COMMIT through this method. */
+export function endOfKyselyConnection(connection: object): EndListeners {
+  const execute = executeQueryOf(connection);
+  const known = byConnection.get(execute);
+  if (known) return known;
+  const listeners: EndListeners = new Set();
+  function executeQuery(this: object, ...given: unknown[]): unknown {
+    const answer = Reflect.apply(execute, this, given);
+    const ending = listeners.size > 0 && ENDING.exec(String(propertyAt(given[0], "sql")));
+    if (ending) reportAfter(answer, listeners, ending[1] ? "committed" : ending[2] ? "unknown" : "rolled back");
+    return answer;
+  }
+  byConnection.set(executeQuery, listeners);
+  Reflect.set(connection, "executeQuery", executeQuery);
+  return listeners;
+}
+
+/** Prisma hides its connection, but ends each transaction through a method of its engine. */
+export function endOfPrismaTransaction(tx: object): EndListeners | undefined {
+  const [engine, scope] = [objectAt(tx, "_engine"), Reflect.get(tx, PRISMA_SCOPE)];
+  const id: unknown = Reflect.get(tx, PRISMA_ID) ?? propertyAt(scope, "txId");
+  if (id === undefined || !hasAll(engine, ["transaction"])) return undefined;
+  const open = byPrismaEngine.get(engine) ?? watchPrismaEngine(engine);
+  const scopes = (propertyAt(scope, "scopeState", "stack") ?? []) as readonly unknown[];
+  // A transaction that has ended before its send or its nested transaction would stay here for ever.
+  if (open.size >= MAX_OPEN) open.delete(open.keys().next().value);
+  const transaction = open.get(id) ?? { listeners: new Set(), scopes };
+  open.set(id, transaction);
+  return transaction.listeners;
+}
+
+function watchPrismaEngine(engine: object): Map<unknown, PrismaTransaction> {
+  const open = new Map<unknown, PrismaTransaction>();
+  const original: (...given: unknown[]) => unknown = Reflect.get(engine, "transaction");
+  const transaction = (...given: unknown[]): unknown => {
+    const answer = Reflect.apply(original, engine, given);
+    const [action, id] = [given[0], propertyAt(given[2], "id")];
+    const ending = open.get(id);
+    // A nested transaction has the id of the outer one.
+    if (!ending || ending.scopes.length > 1) return answer;
+    open.delete(id);
+    reportAfter(answer, ending.listeners, action === "commit" ? "committed" : "rolled back");
+    return answer;
+  };
+  byPrismaEngine.set(Object.assign(engine, { transaction }), open);
+  return open;
+}
+
+/** The listeners are called before the application continues. A COMMIT whose answer is lost may have succeeded. */
+function reportAfter(answer: unknown, listeners: EndListeners, end: TransactionEnd): void {
+  Promise.resolve(answer).then(
+    () => report(listeners, end),
+    () => report(listeners, end === "rolled back" ? end : "unknown"),
+  );
+}

@@ -1,0 +1,110 @@
+/** Parallel sends share their commits, also with ids. A job that is refused or has to wait does not take the others along. */
+
+import { Pool } from "pg";
+import { join, postgres, type Store, sqlite } from "../../../../runtime/client.js";
+import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
+import { begin, drained, numbers } from "./scene.js";
+
+type App = Pick<Store, "send" | "queue">;
+
+async function appOn(t: Test, database: Database, pool: object = {}): Promise<App> {
+  const app = await join({ db: database.store(pool, true) }, { log: () => undefined });
+  t.teardown(() => app.close());
+  await app.send("setup", 0);
+  return app;
+}
+
+/** The last 100 sends repeat ids of the same batch and of an earlier batch. */
+async function checkSharing(t: Test, app: App): Promise<void> {
+  const ids = [...numbers(1100), ...numbers(100).map((number) => 950 + number)];
+  const results = await Promise.all(ids.map((id, data) => app.send("shared", data, { id: `id ${id}` })));
+  t.same([...new Set(results.map(({ outcome }) => outcome))], ["committed"]);
+  t.equal(new Set(results.map(({ txn }) => txn)).size, 3, "there are three commits");
+  t.match(await app.queue("shared").counts(), { ready: 1100 });
+  for (const id of [950, 1049]) t.match(await app.queue("shared").get(`id ${id}`), { data: id });
+}
+
+/** The table refuses the priority 7. */
+async function checkRefusal(t: Test, app: App): Promise<void> {
+  for (const queue of ["named", "unnamed"]) {
+    const send = (data: number) =>
+      app.send(queue, data, { priority: data === 7 ? 7 : 0, ...(queue === "named" && { id: `id ${data}` }) });
+    const results = await Promise.allSettled(numbers(20).map(send));
+    const isSent = results.map((result) => result.status === "fulfilled" && result.value.outcome === "committed");
+    t.same(
+      numbers(20).filter((data) => !isSent[data]),
+      [7],
+    );
+    t.match(await app.queue(queue).counts(), { ready: 19 });
+  }
+}
+
+for (const kind of KINDS) {
+  t.test(kind, { skip: SKIP[kind] }, async (t) => {
+    const database = await (await startSqlServer(t, kind)).database();
+    const app = await appOn(t, database);
+    await t.test("they share commits", (t) => checkSharing(t, app));
+
+    await t.test("only the send waits whose id an open transaction has sent", async (t) => {
+      const transaction = await begin(t, database);
+      await app.send("held", "theirs", { id: "held", transaction });
+      const waiting = app.send("held", "duplicate", { id: "held" });
+      const others = await Promise.all(["a", "b"].map((id) => app.send("held", id, { id })));
+      t.match(others, [{ outcome: "committed" }, { outcome: "committed" }]);
+      await transaction.query("commit");
+      t.match(await waiting, { outcome: "committed" });
+      t.same((await drained(app.queue("held"))).sort(), ["a", "b", "theirs"]);
+    });
+
+    await t.test("a connection gets its lock timeout back", async (t) => {
+      const pool = kind === "PostgreSQL" ? { max: 1 } : { connectionLimit: 1 };
+      await using single = await join({ db: database.store(pool, true) }, { aborts: "throw" });
+      const setting = kind === "PostgreSQL" ? "current_setting('lock_timeout')" : "@@innodb_lock_wait_timeout";
+      const read = () =>
+        single.transaction(async (tx) => {
+          const answer = Object(await (await tx.join("db")).query(`select ${setting} as timeout`));
+          return Number.parseFloat((answer.rows ?? answer[0])[0].timeout);
+        });
+      await Promise.all(["a", "b"].map((id) => single.send("timeouts", 0, { id })));
+      t.notMatch(String(await read()), /^(?:1|200)$/);
+    });
+
+    await t.test("only the job fails that the table refuses", async (t) => {
+      await database.query("alter table ayes_jobs add constraint refused check (priority <> 7)");
+      await checkRefusal(t, app);
+    });
+
+    if (kind !== "PostgreSQL") return;
+    await t.test("a burst leaves most of the pool to the application", async (t) => {
+      const pool = new Pool({ connectionString: database.url });
+      const sender = await join({ db: postgres(pool, { decides: true }) }, { aborts: "throw", log: () => undefined });
+      t.teardown(() => sender.close().then(() => pool.end()));
+      let mostWaiting = 0;
+      let mostBusy = 0;
+      pool.on("release", () => {
+        mostWaiting = Math.max(mostWaiting, pool.waitingCount);
+        mostBusy = Math.max(mostBusy, pool.totalCount - pool.idleCount);
+      });
+      for (const hasId of [true, false])
+        await Promise.all(numbers(6000).map((data) => sender.send("burst", data, hasId ? { id: `id ${data}` } : {})));
+      t.ok(mostBusy + mostWaiting < 10, `${mostBusy} connections were busy, and ${mostWaiting} were requested`);
+      t.match(await sender.queue("burst").counts(), { ready: 12_000 });
+    });
+  });
+}
+
+t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
+  const file = `${temporaryFolder(t)}/shop.db`;
+  await using app = await join({ db: sqlite(() => openSqlite(file)) }, { log: () => undefined });
+  await app.send("setup", 0);
+  await checkSharing(t, app);
+  const other = openSqlite(file);
+  other.exec(
+    "create trigger refusing before insert on ayes_jobs when new.priority = 7 begin select raise(abort, 'refused'); end",
+  );
+  other.close();
+  await checkRefusal(t, app);
+});
