@@ -16,6 +16,7 @@ import { hostRows } from "./hosts.js";
 import { clusterJobRows, workerRows } from "./jobs/cluster-jobs.js";
 import { jobRows, stressRows } from "./jobs/jobs.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
+import { sendingRows } from "./jobs/sending.js";
 import { machineRows } from "./machines.js";
 import { openingRows } from "./opening.js";
 import { serverRows } from "./servers.js";
@@ -51,6 +52,7 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   engine: () => hostRows(ROUNDS, FOR_MS),
   databases: async () => [...(await besideRows(ROUNDS, FOR_MS)), ...(await storeRows(ROUNDS, FOR_MS))],
   jobs: () => jobRows(ROUNDS),
+  "jobs-sending": () => sendingRows(ROUNDS),
   "jobs-stress": () => stressRows(ROUNDS),
   "jobs-cluster": () => clusterJobRows(ROUNDS),
   sagas: () => sagaRows(ROUNDS),

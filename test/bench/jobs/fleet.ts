@@ -68,10 +68,10 @@ export class Fleet {
   }
 
   /** The milliseconds from the commit of one order to its handler. A worker must be running. */
-  async latency(): Promise<number> {
+  async latency(order: () => Promise<unknown> = this.library.order): Promise<number> {
     this.#handled = 0;
     const reached = this.#reached(1);
-    await this.library.order();
+    await order();
     const committedAt = now();
     const { at } = await reached;
     await sleep(20);

@@ -1,8 +1,7 @@
-/** Jobs in one PostgreSQL with default settings, in turn with pg-boss, Graphile Worker and a hand-written outbox. */
+/** Jobs in one PostgreSQL with default settings, in turn with pg-boss and Graphile Worker. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, postgres } from "../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { atMost, type Row, ratio } from "../applications.js";
 import { median } from "../median.js";
@@ -12,10 +11,6 @@ import { COMPARISONS, comparisonRow, latencyRow } from "./peer-queues.js";
 import { roundTripRows } from "./round-trips.js";
 import { EMPTY, WORKLOADS } from "./workloads.js";
 
-const ORDER_CLIENTS = 8;
-const SLICE_MS = 300;
-const WARM_UP_SLICES = 10;
-const SLICES_PER_ROUND = 30;
 const IDLE_SECONDS = 60;
 const MILLION = 1_000_000;
 const HELD_MS = 120_000;
@@ -29,7 +24,7 @@ export async function startServer(): Promise<PostgresServer> {
   return server;
 }
 
-function hasPeers(): boolean {
+export function hasPeers(): boolean {
   try {
     if (Number.parseInt(process.versions.node, 10) >= 22) return Boolean(requirePeer.resolve("pg-boss"));
   } catch {
@@ -48,47 +43,13 @@ export async function jobRows(rounds: number): Promise<Row[]> {
     for (const one of COMPARISONS) rows.push(await onNewServer(({ options }) => comparisonRow(options, rounds, one)));
     rows.push(await onNewServer(({ options }) => latencyRow(options)));
   }
-  return [...rows, await onNewServer((server) => outboxRow(server, rounds))];
+  return rows;
 }
 
 /** The rows that one workload leaves behind must not slow down the next. */
-async function onNewServer<Result>(measure: (server: PostgresServer) => Promise<Result>): Promise<Result> {
+export async function onNewServer<Result>(measure: (server: PostgresServer) => Promise<Result>): Promise<Result> {
   const server = await startServer();
   return measure(server).finally(() => server.stop());
-}
-
-/** Short alternating slices, because the rate of a disk that flushes drifts within seconds. That drift cancels in the totals. */
-async function outboxRow({ options }: PostgresServer, rounds: number): Promise<Row> {
-  const pool = new Pool(options);
-  await pool.query(
-    "create table outbox (id bigserial primary key, queue text, data jsonb, sent_at timestamptz default now())",
-  );
-  const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
-  const receipts = app.queue("receipts");
-  const insert = "insert into outbox (queue, data) values ($1, $2)";
-  const inTurn = async (slices: number) => {
-    let [ours, byHand] = [0, 0];
-    for (let slice = 0; slice < slices; slice += 1) {
-      ours += await rateOf(() => inTransaction(pool, (transaction) => receipts.send({ order: 7 }, { transaction })));
-      byHand += await rateOf(() => inTransaction(pool, (client) => client.query(insert, ["receipts", { order: 7 }])));
-    }
-    return { ours: ours / slices, byHand: byHand / slices };
-  };
-  await inTurn(WARM_UP_SLICES);
-  const { ours, byHand } = await inTurn(SLICES_PER_ROUND * rounds);
-  await app.close();
-  await pool.end();
-  return ratio("an order with { transaction } / an outbox row", ours, byHand, 0.9);
-}
-
-async function rateOf(order: () => Promise<unknown>): Promise<number> {
-  const startedAt = performance.now();
-  let count = 0;
-  const client = async () => {
-    for (; performance.now() - startedAt < SLICE_MS; count += 1) await order();
-  };
-  await Promise.all(Array.from({ length: ORDER_CLIENTS }, client));
-  return (1000 * count) / (performance.now() - startedAt);
 }
 
 /** What must not slow a queue down, and what an idle one costs. It takes about six minutes. */

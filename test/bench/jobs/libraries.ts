@@ -14,7 +14,7 @@ import { EMPTY, inBulks, queuesOf, type Workload } from "./workloads.js";
 export const PROJECTS = fileURLToPath(new URL("../../../../test/examples/projects/", import.meta.url));
 export const requirePeer = createRequire(`${PROJECTS}package.json`);
 export const INSERT_ORDER = "insert into orders (number) values ($1)";
-const [QUEUE = ""] = queuesOf(EMPTY);
+export const [QUEUE = ""] = queuesOf(EMPTY);
 /** About as many jobs as a worker of Ayes claims ahead. */
 const LOCAL_QUEUE = 500;
 
@@ -23,6 +23,8 @@ export type Library = {
   fill(workload: Workload): Promise<void>;
   /** Commits an order together with its job. */
   order(): Promise<unknown>;
+  /** Sends a job in a commit of its own. */
+  send(): Promise<unknown>;
   /** Starts a worker, and resolves with the function that stops it. */
   work(handler: () => void, workload: Workload): Promise<() => Promise<unknown>>;
   close(): Promise<unknown>;
@@ -47,6 +49,7 @@ function ofAyes(app: ThrowingStore): Library {
         app.transaction((t) => jobs.map(({ queue, data, ...options }) => t.send(queue, data, options))),
       ),
     order: () => app.send(QUEUE, { order: 7 }),
+    send: () => app.send(QUEUE, { order: 7 }),
     async work(handler, workload) {
       const { concurrency, globalConcurrency, keepMs } = workload;
       const options = compact({ concurrency, globalConcurrency, keepMs });
@@ -107,6 +110,7 @@ async function pgBoss(options: PoolConfig): Promise<Library> {
       );
     },
     order: () => inTransaction(pool, (client) => boss.send(QUEUE, { order: 7 }, within(client))),
+    send: () => boss.send(QUEUE, { order: 7 }),
     async work(handler, workload) {
       if (workload.writesRow || workload.groups || workload.globalConcurrency)
         return fetchInLoop(boss, pool, handler, workload);
@@ -163,6 +167,7 @@ async function graphileWorker(options: PoolConfig): Promise<Library> {
       inTransaction(pgPool, (client) =>
         client.query("select graphile_worker.add_job($1, $2)", [QUEUE, '{"order": 7}']),
       ),
+    send: () => utils.addJob(QUEUE, { order: 7 }),
     async work(handler, workload) {
       const worker = { localQueue: { size: LOCAL_QUEUE }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
       const taskList = Object.fromEntries(queuesOf(workload).map((queue) => [queue, async () => handler()]));
