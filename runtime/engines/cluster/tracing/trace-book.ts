@@ -110,12 +110,25 @@ export class TraceBook {
   #traceOf(txn: TxnId, steps: readonly Step[], source: Trace["source"]): Trace {
     const nodes = this.#options.nodes();
     const instants = steps.map(({ at }) => at).filter((at) => at > 0);
-    // Later events of nodes matter only while the transaction is undecided.
-    const until =
-      summaryOf(txn, steps, nodes).outcome === "undecided" ? Number.POSITIVE_INFINITY : Math.max(...instants);
+    // Later events of nodes matter only while the transaction is undecided, or a node that has crashed is still in doubt.
+    const isOpen = summaryOf(txn, steps, nodes).outcome === "undecided" || this.#hasCrashedInDoubt(steps);
+    const until = isOpen ? Number.POSITIVE_INFINITY : Math.max(...instants);
     const lives = this.#lives.filter(({ at }) => at >= Math.min(...instants) && at <= until + AFTERMATH_MS);
     const omitted = this.#omitted.get(txn);
     return { txn, source, nodes, steps: [...steps], lives, ...(omitted !== undefined && { omitted }) };
+  }
+
+  #hasCrashedInDoubt(steps: readonly Step[]): boolean {
+    const prepared = new Map<string, Step>();
+    for (const step of steps) {
+      for (const { record } of step.records) {
+        if (record.kind === "prepared") prepared.set(step.node, step);
+        else if (record.kind === "concluded") prepared.delete(step.node);
+      }
+    }
+    return this.#lives.some(
+      ({ node, state, at }) => state !== "up" && at >= (prepared.get(node)?.at ?? Number.POSITIVE_INFINITY),
+    );
   }
 
   #add(txn: TxnId, step: Step): void {
