@@ -55,6 +55,8 @@ export type SchemaTool = "Prisma" | "Drizzle";
 export type Spares = {
   source?: (SpareSource<SpareConnection> & { canListen?: boolean }) | undefined;
   postgresJs?: object;
+  /** The pool of `pg` below a library that takes several times as long for a statement as the driver does. */
+  driverPool?: object;
   watchdog?: Watchdog | undefined;
   /** Is set if nothing closes a connection of this library that has stopped answering. It names the setting that helps. */
   remedy?: Finding["next"] | undefined;

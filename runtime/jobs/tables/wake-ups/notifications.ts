@@ -12,10 +12,10 @@ import type { JobDatabase } from "../job-database.js";
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
 const COALESCE_MS = 5;
 /**
- * That wait grows with the commits of the application that the last notification has covered. Above 500 commits a second, the
- * notifications would otherwise take 5% of the throughput.
+ * That wait grows with the commits of the application that the last notification has covered. Above 250 commits a second, the
+ * notifications would otherwise take a noticeable share of the throughput.
  */
-const UNDER_LOAD = { msPerCommit: 2, maxMs: 25 };
+const UNDER_LOAD = { msPerCommit: 4, maxMs: 25 };
 /** With names of 64 characters, so many events fit into one payload. */
 const MAX_EVENTS = 90;
 /** How long to do without notifications where the library or a pooler does not pass them on. */

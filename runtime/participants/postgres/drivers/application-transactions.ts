@@ -15,15 +15,15 @@ import { call, hasAll, objectAt, propertyAt } from "../../database/library-objec
 import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
-import type { PoolFacts } from "../session/opening.js";
+import type { PoolFacts, SessionFacts } from "../session/opening.js";
 import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
-/** Runs the statements as this role. The role is undefined until the pool has provided a connection. */
-type AskAs = (statements: readonly Statement[], role: string | undefined) => ReturnType<Ask>;
+/** Runs the statements as the pool's role. The facts are undefined until the pool has provided a connection. */
+type AskAs = (statements: readonly Statement[], pool: SessionFacts | undefined) => ReturnType<Ask>;
 /** Where a library shows the end of its transaction. Some libraries provide their connection only with the first statement. */
 type End = { listeners?: EndListeners | undefined };
 
@@ -39,7 +39,7 @@ const ENDED =
 const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
 
 const LIBRARIES = {
-  pg: (client, end) => together(inPgClient(client, "pg", end)),
+  pg: (client, end) => together(inPgClient(client, "pg", end), client),
   "postgres.js": (sql) => together(inPostgresJs(sql, "postgres.js")),
   PGlite: (tx) => together(inPglite(tx, "PGlite")),
   Drizzle: inDrizzle,
@@ -47,10 +47,10 @@ const LIBRARIES = {
     const use = kyselyTransaction(trx, (connection) => {
       end.listeners = endOfKyselyConnection(connection);
     });
-    return (statements, role) =>
+    return (statements, pool) =>
       use(async (run) => {
         await run(PROBE_TRANSACTION);
-        return apart(trx, run)(statements, role);
+        return apart(trx, run)(statements, pool);
       });
   },
   Knex: (trx, end) => together(inKnex(trx, end)),
@@ -64,7 +64,7 @@ export function applicationTransaction(given: unknown, facts: PoolFacts): Applic
   const askAs = LIBRARIES[name](Object(given), end);
   const ask: Ask = async (statements) => {
     try {
-      return await askAs(statements, facts.known?.role);
+      return await askAs(statements, facts.known);
     } catch (error) {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
@@ -73,17 +73,20 @@ export function applicationTransaction(given: unknown, facts: PoolFacts): Applic
 }
 
 /** For a library that sends our statements in one message. The server then gives the role back even if the client has timed out. */
-function together(ask: Ask): AskAs {
-  return (statements, role) =>
-    ask(role === undefined ? statements : [borrowing(role, helpsToSend(role)), ...statements, GIVE_BACK]);
+function together(ask: Ask, pgClient?: object): AskAs {
+  return (statements, pool) => {
+    if (!pool) return ask(statements);
+    const condition = helpsToSend(pool.role, propertyAt(pgClient, "user") === pool.login);
+    return ask([borrowing(pool.role, condition), ...statements, GIVE_BACK]);
+  };
 }
 
 /** For a library that sends one statement at a time. */
 function apart(transaction: object, run: Run): AskAs {
-  return async (statements, role) => {
-    if (role === undefined || !(await hasOtherRole(rowsBy(run), role, helpsToSend(role))))
+  return async (statements, pool) => {
+    if (!pool || !(await hasOtherRole(rowsBy(run), pool.role, helpsToSend(pool.role, false))))
       return oneByOne(run)(statements);
-    return (await askAsRole(transaction, rowsBy(run), role, statements)).map((row) => Object.values(row));
+    return (await askAsRole(transaction, rowsBy(run), pool.role, statements)).map((row) => Object.values(row));
   };
 }
 
@@ -124,7 +127,7 @@ function inDrizzle(tx: object, end: End): AskAs {
   const driver = objectAt(tx, "session", "client");
   const run: Run = (...given) => runDrizzle(tx, ...given);
   const name = libraryNameOf(driver);
-  if (name === "pg") return together(inDrizzleOverPg(tx, driver, end));
+  if (name === "pg") return together(inDrizzleOverPg(tx, driver, end), driver);
   if (name === "postgres.js") return together(inPostgresJs(driver, "Drizzle", run));
   if (name === "PGlite") return together(inPglite(driver, "Drizzle"));
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");

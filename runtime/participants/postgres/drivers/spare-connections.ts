@@ -57,7 +57,7 @@ function remedyOf(options: { query_timeout?: number; keep_alive?: number }): str
 function sparesOfPrisma(db: object): Spares {
   const pool = poolOfPrisma(db);
   const source = besidePrisma(db);
-  return pool ? { source, watchdog: watchdogOfPool(pool) } : { source, remedy: REMEDIES.prisma };
+  return pool ? { source, watchdog: watchdogOfPool(pool), driverPool: pool } : { source, remedy: REMEDIES.prisma };
 }
 
 function besidePool(pool: object): Source | undefined {

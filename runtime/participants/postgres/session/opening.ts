@@ -10,6 +10,7 @@ import { USES_SNAPSHOT } from "../dialect.js";
 
 /** What a session has outside of a transaction. `timeouts` are in the order of `TIMEOUTS`, and 0 is no timeout. */
 export type SessionFacts = {
+  login: string;
   role: string;
   usesSnapshot: boolean;
   hasStandby: boolean;
@@ -18,11 +19,12 @@ export type SessionFacts = {
   backend: unknown;
 };
 
-export const SESSION_FACTS = `select current_setting('role') as role, (${USES_SNAPSHOT})::text as snapshot, (${HAS_STANDBY})::text as standby,
+export const SESSION_FACTS = `select current_setting('role') as role, session_user::text as login, (${USES_SNAPSHOT})::text as snapshot, (${HAS_STANDBY})::text as standby,
   concat_ws(' ', ${TIMEOUTS.map(millisecondsOf).join(", ")}) as timeouts, ${CONNECTION} as connection, pg_backend_pid()::text as backend`;
 
 export function factsIn({ rows: [row = {}] }: Answer): SessionFacts {
   return {
+    login: String(row.login),
     role: String(row.role),
     usesSnapshot: row.snapshot === "true",
     hasStandby: row.standby === "true",

@@ -21,10 +21,13 @@ function differsFrom(role: string): string {
 /**
  * The condition for switching in a transaction that the application has begun. That transaction can come from another pool, whose login
  * may not switch to the role, or may send jobs only with the role that it has now. The role "none" means the login itself.
+ * With the pool's own login, the privileges need no check. Planning that check takes three times as long as the rest.
  */
-export function helpsToSend(role: string): string {
+export function helpsToSend(role: string, isPoolLogin: boolean): string {
   const target = role === "none" ? "session_user" : `to_regrole(quote_ident(${literalOf(role)}))::oid`;
-  return `${differsFrom(role)} and pg_has_role(session_user, ${target}, 'member') and not exists (select from pg_catalog.pg_class
+  const maySwitch = `${differsFrom(role)} and pg_has_role(session_user, ${target}, 'member')`;
+  if (isPoolLogin) return maySwitch;
+  return `${maySwitch} and not exists (select from pg_catalog.pg_class
     where relname = '${JOBS_TABLE}' and has_table_privilege(oid, 'insert') and not has_table_privilege(${target}, oid, 'insert'))`;
 }
 
