@@ -29,7 +29,7 @@ export type SendOptions = {
   deduplicateMs?: number | undefined;
   /** Overrides the worker's `maxAttempts` for this job: 1 to 1,000,000. */
   maxAttempts?: number | undefined;
-  /** Runs the job no earlier than this many milliseconds from now: 0 to ten years. Cannot be combined with `at`. */
+  /** Runs the job no earlier than this many milliseconds from now: up to ten years. A negative delay is none. Excludes `at`. */
   delayMs?: number | undefined;
   /**
    * Runs the job no earlier than this time: a `Date`, or milliseconds since 1970. Cannot be combined with `delayMs`.
@@ -54,6 +54,9 @@ export type SendOptions = {
   transaction?: object | undefined;
 };
 
+/** Options of `trySend()`. */
+export type TrySendOptions = SendOptions & { id: string };
+
 /** Options of `t.send()`. */
 export type JobOptions = Omit<SendOptions, "transaction">;
 
@@ -70,8 +73,10 @@ export type FailureNotice<T = Value> = {
   id: string;
   /** It is absent if the notice would otherwise exceed the limits of a job. The dead-lettered job still has it. */
   data?: T;
-  /** The error of the last attempt. */
+  /** The error of the last attempt, with its cause and stack. */
   error: string;
+  /** The message of that error by itself. */
+  message: string;
 };
 
 /** Whether a worker can do its work, and otherwise why not. */
@@ -85,13 +90,20 @@ export type ScheduleOptions<T> = {
   timeZone?: string | undefined;
   /** The payload of each scheduled job. Default: null. */
   data?: T | undefined;
+  /** The priority of each scheduled job, as for `send()`. Default: 0. */
+  priority?: number | undefined;
+  /** Overrides the worker's `maxAttempts` for each scheduled job: 1 to 1,000,000. */
+  maxAttempts?: number | undefined;
 };
+
+/** A stored schedule. `name` is undefined for the unnamed one. `next` lies in the past while no worker has fired the schedule. */
+export type ScheduleInfo = { name: string | undefined; pattern: string; timeZone: string; next: Date };
 
 /** Options of `unschedule()`. */
 export type UnscheduleOptions = Pick<ScheduleOptions<never>, "name">;
 
 /** Options of `work()` and `drain()`. */
-export type WorkOptions = {
+export type WorkOptions<T = unknown> = {
   /** How many jobs this worker runs at the same time: 1 to 1,000. Default: 10. */
   concurrency?: number | undefined;
   /** This worker claims no job while this many jobs of the queue are running in all processes: 1 to 1,000,000. Default: no limit. */
@@ -106,6 +118,11 @@ export type WorkOptions = {
   /** How long a done or cancelled job is kept with its result, in milliseconds: 0 to ten years. Default: 86,400,000 (one day). */
   keepMs?: number | undefined;
   /**
+   * How long a dead-lettered job is kept, in milliseconds: 0 to ten years. This worker then removes it, which frees its id and its
+   * group. A compensation, and a job that a saga still needs, is never removed. Default: for ever.
+   */
+  keepFailedMs?: number | undefined;
+  /**
    * The timeout for one attempt, in milliseconds: 1 to 86,400,000 (one day). Default: 600,000 (ten minutes). After it,
    * `job.signal` is aborted and the job is retried, possibly by another worker.
    */
@@ -116,11 +133,11 @@ export type WorkOptions = {
    */
   maxAttempts?: number | undefined;
   /**
-   * The delay before a failed job is retried, in milliseconds: a number from 0 to ten years, or a function of the number of the
-   * attempt that failed (1 for the first). Default: 1 second, doubled after each attempt up to 1 hour, with 10% jitter. The default
-   * also applies when the function throws or returns a value that is out of range.
+   * The delay before a failed job is retried, in milliseconds: a number from 0 to ten years, or a function. The function gets the number
+   * of the attempt that failed (1 for the first), the thrown value and the job. Default: 1 second, doubled after each attempt up to
+   * 1 hour, with 10% jitter. The default also applies when the function throws or returns a value that is out of range.
    */
-  backoffMs?: number | ((attempt: number) => number) | undefined;
+  backoffMs?: number | ((attempt: number, error: unknown, job: JobAttempt<T>) => number) | undefined;
   /** Another queue, or its name. The commit that dead-letters a job also sends a `FailureNotice` to that queue. Default: none. */
   onFailure?: string | { readonly name: string; readonly drain: unknown } | undefined;
   /** @deprecated Use `concurrency`. If both are given, `atOnce` is used. */
@@ -147,6 +164,10 @@ export type Job<T = Value, Run = JobTransactionCall> = {
   readonly attempt: number;
   /** The job is dead-lettered if the attempt with this number fails. It is the job's own limit, or else the worker's. */
   readonly maxAttempts: number;
+  /** When the job was sent, in milliseconds since 1970. */
+  readonly sentAt: number;
+  /** When the job became due, if it was delayed or retried. Otherwise it was due at `sentAt`. */
+  readonly dueAt: number | undefined;
   /**
    * Reports the progress of this attempt, which `queue.get()` shows: up to 4,096 characters of JSON. Frequent calls are coalesced,
    * and the latest value wins. It rejects only for a value that cannot be stored.
@@ -206,6 +227,9 @@ export type Job<T = Value, Run = JobTransactionCall> = {
   readonly undoing: Undoing | undefined;
 };
 
+/** The job that listeners and `backoffMs` receive. It has the fields of the handler's job, and none of its calls. */
+export type JobAttempt<T = Value> = Pick<Job<T>, "id" | "data" | "attempt" | "maxAttempts" | "sentAt" | "dueAt">;
+
 /**
  * Processes one job. The job is completed when the handler returns, and the returned value is its result, if that can be stored. If
  * the handler throws, the job is retried after a backoff.
@@ -223,8 +247,24 @@ export type CloseOptions = {
   deadlineMs?: number | undefined;
 };
 
-/** A running worker. It keeps the process alive until it is closed. */
-export interface JobWorker extends AsyncDisposable {
+/** Adds or removes a listener for an event of a worker, and returns that worker. */
+export interface WorkerListening<T, Result, Worker> {
+  /** The handler is about to run. */
+  (event: "active", listener: (job: JobAttempt<T>) => unknown): Worker;
+  /** The job is recorded as done. `result` is the value of the handler, or that of the function of `job.transaction()`. */
+  (event: "completed", listener: (job: JobAttempt<T>, result: Result) => unknown): Worker;
+  /** A failed attempt is recorded. `error` is the thrown value, or an `AyesError` for a timeout or an expired lease. */
+  (event: "failed", listener: (job: JobAttempt<T>, error: unknown, next: { willRetry: boolean }) => unknown): Worker;
+}
+
+/** A running worker. It keeps the process alive until it is closed. It is an `EventEmitter`, and logs a listener that throws. */
+export interface JobWorker<T = unknown, Result = unknown> extends AsyncDisposable {
+  /** Adds a listener for the events of this worker. */
+  readonly on: WorkerListening<T, Result, this>;
+  /** Adds a listener that is called at most once. */
+  readonly once: WorkerListening<T, Result, this>;
+  /** Removes a listener. */
+  readonly off: WorkerListening<T, Result, this>;
   /** For a readiness probe: whether the worker can claim jobs, renew their leases and record their ends. It waits for no request. */
   health(): WorkerHealth;
   /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished or were handed back. */

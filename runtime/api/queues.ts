@@ -9,9 +9,11 @@ import type {
   JobToSend,
   JobTransactionCall,
   JobWorker,
+  ScheduleInfo,
   ScheduleOptions,
   SendManyOptions,
   SendOptions,
+  TrySendOptions,
   UnscheduleOptions,
   WorkOptions,
 } from "./jobs.js";
@@ -55,7 +57,7 @@ export type ResultOptions = {
 };
 
 /** Options of `queue.drain()`. */
-export type DrainOptions = WorkOptions & {
+export type DrainOptions<T = unknown> = WorkOptions<T> & {
   /** For tests: when no job is due, time skips to the next end of a delay, a backoff, a sleep or the timeout of a wait. Default: false. */
   skipDelays?: boolean | undefined;
 };
@@ -91,23 +93,28 @@ export interface Queue<
   Ended = unknown,
   Returned = unknown,
   SentMany = unknown,
+  Tried = unknown,
 > {
   readonly name: string;
   /** Enqueues a job in its own transaction, or in yours with the option `transaction`. The value of the result is the job's id. */
   send(data: Input, options?: SendOptions): Promise<Sent>;
+  /** Like `send()`, but the value of the result is undefined if the id was taken. Of concurrent calls with a free id, exactly one gets it. */
+  trySend(data: Input, options: TrySendOptions): Promise<Tried>;
   /** Enqueues up to 10,000 jobs atomically. The value of the result has their ids, in the same order. */
   sendMany(jobs: readonly JobToSend<Input>[], options?: SendManyOptions): Promise<SentMany>;
   /** Pauses the queue for all workers. Once it has resolved, no job is claimed. Running jobs finish, and sends continue. */
   pause(): Promise<void>;
   /** Lets the workers of a paused queue claim jobs again. */
   resume(): Promise<void>;
+  /** Resolves with whether the queue is paused. */
+  isPaused(): Promise<boolean>;
   /**
    * Starts a worker that claims jobs and runs `handler` for each. Any number of workers in any number of processes can share a queue.
    * Delivery is at least once: a job is retried if the handler throws, times out or crashes.
    */
-  work(handler: JobHandler<T, Run, Returning<Returned>>, options?: WorkOptions): JobWorker;
+  work(handler: JobHandler<T, Run, Returning<Returned>>, options?: WorkOptions<T>): JobWorker<T, Returned>;
   /** Runs the jobs that are due, including those that become due meanwhile, and resolves when none is left. */
-  drain(handler: JobHandler<T, Run, Returning<Returned>>, options?: DrainOptions): Promise<Drained>;
+  drain(handler: JobHandler<T, Run, Returning<Returned>>, options?: DrainOptions<T>): Promise<Drained>;
   /** Looks up a job. Resolves with undefined if the id is unknown, or if the job has finished and its `keepMs` has passed. */
   get(id: string): Promise<JobInfo<T, ResultOf<Returned>> | undefined>;
   /** Lists jobs. Waiting jobs come roughly in the order in which they will run, and finished jobs roughly newest first. */
@@ -149,21 +156,23 @@ export interface Queue<
   notify<Event>(id: string, name: string, value?: Sendable<Event>, options?: NotifyOptions): Promise<boolean>;
   /** Enqueues a job at each time that matches a cron pattern. The value of the result is the next time. See the store's `schedule()`. */
   schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<Planned>;
+  /** Lists the stored schedules of this queue: first the unnamed one, and then the others by name. */
+  schedules(): Promise<ScheduleInfo[]>;
   /** Removes a schedule. The value of the result says whether there was one. Enqueued jobs are kept. */
   unschedule(options?: UnscheduleOptions): Promise<Ended>;
 }
 
 /** The methods of a store for job queues. */
-export interface Working<Run, Sent, Planned, Ended, SentMany = unknown> {
+export interface Working<Run, Sent, Planned, Ended, SentMany = unknown, Tried = unknown> {
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
   queue<T = Value, Returned = unknown>(
     name: string,
-  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned, SentMany>;
+  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned, SentMany, Tried>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
   queue<T, Input, Returned = unknown>(
     name: string,
     schema: Schema<Input, T>,
-  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned, SentMany>;
+  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned, SentMany, Tried>;
   /**
    * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with other writes,
    * use the option `transaction`, or `t.send()`.

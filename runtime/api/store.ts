@@ -98,7 +98,8 @@ export interface Store<Joined = NoStores>
       FunctionResult<string>,
       FunctionResult<Date>,
       FunctionResult<boolean>,
-      FunctionResult<string[]>
+      FunctionResult<string[]>,
+      FunctionResult<string | undefined>
     > {
   /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
@@ -194,7 +195,7 @@ export interface ThrowingStore<Joined = NoStores>
       | "schedule"
       | "unschedule"
     >,
-    Working<ThrowingRun<Joined>, string, Date, boolean, string[]> {
+    Working<ThrowingRun<Joined>, string, Date, boolean, string[], string | undefined> {
   /**
    * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its

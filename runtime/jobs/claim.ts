@@ -1,5 +1,6 @@
 /** The steps of a claim, for workers in this process and over HTTP. */
 
+import { hostname } from "node:os";
 import type { Claim, ClaimRequest, JobStore } from "./job-store.js";
 import type { InternalJobs } from "./sagas/internal-jobs.js";
 
@@ -14,4 +15,12 @@ export async function claimJobs(
   if (adopted === "too-few") return { jobs: [], nextMs: 0, isWithheld: true };
   const claim = internal.startIn(await store.claimer.claim(request), queue);
   return adopted === "some" ? { ...claim, nextMs: 0 } : claim;
+}
+
+let thisWorker: string | undefined;
+
+/** What a claim records about its worker. A lease that is not renewed belongs to a client of the HTTP API. */
+export function workerOf({ isRenewed }: Pick<ClaimRequest, "isRenewed">): string {
+  thisWorker ??= `${hostname()}:${process.pid}`;
+  return isRenewed ? thisWorker : "http";
 }

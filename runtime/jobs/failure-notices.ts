@@ -13,9 +13,12 @@ export function needsNotice(ending: Ending): ending is DeadLetter {
 }
 
 /** Data that is too large or too deeply nested for the notice is left out, because the notice itself must not be lost. */
-export function noticeOf({ job: { queue, id, traceparent }, error, onFailure }: DeadLetter, data: Encoded): NewJob {
+export function noticeOf({ job, error, message, onFailure }: DeadLetter, data: Encoded): NewJob {
+  const { queue, id, traceparent } = job;
   // The conversion replaces lone surrogates, which the data of a job cannot contain.
-  const notice = { queue, id, error: Buffer.from(error).toString() };
+  const text = Buffer.from(error).toString();
+  // A worker that uses the HTTP API reports only a text.
+  const notice = { queue, id, error: text, message: message ?? text.split("\n", 1).join("") };
   return {
     queue: onFailure,
     id: newId(),

@@ -4,7 +4,8 @@ import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobTransaction, JobWriter } from "./job-store.js";
+import type { JobChange, JobTransaction, JobWriter, NewJob } from "./job-store.js";
+import type { AttemptMeter } from "./observability/attempt-meter.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
 import { checkEvent } from "./sagas/validation.js";
@@ -13,6 +14,7 @@ import { checkJobId, checkNewJob, namedQueue, requireValidData } from "./validat
 /** What a transaction function needs of the jobs of its store. */
 export type JobSink = {
   readonly sagas: Pick<JobWriter, "write">;
+  readonly meter: Pick<AttemptMeter, "noteSent">;
   /** How long a job of this queue is kept after it is cancelled. */
   keepMsOf(queue: string): number;
 };
@@ -32,6 +34,8 @@ export class JobDraft {
   readonly #onRollback: OnRollback;
   #isAmbiguous = false;
   readonly #validations: Promise<unknown>[] = [];
+  /** The jobs of `t.send()` that can be duplicates. */
+  readonly #named: NewJob[] = [];
   #rows: readonly JobChange[] = [];
   readonly #onEnd: ((ended: AttemptEnd) => void)[] = [];
   #ended: AttemptEnd | undefined;
@@ -57,6 +61,7 @@ export class JobDraft {
     const validation = requireValidData(named, data);
     const job = checkNewJob(named.name, data, options);
     if (validation) this.#validations.push(validation);
+    if (job.isNamed) this.#named.push(job);
     const span = startSend(job);
     const change = { kind: "send", job } as const;
     if (span) this.onEnd((ended) => span.endSend(this.#undone.has(change) ? { thrown: new Error(UNDONE) } : ended));
@@ -109,6 +114,8 @@ export class JobDraft {
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     if (this.#isAmbiguous) throw ambiguousRollback();
+    if (this.#named.length > 0)
+      this.onEnd((ended) => "outcome" in ended && ended.outcome === "committed" && sink.meter.noteSent(this.#named));
     const kept = this.#changes.filter((change) => !this.#undone.has(change)).filter(keepsRecipient);
     // Events come last, so that they are not older than a job that this transaction sends for them.
     const changes = [...kept.filter((change) => !isEvent(change)), ...kept.filter(isEvent)].map((change) =>

@@ -5,7 +5,6 @@
  * Arguments have been validated. Times are milliseconds since 1970. A method that cannot do its work rejects with an `AyesError`.
  */
 
-import { hostname } from "node:os";
 import type { Value as Encoded } from "../../actors/transaction.js";
 import type { AyesError } from "../api/errors.js";
 import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
@@ -200,6 +199,10 @@ export type NewJob = {
   traceparent?: string | undefined;
   /** For an event of the application: the id of the job that it is for. See `addressing`. */
   recipient?: string | undefined;
+  /** The store must set `isDuplicate`, even if that costs a request. */
+  isTried?: boolean | undefined;
+  /** Each attempt to write the job sets it, if the store can tell that the id is taken. It holds once that attempt has committed. */
+  isDuplicate?: boolean | undefined;
 };
 
 export type ClaimRequest = {
@@ -269,6 +272,8 @@ export type Ending = { job: ClaimedJob; keepMs: number; isUnstarted?: true } & (
   | {
       kind: "failed";
       error: string;
+      /** The message of the error by itself, for the notice. */
+      message?: string | undefined;
       retryMs: number | undefined;
       crash?: { isSuspect: boolean };
       /** The queue that gets a notice in the same commit, if the job is dead-lettered. */
@@ -390,11 +395,3 @@ export type RecentJobs = {
   /** The median duration of the last attempt. Absent if no job was completed. */
   runMs?: number;
 };
-
-let thisWorker: string | undefined;
-
-/** What a claim records about its worker. A lease that is not renewed belongs to a client of the HTTP API. */
-export function workerOf({ isRenewed }: Pick<ClaimRequest, "isRenewed">): string {
-  thisWorker ??= `${hostname()}:${process.pid}`;
-  return isRenewed ? thisWorker : "http";
-}

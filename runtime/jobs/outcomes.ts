@@ -3,9 +3,10 @@
 import type { Value as Encoded } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { JobInfo } from "../api/jobs.js";
+import { encodePayload } from "../encoding/payloads.js";
 import { decodeValue } from "../encoding/values.js";
 import { CANCELLED_BY_HANDLER } from "../support/job-reasons.js";
-import { truncate } from "../support/thrown-values.js";
+import { messageOf, truncate } from "../support/thrown-values.js";
 import type { JobRecord } from "./job-store.js";
 import { nameOf } from "./reports.js";
 
@@ -15,6 +16,17 @@ const REASON_CHARACTERS = 500;
 /** Stands in the place of a result that cannot be stored. */
 export function unstorableResult(reason: string): Encoded {
   return JSON.stringify({ [UNSTORABLE]: truncate(reason, REASON_CHARACTERS) });
+}
+
+/** A value that cannot be stored does not fail its job. `onDropped` then receives the reason. */
+export function storedResult(result: unknown, onDropped: (reason: string) => void): Encoded | undefined {
+  if (result === undefined) return undefined;
+  try {
+    return encodePayload(result, "the result");
+  } catch (error) {
+    onDropped(messageOf(error));
+    return unstorableResult(messageOf(error));
+  }
 }
 
 /** The result keeps its tags. */

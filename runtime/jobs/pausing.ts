@@ -33,6 +33,10 @@ export async function resume({ keys, store }: Parts, queue: string): Promise<voi
   store.announce?.(queue);
 }
 
+export async function isPaused(keys: Pick<KeyAccess, "read">, queue: string): Promise<boolean> {
+  return (await keys.read([pauseKey(queue)]))[0]?.value !== undefined;
+}
+
 /** The paused queues, each with the time of its pause in milliseconds since 1970. */
 export async function pausedQueues(keys: Pick<KeyAccess, "snapshot">): Promise<Map<string, number>> {
   const paused = new Map<string, number>();

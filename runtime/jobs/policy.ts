@@ -1,17 +1,21 @@
 /** The defaults of workers, and the decision whether a failed job is retried or dead-lettered. */
 
-import type { RateLimit } from "../api/jobs.js";
+import type { JobAttempt, RateLimit } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { handled } from "../async/handled-promises.js";
+import { redactUrls } from "../support/redaction.js";
 import { unicodeEscape } from "../support/text.js";
-import { truncate } from "../support/thrown-values.js";
+import { messageOf, propertyOf, truncate } from "../support/thrown-values.js";
 import { checkInteger } from "../validation/numbers.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
 import { REFUSED_RESULT } from "./outcomes.js";
 
-/** `attempt` is the attempt that has failed, and counts from 1. */
-export type RetryPolicy = { maxAttempts: number; backoffMs(attempt: number): number };
+/** What an attempt of a worker has failed with, and its job as the application sees it. */
+export type Cause = { thrown: unknown; job: JobAttempt<unknown> };
+
+/** `attempt` is the attempt that has failed, and counts from 1. Only a policy without a function of the application can do without `cause`. */
+export type RetryPolicy = { maxAttempts: number; backoffMs(attempt: number, cause?: Cause): number };
 
 export const DAY_MS: number = 24 * 60 * 60 * 1000;
 
@@ -20,6 +24,9 @@ export type Policy = RetryPolicy & {
   deadlineMs: number;
   leaseMs: number;
   keepMs: number;
+  keepFailedMs?: number | undefined;
+  /** Whether `backoffMs` calls a function of the application. */
+  hasOwnBackoff?: boolean;
   globalConcurrency?: number | undefined;
   rateLimit?: RateLimit | undefined;
   onFailure?: string | undefined;
@@ -45,9 +52,10 @@ const BACKOFF: Backoff = { firstMs: 1000, maxMs: 60 * 60 * 1000 };
 
 const ERROR_CHARACTERS = 2000;
 const UNSTORABLE = "the database refused to store the text of the error; the worker has written it to stderr";
-const LEASE_EXPIRED = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
+export const LEASE_EXPIRED: string =
+  "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
 
-export type Failure = Ending & { kind: "failed" };
+export type Failure = Ending & { kind: "failed"; cause?: Cause | undefined };
 type Keeping = RetryPolicy & Pick<Policy, "keepMs" | "onFailure">;
 
 /** The job's own limit overrides that of the worker. */
@@ -55,23 +63,30 @@ export function attemptsFor(job: ClaimedJob, policy: RetryPolicy): number {
   return job.maxAttempts ?? policy.maxAttempts;
 }
 
-export function failureOf(job: ClaimedJob, error: string, policy: Keeping): Failure {
-  const retryMs = job.attempt >= attemptsFor(job, policy) ? undefined : policy.backoffMs(job.attempt);
-  return { ...deadLetterOf(job, error, policy), retryMs };
+export function failureOf(job: ClaimedJob, error: string, policy: Keeping, cause?: Cause): Failure {
+  const retryMs = job.attempt >= attemptsFor(job, policy) ? undefined : policy.backoffMs(job.attempt, cause);
+  return { ...deadLetterOf(job, error, policy, cause), retryMs };
 }
 
 /** A failure without a retry, however many attempts are left. */
-export function deadLetterOf(job: ClaimedJob, error: string, { keepMs, onFailure }: Keeping): Failure {
-  return { kind: "failed", job, keepMs, error: truncate(error, ERROR_CHARACTERS), retryMs: undefined, onFailure };
+export function deadLetterOf(job: ClaimedJob, error: string, { keepMs, onFailure }: Keeping, cause?: Cause): Failure {
+  const message = cause && onFailure && truncate(ownMessageOf(cause.thrown), ERROR_CHARACTERS);
+  const stored = truncate(error, ERROR_CHARACTERS);
+  return { kind: "failed", job, keepMs, error: stored, message, retryMs: undefined, onFailure, cause };
+}
+
+function ownMessageOf(thrown: unknown): string {
+  const message = propertyOf(thrown, "message");
+  return typeof message === "string" && message !== "" ? redactUrls(message) : messageOf(thrown);
 }
 
 /**
  * The failure of a job whose lease has expired. Any job of a dead process may have killed it, so a process runs only one suspect at a
  * time. That is slow, and most crashes have other causes, so a job is a suspect only after its second crash or for its last attempt.
  */
-export function crashOf(job: ClaimedJob, policy: Keeping): Failure {
+export function crashOf(job: ClaimedJob, policy: Keeping, cause?: Cause): Failure {
   const isSuspect = job.crashes > 0 || job.attempt + 1 >= attemptsFor(job, policy);
-  return { ...failureOf(job, LEASE_EXPIRED, policy), crash: { isSuspect } };
+  return { ...failureOf(job, LEASE_EXPIRED, policy, cause), crash: { isSuspect } };
 }
 
 /** A jitter of 10% keeps jobs that failed together from being retried together. */
@@ -85,9 +100,9 @@ export function checkBackoff(backoff: unknown, name: string): RetryPolicy["backo
     const ms = checkInteger(backoff, name, 0, LIMITS.ttlMs);
     return () => ms;
   }
-  return (attempt) => {
+  return (attempt, cause) => {
     try {
-      const ms: unknown = backoff(attempt);
+      const ms: unknown = backoff(attempt, cause?.thrown, cause?.job);
       // The rejection of an async function would otherwise end the process.
       if (ms instanceof Promise) handled(ms);
       return checkInteger(Math.round(ms as number), name, 0, LIMITS.ttlMs);
@@ -104,8 +119,8 @@ export function variantsOf(ending: Ending): Ending[] {
   if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: REFUSED_RESULT });
   if (ending.kind === "failed") {
     const escaped = truncate(ending.error.replace(/[^\t\n -~]/g, unicodeEscape), ERROR_CHARACTERS);
-    if (escaped !== ending.error) variants.push({ ...ending, error: escaped });
-    variants.push({ ...ending, error: UNSTORABLE });
+    if (escaped !== ending.error) variants.push({ ...ending, error: escaped, message: undefined });
+    variants.push({ ...ending, error: UNSTORABLE, message: undefined });
   }
   const last = variants.at(-1) ?? ending;
   return last.keepMs === 0 ? variants : [...variants, { ...last, keepMs: 0 }];

@@ -54,6 +54,11 @@ export class JobReports {
     this.#report("job-failed", says, job, "done");
   }
 
+  listenerFailed(job: Reported, event: string, error: string): void {
+    const says = `a listener for the event "${event}" of ${nameOf(job)} has failed, which does not affect the job: ${error}`;
+    this.#report("job-listener-failed", says, job);
+  }
+
   lostLease(job: ClaimedJob): void {
     this.meter.of(job.queue).lostLeases += 1;
     const says = `this worker lost its lease on ${nameOf(job)} during attempt ${job.attempt}, so its outcome is not recorded and another worker may run the job. If the handler blocks the event loop or exhausts the connection pool for longer than ${job.leaseMs} ms, raise leaseMs`;

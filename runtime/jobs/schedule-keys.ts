@@ -26,6 +26,11 @@ export function scheduleDataKey({ queue, name }: ScheduleName): string {
   return hiddenKey(["schedule-data", queue, ...(name === undefined ? [] : [name])]);
 }
 
+/** Exists if the jobs have options. They are not in the plan, because earlier releases write it again without the fields that they lack. */
+export function scheduleOptionsKey({ queue, name }: ScheduleName): string {
+  return hiddenKey(["schedule-options", queue, ...(name === undefined ? [] : [name])]);
+}
+
 export function placeholderKey({ queue, name }: ScheduleName, dueAt: number): string {
   if (name !== undefined) return hiddenKey(["waiting", queue, "schedule", name]);
   return waitingKey(queue, SCHEDULE, { attempt: 0, sentAt: dueAt, dueAt });

@@ -12,18 +12,30 @@ import type { Store, StoreTransaction } from "../api/store.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
 import { sentKey } from "./keys/layout.js";
-import { type Plan, placeholderKey, planKey, type StoredSchedule, scheduleDataKey } from "./schedule-keys.js";
-import type { ScheduleName, ScheduleRequest } from "./validation.js";
+import {
+  type Plan,
+  placeholderKey,
+  planKey,
+  type StoredSchedule,
+  scheduleDataKey,
+  scheduleOptionsKey,
+} from "./schedule-keys.js";
+import type { ScheduledOptions, ScheduleName, ScheduleRequest } from "./validation.js";
+
+type ScheduledJob = { data: Value; options: ScheduledOptions };
 
 /**
  * Sets a schedule, and returns its next time. A schedule that is there already keeps its time, which may have passed. A stored time
  * beyond the pattern's next time was computed by a clock that is ahead of this one, and is replaced.
  */
 export async function schedule(t: StoreTransaction, request: ScheduleRequest): Promise<Date> {
-  const { pattern, timeZone, data } = request;
+  const { pattern, timeZone, data, sending } = request;
   const dueAt = nextTime(pattern, timeZone);
-  const earlier = (await t.get<Plan>(planKey(request))).value;
+  const [stored, options] = await t.read([planKey(request), scheduleOptionsKey(request)]);
+  const earlier = stored?.value as Plan | undefined;
   t.put(scheduleDataKey(request), data);
+  if (Object.keys(sending).length > 0) t.put<ScheduledOptions>(scheduleOptionsKey(request), sending);
+  else if (options?.value) t.del(scheduleOptionsKey(request));
   const kept = earlier?.pattern === pattern && earlier.timeZone === timeZone ? earlier.dueAt : undefined;
   if (kept !== undefined && kept <= (dueAt ?? kept)) return new Date(kept);
   if (dueAt === undefined)
@@ -47,23 +59,29 @@ export function longestWait({ pattern, timeZone }: Plan): number {
 export async function unschedule(t: StoreTransaction, which: ScheduleName): Promise<boolean> {
   const plan = (await t.get<Plan>(planKey(which))).value;
   if (!plan) return false;
-  for (const key of [planKey(which), scheduleDataKey(which), placeholderKey(which, plan.dueAt)]) t.del(key);
+  for (const key of [
+    planKey(which),
+    scheduleDataKey(which),
+    scheduleOptionsKey(which),
+    placeholderKey(which, plan.dueAt),
+  ])
+    t.del(key);
   return true;
 }
 
 /** Sends the job of a schedule that is due. After its last time a schedule ends. */
 export async function fire(keys: Pick<Store, "transaction">, found: StoredSchedule): Promise<void> {
   const ended = await keys.transaction(async (t) => {
-    const [stored, data] = await t.read([planKey(found), scheduleDataKey(found)]);
+    const [stored, data, options] = await t.read([planKey(found), scheduleDataKey(found), scheduleOptionsKey(found)]);
     // Another process was first, or the schedule has changed.
     if (stored?.version !== found.version) return;
     t.del(placeholderKey(found, found.plan.dueAt));
-    await advance(t, found, data?.value ?? null);
+    await advance(t, found, { data: data?.value ?? null, options: (options?.value ?? {}) as ScheduledOptions });
   });
   if (ended.outcome !== "committed") throw new AyesError(ended.why.code, ended.why.detail);
 }
 
-async function advance(t: StoreTransaction, found: StoredSchedule, data: Value): Promise<void> {
+async function advance(t: StoreTransaction, found: StoredSchedule, job: ScheduledJob): Promise<void> {
   const { pattern, timeZone, dueAt, replaces } = found.plan;
   const now = Date.now();
   const next = nextTime(pattern, timeZone, now);
@@ -73,19 +91,19 @@ async function advance(t: StoreTransaction, found: StoredSchedule, data: Value):
   }
   // A stored time in the future has been overruled by `longestWait`, so the job is that of the latest time that was missed.
   const time = dueAt <= now ? dueAt : cronOf(pattern, timeZone).previousRuns(1, new Date(now))[0]?.getTime();
-  if (time !== undefined) await send(t, found, new Date(time).toISOString(), data);
+  if (time !== undefined) await send(t, found, new Date(time).toISOString(), job);
   if (next === undefined) await unschedule(t, found);
   else storePlan(t, found, { pattern, timeZone, dueAt: next });
 }
 
-async function send(t: StoreTransaction, which: ScheduleName, time: string, data: Value): Promise<void> {
+async function send(t: StoreTransaction, which: ScheduleName, time: string, job: ScheduledJob): Promise<void> {
   if (which.name === undefined) {
     // Earlier releases use the bare time as the id. Deduplicating by it keeps one job for each time during a rolling deploy.
     const key = sentKey(which.queue, time);
     if ((await t.get(key)).value !== undefined) return;
     t.put(key, Date.now(), { ttlMs: DEDUPLICATION_MS });
   }
-  t.send(which.queue, data, { id: idOf(which, time) });
+  t.send(which.queue, job.data, { ...job.options, id: idOf(which, time) });
 }
 
 /** The id names the schedule because receivers use it as an idempotency key. Its form is one that `new Date(job.id)` can parse. */
@@ -118,5 +136,6 @@ function nextTime(pattern: string, timeZone: string, after: number = Date.now())
 
 function cronOf(pattern: string, timeZone: string): Cron {
   // Earlier releases stored an empty zone, which the library would take for the zone of this machine.
-  return new Cron(pattern, { timezone: timeZone || "UTC" });
+  // `sloppyRanges` accepts a step with a start, such as 5/15, as other cron parsers do.
+  return new Cron(pattern, { timezone: timeZone || "UTC", sloppyRanges: true });
 }

@@ -9,6 +9,7 @@ import type { Store } from "../api/store.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodePayload, encodePayload, withTags } from "../encoding/payloads.js";
+import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
@@ -42,6 +43,7 @@ const WORK_FIELDS = [
   "deadlineMs",
   "leaseMs",
   "keepMs",
+  "keepFailedMs",
   "maxAttempts",
   "backoffMs",
   "onFailure",
@@ -117,14 +119,27 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
     isNamed: id !== undefined,
     replace,
     data: encodePayload(data, "the job's data"),
-    priority: checkInteger(priority, "priority", -(2 ** 31), 2 ** 31 - 1),
+    priority: checkPriority(priority),
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
-    delayMs: delayMs === undefined ? undefined : checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs),
+    delayMs: delayMs === undefined ? undefined : checkDuration(delayMs, "delayMs"),
     at: at === undefined ? undefined : checkTime(at),
     deduplicateMs:
       deduplicateMs === undefined ? undefined : checkInteger(deduplicateMs, "deduplicateMs", 0, LIMITS.ttlMs),
-    maxAttempts: maxAttempts === undefined ? undefined : checkInteger(maxAttempts, "maxAttempts", 1, MILLION),
+    maxAttempts: checkOwnAttempts(maxAttempts),
   };
+}
+
+function checkPriority(priority: unknown): number {
+  return checkInteger(priority, "priority", -(2 ** 31), 2 ** 31 - 1);
+}
+
+function checkOwnAttempts(maxAttempts: unknown): number | undefined {
+  return maxAttempts === undefined ? undefined : checkInteger(maxAttempts, "maxAttempts", 1, MILLION);
+}
+
+/** A duration that is computed from a date can be fractional, or lie in the past. */
+export function checkDuration(ms: unknown, name: string): number {
+  return checkInteger(typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms, name, 0, LIMITS.ttlMs);
 }
 
 /** Other queues take retry options when a job is sent, so that mistake gets a message of its own. */
@@ -140,22 +155,34 @@ function checkJobOptions(options: unknown): Record<string, unknown> {
 
 function checkTime(at: unknown): number {
   if (!(at instanceof Date) && typeof at !== "number") throw mustBe("at", "a Date, or milliseconds since 1970", at);
-  return checkInteger(Number(at), "at", 0, LAST_DATE);
+  return checkInteger(Math.ceil(Number(at)), "at", 0, LAST_DATE);
 }
 
 /** `name` is undefined for the unnamed schedule of a queue. */
 export type ScheduleName = { queue: string; name: string | undefined };
-export type ScheduleRequest = ScheduleName & { pattern: string; timeZone: string; data: Value };
+/** The options with which a schedule sends its jobs. */
+export type ScheduledOptions = { priority?: number; maxAttempts?: number };
+export type ScheduleRequest = ScheduleName & {
+  pattern: string;
+  timeZone: string;
+  data: Value;
+  sending: ScheduledOptions;
+};
 
 /** Checks the arguments of `schedule` and copies its data. The cron library checks the pattern and the name of the zone later. */
 export function checkSchedule(queue: string, pattern: unknown, options: unknown = {}): ScheduleRequest {
-  const record = requireObject(options, "the options", ["name", "timeZone", "data"]);
+  const record = requireObject(options, "the options", ["name", "timeZone", "data", "priority", "maxAttempts"]);
   if (typeof pattern !== "string") throw mustBe("the cron pattern", "a string", pattern);
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
   if (typeof timeZone !== "string") throw mustBe("timeZone", 'a name such as "Europe/Berlin"', timeZone);
   const data = withTags(record.data ?? null, "the schedule's data");
-  return { ...checkScheduleName(queue, { name: record.name }), pattern, timeZone, data };
+  const { priority = 0, maxAttempts } = record;
+  const sending = compact({
+    priority: checkPriority(priority) || undefined,
+    maxAttempts: checkOwnAttempts(maxAttempts),
+  });
+  return { ...checkScheduleName(queue, { name: record.name }), pattern, timeZone, data, sending };
 }
 
 export function checkScheduleName(queue: string, options: unknown): ScheduleName {
@@ -205,7 +232,7 @@ export function checkPolicy(options: unknown): Policy {
   requireFields(current, WORK_FIELDS, "the options");
   const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs } = current;
   const integer = (
-    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "onFailure">,
+    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure">,
     least: number,
     most: number,
   ): number => checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
@@ -216,8 +243,10 @@ export function checkPolicy(options: unknown): Policy {
     deadlineMs: integer("deadlineMs", 1, DAY_MS),
     leaseMs: integer("leaseMs", MIN_LEASE_MS, DAY_MS),
     keepMs: integer("keepMs", 0, LIMITS.ttlMs),
+    keepFailedMs: current.keepFailedMs === undefined ? undefined : integer("keepFailedMs", 0, LIMITS.ttlMs),
     maxAttempts: integer("maxAttempts", 1, MILLION),
     backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
+    hasOwnBackoff: typeof (pauseMs ?? current.backoffMs) === "function",
   };
 }
 

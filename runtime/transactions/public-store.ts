@@ -50,7 +50,7 @@ const OF_COLLECTION: Record<CommitsOf<Collection<unknown>> | "update" | "clear",
   update: true,
   clear: true,
 };
-const OF_QUEUE = { send: true, sendMany: true, schedule: true, unschedule: true } as const;
+const OF_QUEUE = { send: true, trySend: true, sendMany: true, schedule: true, unschedule: true } as const;
 const OF_FILES: Record<CommitsOf<Files>, true> = { write: true, delete: true, copy: true, rename: true };
 const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
@@ -103,11 +103,13 @@ function publicHandler(given: unknown, commits: Commits): JobHandler<unknown, un
 }
 
 function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, unknown> {
-  const { id, data, attempt, undoing, retryAfter, fail, cancel } = job;
+  const { id, data, attempt, sentAt, dueAt, undoing, retryAfter, fail, cancel } = job;
   return {
     id,
     data,
     attempt,
+    sentAt,
+    dueAt,
     retryAfter,
     fail,
     cancel,

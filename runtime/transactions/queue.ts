@@ -1,7 +1,7 @@
 /** Implements `Queue`: checks the arguments of each call, and passes it to the job store, the workers or the schedules. */
 
 import type { Schema } from "../api/collections.js";
-import type { JobCounts, JobInfo, JobWorker, SendManyOptions, SendOptions } from "../api/jobs.js";
+import type { JobCounts, JobInfo, JobWorker, ScheduleInfo, SendManyOptions, SendOptions } from "../api/jobs.js";
 import type { Drained, Queue, ResultOf } from "../api/queues.js";
 import type { NotifyOptions } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
@@ -11,10 +11,11 @@ import { withoutTags } from "../encoding/payloads.js";
 import { BulkRun } from "../jobs/bulk-actions.js";
 import { infosOf } from "../jobs/inspection.js";
 import type { Jobs } from "../jobs/jobs.js";
-import { pause, resume } from "../jobs/pausing.js";
+import { isPaused, pause, resume } from "../jobs/pausing.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
 import { eventJob } from "../jobs/sagas/layout.js";
 import { checkEvent } from "../jobs/sagas/validation.js";
+import { readSchedules } from "../jobs/schedule-keys.js";
 import { listJobs } from "../jobs/selection/listing.js";
 import type { BulkAction } from "../jobs/selection/summary.js";
 import {
@@ -31,7 +32,7 @@ import { isSynchronous } from "../participants/database/application-transaction.
 import { checkInteger } from "../validation/numbers.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
-import { send, sendMany } from "./sends.js";
+import { send, sendMany, trySend } from "./sends.js";
 
 export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown> = Queue<
   T,
@@ -41,7 +42,8 @@ export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown>
   FunctionResult<Date>,
   FunctionResult<boolean>,
   Returned,
-  FunctionResult<string[]>
+  FunctionResult<string[]>,
+  FunctionResult<string | undefined>
 >;
 
 export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, Run, Returned> {
@@ -59,6 +61,10 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     return send(this.#jobs, this, data, options);
   }
 
+  trySend(data: unknown, options?: SendOptions): Promise<FunctionResult<string | undefined>> {
+    return trySend(this.#jobs, this, data, options);
+  }
+
   sendMany(jobs: unknown, options?: SendManyOptions): Promise<FunctionResult<string[]>> {
     return sendMany(this.#jobs, this, jobs, options);
   }
@@ -73,8 +79,12 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     await resume(this.#jobs, this.name);
   }
 
-  work(handler: unknown, options?: unknown): JobWorker {
-    return this.#jobs.workers.work(checkWork(this, handler, options));
+  isPaused(): Promise<boolean> {
+    return isPaused(this.#jobs.keys, this.name);
+  }
+
+  work(handler: unknown, options?: unknown): JobWorker<T, Returned> {
+    return this.#jobs.workers.work(checkWork(this, handler, options)) as JobWorker<T, Returned>;
   }
 
   async drain(handler: unknown, options?: unknown): Promise<Drained> {
@@ -155,7 +165,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   /** Like `send`, it inserts or throws before it returns if the application's transaction is synchronous. */
   notify(id: string, name: string, value?: unknown, options: NotifyOptions = {}): Promise<boolean> {
-    const { events, store } = this.#jobs;
+    const { events, store, sagas } = this.#jobs;
     const transaction = options?.transaction;
     try {
       requireObject(options, "the options", ["transaction"]);
@@ -163,7 +173,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
       if (transaction !== undefined)
         return Promise.resolve(store.writer.sendIn(transaction, [eventJob(this.name, event)])).then(() => true);
       requireOutside();
-      return events.deliver(this.name, event);
+      return sagas.operations.inTurn(() => events.deliver(this.name, event));
     } catch (error) {
       if (isSynchronous(transaction)) throw error;
       return Promise.reject(error);
@@ -176,6 +186,13 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     // The cron library is loaded when it is needed.
     const { schedule } = await import("../jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => schedule(t, request));
+  }
+
+  async schedules(): Promise<ScheduleInfo[]> {
+    const stored = await readSchedules(this.#jobs.keys, this.name);
+    return stored.map(({ name, plan: { pattern, timeZone, dueAt } }) => {
+      return { name, pattern, timeZone: timeZone || "UTC", next: new Date(dueAt) };
+    });
   }
 
   async unschedule(options?: unknown): Promise<FunctionResult<boolean>> {

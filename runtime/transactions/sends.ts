@@ -1,4 +1,4 @@
-/** Implements `send` and `sendMany`: checks all jobs, and then writes them in a commit of their own or in the application's transaction. */
+/** Implements `send`, `trySend` and `sendMany`: checks all jobs, and then writes them in a commit of their own or in the application's transaction. */
 
 import { AyesError } from "../api/errors.js";
 import type { SendManyOptions, SendOptions } from "../api/jobs.js";
@@ -19,8 +19,8 @@ import { requireObject } from "../validation/transactions.js";
 /** The default deadline of a transaction is too short for the largest batch on a busy database. */
 const BATCH_DEADLINE_MS = 30_000;
 
-/** `validations` are those of an asynchronous schema. `value` is what the call resolves with. */
-type Batch<T> = { sent: NewJob[]; validations: Promise<unknown>[]; value: T };
+/** `validations` are those of an asynchronous schema. `value` returns what the call resolves with, after the write. */
+type Batch<T> = { sent: NewJob[]; validations: Promise<unknown>[]; value(): T };
 
 /** `queue` is a queue or its name. */
 export function send(
@@ -30,11 +30,35 @@ export function send(
   options?: SendOptions,
 ): Promise<FunctionResult<string>> {
   return sendChecked(jobs, options?.transaction, () => {
-    const named = namedQueue(queue);
-    const validation = requireValidData(named, data);
-    const job = checkNewJob(named.name, data, options);
-    return { sent: [job], validations: validation ? [validation] : [], value: job.id };
+    const { job, validations } = checkOne(namedQueue(queue), data, options);
+    return { sent: [job], validations, value: () => job.id };
   });
+}
+
+export function trySend(
+  jobs: Jobs,
+  queue: NamedQueue,
+  data: unknown,
+  options?: SendOptions,
+): Promise<FunctionResult<string | undefined>> {
+  return sendChecked(jobs, options?.transaction, () => {
+    const { job, validations } = checkOne(queue, data, options);
+    if (!job.isNamed) {
+      const detail = "trySend requires the option id, by which duplicates are recognized. The job was not sent";
+      throw new AyesError("invalid", detail, { next: "pass an id, or use send" });
+    }
+    job.isTried = !job.replace;
+    return { sent: [job], validations, value: () => (job.isDuplicate ? undefined : job.id) };
+  });
+}
+
+function checkOne(
+  queue: NamedQueue,
+  data: unknown,
+  options: unknown,
+): { job: NewJob; validations: Promise<unknown>[] } {
+  const validation = requireValidData(queue, data);
+  return { job: checkNewJob(queue.name, data, options), validations: validation ? [validation] : [] };
 }
 
 export function sendMany(
@@ -70,7 +94,7 @@ function checkBatch(queue: NamedQueue, given: unknown): Batch<string[]> {
       return refuseAt(index, error);
     }
   });
-  return { sent, validations, value: sent.map(({ id }) => id) };
+  return { sent, validations, value: () => sent.map(({ id }) => id) };
 }
 
 function refuseAt(index: number, error: unknown): never {
@@ -112,8 +136,12 @@ function sendChecked<T>(
 /** The jobs of a batch share one span. */
 function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | undefined): Promise<FunctionResult<T>> {
   const [first] = sent;
-  const inserted = { outcome: "committed", value, attempts: 1 } as const;
-  if (!first) return Promise.resolve(inserted);
+  const written = (): T => {
+    jobs.meter.noteSent(sent);
+    return value();
+  };
+  const inserted = (): FunctionResult<T> => ({ outcome: "committed", value: written(), attempts: 1 });
+  if (!first) return Promise.resolve(inserted());
   const { writer } = jobs.store;
   const insert = (): Promise<FunctionResult<T>> => {
     const inserting = insertOnly();
@@ -121,9 +149,9 @@ function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | u
     return inserting.finally(() => jobs.sagas.replacements.note(sent, transaction !== undefined));
   };
   const insertOnly = (): Promise<FunctionResult<T>> => {
-    if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent)).then(() => inserted);
+    if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent)).then(inserted);
     const ending = sent.length === 1 ? writer.send(first) : commitAll(jobs, sent);
-    return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
+    return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value: written() } : { ...ended }));
   };
   const span = startSend(first);
   if (!span) return insert();

@@ -106,8 +106,8 @@ t.test("exports and types resolve", async (t) => {
   const { messages } = await publint({ pack: { tarball: bytes.buffer }, strict: true });
   t.same(messages, []);
   const found = await checkPackage(createPackageFromTarballData(bytes));
-  // It is ESM only: loaders from before that do not find it, and those of CommonJS have to import it.
-  const meant = ["node10 NoResolution", "node16-cjs CJSResolvesToESM"];
+  // The package has only ES modules, which the setting node16 does not let CommonJS require.
+  const meant = ["node16-cjs CJSResolvesToESM"];
   const problems = found.types === false ? ["no types"] : found.problems.map(nameOf);
   t.same(problems.sort(), meant);
 });

@@ -57,7 +57,8 @@ type ClusterQueue<T, Input, Joined, Returned> = Queue<
   FunctionResult<Date>,
   FunctionResult<boolean>,
   Returned,
-  FunctionResult<string[]>
+  FunctionResult<string[]>,
+  FunctionResult<string | undefined>
 >;
 /** The `transaction` of a cluster. */
 type Run<Joined> = <T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions) => Promise<FunctionResult<T>>;

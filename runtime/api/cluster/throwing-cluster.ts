@@ -35,7 +35,7 @@ type Retyped =
 export interface ThrowingCluster<Joined = NoStores>
   extends Throwing<Omit<Cluster, Retyped>>,
     Pick<Cluster, "close">,
-    Working<Run<Joined>, string, Date, boolean, string[]> {
+    Working<Run<Joined>, string, Date, boolean, string[], string | undefined> {
   /** Files that are stored in the cluster and replicated with its keys. */
   readonly files: Throwing<Files>;
   /** Ordinary folders on the cluster's machine that take part in transactions. */

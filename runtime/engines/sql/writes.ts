@@ -61,7 +61,7 @@ export class KeyWriter {
     const write = locks.isAlone ? undefined : stored;
     const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
     const append = (first: readonly Statement[], needed?: Locks, seen?: Seen): void => {
-      if (operations.length === 0) return this.#appendRows(branch, first, rows, needed);
+      if (operations.length === 0) return this.#appendRows(branch, first, part.rows, needed);
       const written = operations.map(writtenBy);
       const closing = write?.(part.txn, written, needed);
       const last: Closing | Statement[] = closing
@@ -87,10 +87,11 @@ export class KeyWriter {
     return [...lock(locks, this.#place), requireAbsent(this.#place + KEYS_TABLE, check.key)];
   }
 
-  #appendRows(branch: KeyBranch, first: readonly Statement[], rows: readonly Statement[], locks?: Locks): void {
+  #appendRows(branch: KeyBranch, first: readonly Statement[], part: RowsPart | undefined, locks?: Locks): void {
+    const rows = part?.statements ?? [];
     if (first.length + rows.length === 0) return;
     const taken = locks?.written.length ? this.#tables.dialect.lock(locks, this.#place) : [];
-    branch.append(this.#fitting([...first, ...taken, ...rows]), () => undefined);
+    branch.append(this.#fitting([...first, ...taken, ...rows]), (selected) => part?.take?.(selected));
   }
 
   #fitting(statements: Statement[]): Statement[] {

@@ -19,7 +19,9 @@ const URGENT_PER_COMMIT = 125;
 export async function changeMany(keys: KeyAccess, change: BulkChange): Promise<number> {
   let count = 0;
   await inBatches(change.jobs, sizeFor(change), async (jobs) => {
-    count += await commit(keys, (t) => changeIn(t, keys, { ...change, jobs }));
+    const ids = await commit(keys, (t) => changeIn(t, keys, { ...change, jobs }));
+    change.onChanged?.(ids);
+    count += ids.length;
   });
   return count;
 }
@@ -37,7 +39,7 @@ async function changeIn(
   t: KeyTransaction,
   keys: KeyAccess,
   { action, queue, jobs, keepMs }: BulkChange,
-): Promise<number> {
+): Promise<string[]> {
   const transitions = new Transitions(t, keys);
   const firstReadsOf = (job: JobSummary): string[] => {
     if (isFinished(job)) return [String(job.locator), indexKey(queue, job.id)];
@@ -53,11 +55,11 @@ async function changeIn(
   await t.read([...new Set(jobs.flatMap(firstReadsOf))]);
   // Concurrent lookups share their requests, and the loop then needs no more.
   await Promise.all(jobs.filter((job) => !isFinished(job)).map((job) => isStill(t, keys, job)));
-  let count = 0;
-  for (const job of jobs) count += Number(await apply(job));
+  const ids: string[] = [];
+  for (const job of jobs) if (await apply(job)) ids.push(job.id);
   // A batch that is too large is split instead of losing its records.
   transitions.end((writes) => jobs.length > 1 || (t.hasRoomFor?.(writes) ?? true));
-  return count;
+  return ids;
 }
 
 /** Whether an unfinished job is as it was when it was selected. The commit checks what this reads. */

@@ -81,7 +81,8 @@ export class Transitions {
       const earlier = await this.#t.read([dataKey(queue, id), ...(job.replace ? [] : [sentKey(queue, id)])]);
       const isKnown = earlier.some(({ value }) => value !== undefined);
       const isFollower = isKnown && !job.replace && earlier[1]?.value === undefined && (await this.#isOnlyLeased(job));
-      if (isKnown && !job.replace && !isFollower) return;
+      job.isDuplicate = isKnown && !job.replace && !isFollower;
+      if (job.isDuplicate) return;
       this.#reserveId(job);
       const mayReplace = job.replace && (isKnown || generatedAt(id) !== undefined);
       if ((mayReplace || isFollower) && (await this.#replace(job))) return;

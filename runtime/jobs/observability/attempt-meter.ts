@@ -1,9 +1,9 @@
-/** Counts the attempts that the workers of this process run. It is so cheap that it is always on. */
+/** Counts the attempts that the workers of this process run, and the duplicates that it sends. It is so cheap that it is always on. */
 
 import { Buckets } from "../../diagnostics/histogram.js";
 import type { Metric } from "../../diagnostics/prometheus.js";
 import { format } from "../../diagnostics/scrape.js";
-import type { ClaimedJob, Ending } from "../job-store.js";
+import type { ClaimedJob, Ending, NewJob } from "../job-store.js";
 
 /** From a millisecond to an hour. */
 const BOUNDS_MS = [
@@ -29,6 +29,7 @@ export class QueueMeter {
   readonly waits: Buckets = new Buckets(BOUNDS_MS);
   lostLeases = 0;
   expiredLeases = 0;
+  duplicates = 0;
 
   noteClaim({ sentAt, dueAt, startedAt }: ClaimedJob): void {
     this.waits.add(Math.max(0, startedAt - Math.max(sentAt, dueAt)));
@@ -73,6 +74,11 @@ export const ATTEMPT_METRICS: readonly Metric<Meters>[] = [
     "expiredLeases",
     "Expired leases of crashed or frozen workers that this process has found and counted as failed attempts.",
   ),
+  counter(
+    "ayes_job_duplicates_total",
+    "duplicates",
+    "Sends of this process that are known to have found their id taken.",
+  ),
 ];
 
 function histogram(name: string, field: "durations" | "waits", help: string): Metric<Meters> {
@@ -81,7 +87,7 @@ function histogram(name: string, field: "durations" | "waits", help: string): Me
   return { name, help, type: "histogram", samples };
 }
 
-function counter(name: string, field: "lostLeases" | "expiredLeases", help: string): Metric<Meters> {
+function counter(name: string, field: "lostLeases" | "expiredLeases" | "duplicates", help: string): Metric<Meters> {
   const samples = (meters: Meters) => meters.map(([queue, meter]) => ({ labels: { queue }, value: meter[field] }));
   return { name, help, type: "counter", samples };
 }
@@ -96,6 +102,11 @@ export class AttemptMeter {
       this.#queues.set(queue, meter);
     }
     return meter;
+  }
+
+  /** Call this when the jobs have been committed, or inserted in a transaction of the application. */
+  noteSent(jobs: readonly NewJob[]): void {
+    for (const { queue, isDuplicate } of jobs) if (isDuplicate) this.of(queue).duplicates += 1;
   }
 
   /** Appends these metrics. The text of a server can have the same metrics for its own workers, and no name may appear twice. */

@@ -9,6 +9,7 @@ import { commit, inBatches } from "../key-requests.js";
 import { nameOf } from "../reports.js";
 import type { BulkChange, JobSummary } from "../selection/summary.js";
 import type { Ancestors } from "./ancestors.js";
+import { Bursts } from "./bursts.js";
 import { belongsToSaga, type Head, headsOf, isChild, type JobName, readHeads } from "./layout.js";
 import type { Teardowns } from "./teardowns.js";
 import type { SagaTransitions } from "./transitions.js";
@@ -26,9 +27,16 @@ export type Followed = { followers?: Promise<void>[] };
 
 export class Operations {
   readonly #parts: Parts;
+  readonly #bursts: Bursts;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#bursts = new Bursts(parts);
+  }
+
+  /** Runs a call that changes one job when it has its turn. */
+  inTurn<T>(call: () => Promise<T>): Promise<T> {
+    return this.#bursts.inTurn(call);
   }
 
   /**
@@ -36,7 +44,9 @@ export class Operations {
    * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
    */
   async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    return (await this.#mayBeUnfinished(queue, id)) && this.#cancel({ kind: "cancel", queue, id, keepMs });
+    const alone = async (): Promise<boolean> =>
+      (await this.#mayBeUnfinished(queue, id)) && this.#cancel({ kind: "cancel", queue, id, keepMs });
+    return (await this.#bursts.cancel(queue, id, keepMs)) ?? this.inTurn(alone);
   }
 
   /** Makes a delayed job due, and resolves with whether there was one. */
@@ -52,7 +62,11 @@ export class Operations {
     return this.#commit({ kind: "wake", queue, id });
   }
 
-  async remove(queue: string, id: string): Promise<boolean> {
+  remove(queue: string, id: string): Promise<boolean> {
+    return this.inTurn(() => this.#remove(queue, id));
+  }
+
+  async #remove(queue: string, id: string): Promise<boolean> {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     if (!job) return false;
@@ -70,7 +84,11 @@ export class Operations {
     }
   }
 
-  async retry(queue: string, id: string): Promise<number> {
+  retry(queue: string, id: string): Promise<number> {
+    return this.inTurn(() => this.#retry(queue, id));
+  }
+
+  async #retry(queue: string, id: string): Promise<number> {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     return job?.state === "failed" && (await this.#prepareRetry([job])).length > 0 ? store.writer.retry(queue, id) : 0;

@@ -2,7 +2,6 @@
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import { LIMITS } from "../../api/limits.js";
 import type { CallContext } from "../../api/sagas.js";
 import type { StoreFunction, StoreFunctionOptions } from "../../api/store.js";
 import { encodePayload, withTags } from "../../encoding/payloads.js";
@@ -11,7 +10,7 @@ import { checkInteger } from "../../validation/numbers.js";
 import { checkId, requireObject } from "../../validation/transactions.js";
 import type { NewJob } from "../job-store.js";
 import { DAY_MS, DEFAULT_CALL_MS, type RetryPolicy } from "../policy.js";
-import { checkJobId, checkNewJob, checkPolicy, namedQueue, requireValidData } from "../validation.js";
+import { checkDuration, checkJobId, checkNewJob, checkPolicy, namedQueue, requireValidData } from "../validation.js";
 import type { JobEvent } from "./layout.js";
 
 const CALL_FIELDS = ["undo", "undoIfFailed", "retry", "deadlineMs"];
@@ -112,11 +111,6 @@ export function checkSleep(ms: unknown): number {
 export function checkWait(options: unknown = {}): number | undefined {
   const { timeoutMs } = requireObject(options, "the options of a wait", ["timeoutMs"]);
   return timeoutMs === undefined ? undefined : checkDuration(timeoutMs, "timeoutMs");
-}
-
-/** A duration that is computed from a date can be fractional, or lie in the past. */
-export function checkDuration(ms: unknown, name: string): number {
-  return checkInteger(typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms, name, 0, LIMITS.ttlMs);
 }
 
 /** The events that this process sends within one millisecond keep their order. */

@@ -45,6 +45,8 @@ export type BulkChange = {
   jobs: readonly JobSummary[];
   keepMs: number;
   isUrgent?: boolean;
+  /** Is called after each commit, with the ids of the jobs that it has changed. */
+  onChanged?: (ids: readonly string[]) => void;
 };
 
 export const JOB_CHANGED = "the job has changed since it was selected";

@@ -2,7 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
-import { type Fragment, q } from "../../participants/database/fragment.js";
+import type { Row } from "../../participants/database/adapter.js";
+import { type Fragment, q, trusted } from "../../participants/database/fragment.js";
 import { leaseLost } from "../../participants/database/jobs/job-tables.js";
 import { OWNER } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
@@ -14,7 +15,7 @@ import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } fr
 import { heldByKeys } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
-import { adoptStatements, insertStatements } from "./sending/inserts.js";
+import { adoptStatements, batchesOf, insertingNow, insertStatements } from "./sending/inserts.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
 export function groupLocksOf(changes: readonly JobChange[]): string[] {
@@ -25,11 +26,14 @@ export function groupLocksOf(changes: readonly JobChange[]): string[] {
   );
 }
 
-/** `guards` must precede the locks of the keys, and `statements` follow the writes of the keys. Neither selects anything. */
-export type JobStatements = { guards: Fragment[]; statements: Fragment[] };
+/**
+ * `guards` must precede the locks of the keys, and `statements` follow the writes of the keys. They select rows only in a commit without
+ * keys, and `take` then receives those rows.
+ */
+export type JobStatements = { guards: Fragment[]; statements: Fragment[]; take?: (rows: readonly Row[]) => void };
 
-/** `locksKeys` says whether the commit takes the lock of any key. */
-type Setting = { home: JobHome; locksKeys: boolean; hasKeyIds(): boolean };
+/** `locksKeys` says whether the commit takes the lock of any key, which a group needs too. */
+type Setting = { home: JobHome; hasKeys: boolean; locksKeys: boolean; hasKeyIds(): boolean };
 
 /** Reads what the changes depend on, and returns the statements that write them. Most commits need no read. */
 export function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script<JobStatements> {
@@ -43,6 +47,10 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
   if (sql.briefLockWaits && changes.some((change) => change.kind === "send" && change.waitsBriefly))
     statements.unshift(sql.briefLockWaits);
   const addressed = yield* addressingEvents(sql, jobs);
+  if (!setting.hasKeys && jobs.length === changes.length && jobs.some(({ isNamed, replace }) => isNamed && !replace)) {
+    const fresh = jobs.filter((job) => !duplicates.has(job)).map(addressed);
+    return yield* sendingNamed(home, fresh, groupLocksOf(changes), statements);
+  }
   const guards: Fragment[] = [];
   const sent: NewJob[] = [];
   for (const [index, change] of changes.entries()) {
@@ -54,6 +62,29 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
     else statements.push(yield* byId(sql, change));
   }
   return { guards, statements: [...statements, ...insertStatements(home, sent)] };
+}
+
+/** For a commit that only sends jobs, some of which may be duplicates. The statements in `first` precede the inserts. */
+function* sendingNamed(
+  home: JobHome,
+  jobs: readonly NewJob[],
+  groups: readonly string[],
+  first: readonly Fragment[],
+): Script<JobStatements> {
+  const { sql, adapter, place } = home;
+  if (jobs.some(({ isTried }) => isTried)) {
+    // These inserts precede the commit's message, because a commit can succeed although its answer is lost.
+    const locks =
+      groups.length > 0 ? adapter.keys.dialect.lock({ written: groups, read: [], isAlone: false }, place) : [];
+    if (first.length + locks.length > 0) yield [...first, ...locks.map(trusted)];
+    yield* insertingNow(home, jobs);
+    // A branch learns from the statements of its commit that it has written something.
+    return { guards: [], statements: [q`select 1 as one from ${sql.jobs} where 1 = 0`] };
+  }
+  // A message returns the rows of only one statement.
+  const report = batchesOf(jobs).length === 1 && !jobs[0]?.replace ? adapter.jobs.insert?.reporting(jobs) : undefined;
+  if (!report) return { guards: [], statements: [...first, ...insertStatements(home, jobs)] };
+  return { guards: [], statements: [...first, report.statement], take: report.take };
 }
 
 /** The lock on the row keeps the lease until the commit. It is taken before the locks of the keys, by a read or by one of the `guards`. */

@@ -7,7 +7,8 @@ import type { JobTables, Taken, Wanted } from "../../participants/database/jobs/
 import { STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, INDEX_ORDER, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
-import { type Claim, type ClaimRequest, type JobClaimer, workerOf } from "../job-store.js";
+import { workerOf } from "../claim.js";
+import type { Claim, ClaimRequest, JobClaimer } from "../job-store.js";
 import { pauseKey } from "../keys/layout.js";
 import { INTERNAL_PRIORITY, internalKindOf } from "../sagas/layout.js";
 import { leaseText } from "./endings.js";

@@ -24,7 +24,12 @@ export class JobCommits {
     const home = this.database.home as JobHome;
     branch.seal();
     const locked = groupLocksOf(changes);
-    const setting = { home, locksKeys: hasKeys || locked.length > 0, hasKeyIds: () => this.database.hasKeyIds };
+    const setting = {
+      home,
+      hasKeys,
+      locksKeys: hasKeys || locked.length > 0,
+      hasKeyIds: () => this.database.hasKeyIds,
+    };
     const found = runScript(statementsFor(setting, changes), (statements) => branch.ask(statements));
     return "then" in found ? found.then((rows) => ({ ...rows, locked })) : { ...found, locked };
   }

@@ -25,13 +25,15 @@ export function hasKeyIds(sql: Sql): Fragment {
   return q`select 1 as one from (select 1 as one) o where ${listOf(found, " or ")}`;
 }
 
-/** The jobs that are duplicates because of a key. `mayExist` is asked only if a job has an id that deduplicates. */
+/** The jobs that are duplicates because of a key. It sets their `isDuplicate`. `mayExist` is asked only if an id deduplicates. */
 export function* heldByKeys(sql: Sql, jobs: readonly NewJob[], mayExist: () => boolean): Script<Set<NewJob>> {
   const named = jobs.filter(({ isNamed, replace }) => isNamed && !replace);
+  for (const job of named) job.isDuplicate = false;
   if (named.length === 0 || !mayExist()) return new Set();
   const rows = yield [q`select ${columns(sql.hex("encoded"))} ${amongKeys(sql, named.flatMap(keysHolding))}`];
   const found = new Set(rows.map(([hex]) => keyIn(hex)));
-  return new Set(named.filter((job) => keysHolding(job).some((key) => found.has(key))));
+  for (const job of named) job.isDuplicate = keysHolding(job).some((key) => found.has(key));
+  return new Set(named.filter(({ isDuplicate }) => isDuplicate));
 }
 
 /** The keys whose existence makes a job a duplicate. */

@@ -35,18 +35,16 @@ export function* forgetting(sql: Sql, queue: string, id: string): Script<boolean
   return true;
 }
 
-/** Changes those of the jobs that are as they were when they were selected, and returns their number. */
-export function* changingMany(sql: Sql, { action, jobs, keepMs }: BulkChange): Script<number> {
-  const unchanged = yield* lockingUnchanged(sql, jobs);
-  const numbers = unchanged
-    .filter(({ kind }) => action !== "run" || kind !== "ready")
-    .map(({ locator }) => Number(locator));
-  if (numbers.length === 0) return 0;
+/** Changes those of the jobs that are as they were when they were selected, and returns their ids. */
+export function* changingMany(sql: Sql, { action, jobs, keepMs }: BulkChange): Script<string[]> {
+  const changed = (yield* lockingUnchanged(sql, jobs)).filter(({ kind }) => action !== "run" || kind !== "ready");
+  const numbers = changed.map(({ locator }) => Number(locator));
+  if (numbers.length === 0) return [];
   const isFinished = jobs.every(({ state }) => state === "done" || state === "cancelled");
   if (action === "retry") yield [retryStatement(sql, numbers)];
   else if (action === "run") yield [update(sql, numbers, dueNow(sql))];
   else yield [update(sql, numbers, isFinished ? FORGOTTEN : cancellation(sql, keepMs, action === "remove"))];
-  return numbers.length;
+  return changed.map(({ id }) => id);
 }
 
 export function* lockingUnchanged(sql: Sql, jobs: readonly JobSummary[]): Script<JobSummary[]> {

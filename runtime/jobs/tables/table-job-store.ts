@@ -134,9 +134,10 @@ export class TableJobStore implements JobStore, JobWriter {
   async changeMany(change: BulkChange): Promise<number> {
     const { queue, jobs } = change;
     if (!jobs[0] || !(await this.#mayChange(queue, jobs[0].id))) return 0;
-    const count = await this.database.transaction((sql) => changingMany(sql, change));
-    if (count > 0) this.#noteEnded(queue, true);
-    return count;
+    const ids = await this.database.transaction((sql) => changingMany(sql, change));
+    if (ids.length > 0) this.#noteEnded(queue, true);
+    change.onChanged?.(ids);
+    return ids.length;
   }
 
   async requireChangeable(queue: string, id: string): Promise<void> {

@@ -1,13 +1,12 @@
 /** One attempt of a job in this process: runs its handler, and turns the outcome into the ending of its lease. */
 
-import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError, reasonOf } from "../../api/errors.js";
-import type { Job } from "../../api/jobs.js";
+import type { Job, JobAttempt } from "../../api/jobs.js";
 import type { Undoing } from "../../api/sagas.js";
 import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { currentScope } from "../../async/nesting.js";
-import { decodePayload, encodePayload, withoutTags } from "../../encoding/payloads.js";
+import { decodePayload, withoutTags } from "../../encoding/payloads.js";
 import { abortForLostLease, LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { CANCELLED_BY_HANDLER } from "../../support/job-reasons.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
@@ -22,19 +21,20 @@ import {
   type LeaseState,
 } from "../job-store.js";
 import { startAttempt } from "../observability/spans.js";
-import { unstorableResult } from "../outcomes.js";
-import { attemptsFor, deadLetterOf, type Failure, failureOf } from "../policy.js";
+import { storedResult } from "../outcomes.js";
+import { deadLetterOf, type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
-import { checkDuration } from "../sagas/validation.js";
-import type { Task } from "../validation.js";
+import { checkDuration, type Task } from "../validation.js";
+import { attemptOf, type WorkerEvents } from "./events.js";
 import { HandlerScope } from "./handler-scope.js";
 import { ProgressWriter } from "./progress-writer.js";
 
 const ENDED = "job.retryAfter(), job.fail(), job.cancel() or a step that could not be stored has ended this attempt";
+const DATA = (): string => "the data of the job";
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
 type Context = { keys: KeyAccess; store: JobStore; sagas: Sagas; reports: JobReports };
@@ -68,6 +68,9 @@ export class RunningJob {
   #steps: Steps | undefined;
   /** See `SkippedTime`. */
   #skippedUntil = 0;
+  /** The job as the listeners get it, and its result before it is encoded. */
+  #shown: JobAttempt<unknown>;
+  #result: unknown;
   readonly #receivedAt = performance.now();
 
   constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
@@ -75,6 +78,7 @@ export class RunningJob {
     this.renewedAt = claimedAt;
     this.#task = task;
     this.#context = context;
+    this.#shown = attemptOf(claimed, task.policy, undefined);
   }
 
   /** A cancelled job keeps its lease until its handler has ended. */
@@ -92,7 +96,7 @@ export class RunningJob {
   }
 
   /** Resolves when the handler has ended or is abandoned. There is no ending to record if `job.transaction()` has completed the job. */
-  run(skippedUntil = 0): Promise<Ending | undefined> {
+  run(events: WorkerEvents, skippedUntil = 0): Promise<Ending | undefined> {
     this.#skippedUntil = skippedUntil;
     this.#hasStarted = true;
     return new Promise((resolve) => {
@@ -108,7 +112,7 @@ export class RunningJob {
         span?.endAttempt(ending);
         resolve(this.#progress?.end().then(() => ending) ?? ending);
       };
-      void this.scope.enter(() => (span ? span.run(() => this.#handle()) : this.#handle()));
+      void this.scope.enter(() => (span ? span.run(() => this.#handle(events)) : this.#handle(events)));
     });
   }
 
@@ -121,6 +125,12 @@ export class RunningJob {
   /** Call this when the job is known to be done. */
   noteDone(): void {
     this.#steps?.reportLeftovers();
+  }
+
+  /** Call this when the ending is known to be recorded. */
+  emitEnd(events: WorkerEvents, ending: Ending | undefined): void {
+    if (!ending || ending.kind === "done") events.completed(this.#shown, this.#result);
+    else if (ending.kind === "failed" && !ending.cancels) events.failed(ending);
   }
 
   /** Receives the answer to a heartbeat. */
@@ -154,7 +164,7 @@ export class RunningJob {
   #timeOut(): void {
     const detail = `the job did not finish within ${this.#task.policy.deadlineMs} ms (the worker's deadlineMs)`;
     const error = new AyesError("timeout", detail);
-    if (this.#settle) this.#abandon(error, this.#failure(reportOf(error)));
+    if (this.#settle) this.#abandon(error, this.#failure(error));
   }
 
   /** The attempt ends before the signal is aborted, so that nothing which the handler does in response can count. */
@@ -176,21 +186,25 @@ export class RunningJob {
     this.#controller?.abort(this.#abortReason);
   }
 
-  async #handle(): Promise<void> {
+  async #handle(events: WorkerEvents): Promise<void> {
     const { handler, schema } = this.#task;
     try {
       const sent = decodePayload(this.claimed.data ?? "null");
-      const data = schema ? parsedBy(await schema["~standard"].validate(sent), () => "the data of the job") : sent;
+      this.#shown = { ...this.#shown, data: sent };
+      if (schema) this.#shown = { ...this.#shown, data: parsedBy(await schema["~standard"].validate(sent), DATA) };
       const { id } = this.claimed;
       const undoing = stepUndoneBy(id) && (withoutTags(await undoingOf(this.#context.keys, id)) as Undoing | undefined);
-      const value = await handler(this.#jobWith(data, undoing));
+      events.active(this.#shown);
+      const value = await handler(this.#jobWith(undoing));
       // A step that the handler has not awaited must not fail unnoticed.
       const unseen = this.#steps && (await this.#steps.end());
       if (unseen?.length) return this.#end(this.#failureBy(unseen[0]));
-      if (this.#transactions.length === 0)
-        return this.#end({ ...this.#about, kind: "done", result: this.#encode(value) });
+      if (this.#transactions.length === 0) {
+        this.#result = value;
+        return this.#end(this.#completion(value));
+      }
       await Promise.allSettled(this.#transactions);
-      this.#end(this.isCompleted ? undefined : this.#failure(UNFINISHED));
+      this.#end(this.isCompleted ? undefined : this.#failure(new Error(UNFINISHED), UNFINISHED));
     } catch (error) {
       // Parallel steps get the chance to store their values.
       if (this.#steps) await this.#steps.end(messageOf(error));
@@ -212,15 +226,17 @@ export class RunningJob {
     return this.#controller.signal;
   }
 
-  #jobWith(data: unknown, undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
-    const { id, attempt } = this.claimed;
+  #jobWith(undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
+    const { id, data, attempt, maxAttempts, sentAt, dueAt } = this.#shown;
     const signal = (): AbortSignal => this.#signal();
     return {
       id,
       data,
       attempt,
       undoing,
-      maxAttempts: attemptsFor(this.claimed, this.#task.policy),
+      maxAttempts,
+      sentAt,
+      dueAt,
       progress: async (value) => {
         if (!this.#settle) return;
         this.#progress ??= new ProgressWriter(this.#context, this.claimed, this.#task.policy);
@@ -239,9 +255,9 @@ export class RunningJob {
         const delayMs = checkDuration(ms, "the delay of job.retryAfter()");
         return this.#choose("retryAfter", { ...this.#about, kind: "released", delayMs });
       },
-      fail: (reason = "the handler called job.fail()") => this.#fail(reason),
+      fail: (reason = "the handler called job.fail()") => this.#choose("fail", this.#finalFailure(reason)),
       cancel: (reason = "no reason was given") => {
-        const failure = this.#finalFailure(CANCELLED_BY_HANDLER + messageOf(reason));
+        const failure = deadLetterOf(this.claimed, CANCELLED_BY_HANDLER + messageOf(reason), this.#task.policy);
         return this.#choose("cancel", { ...failure, retryMs: 0, cancels: true });
       },
       child: (name: string, queue: unknown, data: unknown, options?: unknown) =>
@@ -255,11 +271,9 @@ export class RunningJob {
 
   #saga(): Steps {
     this.#steps ??= new Steps({
+      ...this.#context,
       job: this.claimed,
-      keys: this.#context.keys,
-      store: this.#context.store,
-      sagas: this.#context.sagas,
-      reports: this.#context.reports,
+      shown: this.#shown,
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
       skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
@@ -269,10 +283,10 @@ export class RunningJob {
       suspend: (delayMs, waitingFor, stepError) =>
         this.#end({ ...this.#about, kind: "released", delayMs, waitingFor, stepError }),
       interrupt: (error) => {
-        if (!this.#whyNotRunning()) this.#chosen = this.#failure(reportOf(error));
+        if (!this.#whyNotRunning()) this.#chosen = this.#failure(error);
       },
       fail: (reason) => {
-        this.#chosen ??= this.#finalFailure(reportOf(reason));
+        this.#chosen ??= this.#finalFailure(reason);
       },
     });
     return this.#steps;
@@ -290,10 +304,6 @@ export class RunningJob {
     if (ended.outcome === "committed") return ended.value;
     if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 0) this.noteFenced();
     throw AyesError.ofResult(ended);
-  }
-
-  #fail(reason: unknown): never {
-    return this.#choose("fail", this.#finalFailure(reportOf(reason)));
   }
 
   #choose(call: string, ending: Ending): never {
@@ -327,12 +337,12 @@ export class RunningJob {
       this.#requireRunning(t);
       const value = await work(t);
       this.#requireRunning(t);
-      draftOf(t).addFirst({ ...this.#about, kind: "done", result: this.#encode(value) });
+      draftOf(t).addFirst(this.#completion(value));
       setCommitting(true);
       return value;
     };
     const ended = await keys.transaction(completing, options).finally(() => setCommitting(false));
-    if (ended.outcome === "committed") this.#lease = "completed";
+    if (ended.outcome === "committed") [this.#lease, this.#result] = ["completed", ended.value];
     else if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 1) this.noteFenced();
     return ended;
   }
@@ -356,28 +366,22 @@ export class RunningJob {
     return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
   }
 
-  #encode(result: unknown): Encoded | undefined {
-    if (result === undefined) return undefined;
-    try {
-      return encodePayload(result, "the result");
-    } catch (error) {
-      this.#context.reports.droppedResult(this.claimed, messageOf(error));
-      return unstorableResult(messageOf(error));
-    }
+  #completion(value: unknown): Ending {
+    const onDropped = (reason: string): void => this.#context.reports.droppedResult(this.claimed, reason);
+    return { ...this.#about, kind: "done", result: storedResult(value, onDropped) };
   }
 
-  /** Every replay would throw the final failure of a step again, so the job is not retried. */
+  /** Every replay would throw the final failure of a step again, so the job is not retried. A chosen ending needs no backoff. */
   #failureBy(thrown: unknown): Ending {
-    const error = reportOf(thrown);
-    return this.#steps?.blame(thrown) ? this.#finalFailure(error) : this.#failure(error);
+    return this.#steps?.blame(thrown) || this.#chosen ? this.#finalFailure(thrown) : this.#failure(thrown);
   }
 
-  #finalFailure(error: string): Failure {
-    return deadLetterOf(this.claimed, error, this.#task.policy);
+  #finalFailure(thrown: unknown): Failure {
+    return deadLetterOf(this.claimed, reportOf(thrown), this.#task.policy, { thrown, job: this.#shown });
   }
 
-  #failure(error: string): Ending {
-    return failureOf(this.claimed, error, this.#task.policy);
+  #failure(thrown: unknown, error: string = reportOf(thrown)): Ending {
+    return failureOf(this.claimed, error, this.#task.policy, { thrown, job: this.#shown });
   }
 
   get #about(): Pick<Ending, "job" | "keepMs"> {

@@ -16,17 +16,20 @@ import {
   type QueueListener,
 } from "../job-store.js";
 import { type AttemptOutcome, outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
-import { crashOf, type Policy } from "../policy.js";
+import type { Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import type { InternalJobs } from "../sagas/internal-jobs.js";
 import { isChild } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { ScheduleTimer } from "../schedule-timer.js";
 import type { Task } from "../validation.js";
+import { removeDeadLetters } from "./dead-letters.js";
+import { WorkerEvents } from "./events.js";
 import { healthOf, PROBE_MS } from "./health.js";
 import type { Leases } from "./leases.js";
 import { PollLoop } from "./poll-loop.js";
 import { type Recorded, Recorder } from "./recorder.js";
+import { rescue } from "./rescue.js";
 import { RunningJob } from "./running-job.js";
 import { SkippedTime } from "./skipped-time.js";
 import { Slots } from "./slots.js";
@@ -57,6 +60,7 @@ const suspects = { isRunning: false, skippedBy: new Set<PollLoop>() };
 
 export class Worker {
   readonly task: Task;
+  readonly events: WorkerEvents;
   readonly #shared: Shared;
   readonly #meter: QueueMeter;
   readonly #recorder: Recorder;
@@ -99,6 +103,7 @@ export class Worker {
       return new PollLoop({ poll, polls, health: reports.outages.loop(consequence), onFailure });
     };
     this.task = task;
+    this.events = new WorkerEvents(queue, reports);
     this.#shared = shared;
     this.#meter = reports.meter.of(queue);
     this.#isDraining = isDraining;
@@ -123,7 +128,17 @@ export class Worker {
           loop(`queue ${queue} cannot be checked for schedules that are due`, () => this.#schedule.fire()),
         ];
     this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
-    const listener: QueueListener = {
+    if (!isDraining && task.policy.keepFailedMs !== undefined) {
+      const remove = async (): Promise<number> => (await this.#removeDeadLetters())?.nextMs ?? NEVER;
+      this.#loops.push(loop(`dead letters of queue ${queue} cannot be removed`, remove));
+    }
+    const listener = this.#listenerFor(rescuing, scheduling);
+    this.#listener = isDraining ? undefined : listener;
+    this.#unsubscribe = shared.store.subscribe(queue, listener);
+  }
+
+  #listenerFor(rescuing: PollLoop | undefined, scheduling: PollLoop | undefined): QueueListener {
+    return {
       ready: () => this.#claiming.wake(),
       leases: () => {
         this.#rescueAt = 0;
@@ -135,8 +150,6 @@ export class Worker {
         scheduling?.wake();
       },
     };
-    this.#listener = isDraining ? undefined : listener;
-    this.#unsubscribe = shared.store.subscribe(queue, listener);
   }
 
   /** Resolves when a draining worker has nothing left to do, or is closed. */
@@ -270,7 +283,7 @@ export class Worker {
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && !refusal && job.isHeld && !this.#isHandingBack;
-    const ending = await (runs ? job.run(this.#skipped?.until) : job.skip(refusal));
+    const ending = await (runs ? job.run(this.events, this.#skipped?.until) : job.skip(refusal));
 
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
@@ -305,6 +318,8 @@ export class Worker {
       return;
     }
     if (outcomeAfter(ending, recorded) === "done") job.noteDone();
+    // After a lost answer, the job may have been cancelled or taken over instead.
+    if (recorded === "recorded") job.emitEnd(this.events, ending);
     if (!ending || ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
     else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
     if (ending?.kind !== "failed" || ending.cancels) return;
@@ -314,16 +329,19 @@ export class Worker {
 
   /** Counts the expired leases as failed attempts. Resolves with the time until the next check. */
   async #rescue(): Promise<number> {
-    const { store, sagas, leases, reports } = this.#shared;
-    const { jobs, nextMs } = await store.leases.expired(this.task.queue, (job) => leases.holds(job));
-    if (jobs.length === 0) return nextMs;
-    const failures = jobs.map((job) => crashOf(job, this.task.policy));
-    const recorded = await sagas.finish(failures);
-    for (const failure of failures.filter((_, index) => recorded[index])) {
-      reports.failed(failure, true);
+    const { failures, nextMs } = await rescue(this.#shared, this.task, this.events);
+    for (const failure of failures) {
+      this.#shared.reports.failed(failure, true);
+      this.events.failed(failure);
       this.#claiming.wake(failure.retryMs ?? NEVER);
     }
     return nextMs;
+  }
+
+  async #removeDeadLetters(): Promise<{ removed: number; nextMs: number } | undefined> {
+    const { queue, policy } = this.task;
+    if (policy.keepFailedMs === undefined) return undefined;
+    return removeDeadLetters(this.#shared, queue, policy.keepFailedMs, () => this.#claiming.isClosed);
   }
 
   /** The queue is drained when a claim finds nothing, although all earlier jobs had been recorded before it. */
@@ -338,6 +356,8 @@ export class Worker {
     const nextMs = await this.#claim();
     if (this.#jobs.size > 0 || this.#isWithheld) return Math.min(nextMs, this.#rescueAt - performance.now());
     if (!wasIdle || nextMs === 0 || (await this.#skipped?.skip())) return 0;
+    // A dead letter may have blocked its group.
+    if ((await this.#removeDeadLetters())?.removed) return 0;
     this.#drained.resolve(this.#counts);
     return NEVER;
   }

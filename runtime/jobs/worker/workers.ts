@@ -45,11 +45,11 @@ export class Workers {
       const deadlineMs = checkClose(options);
       return this.#wait(this.#end(worker, deadlineMs), [worker], deadlineMs);
     };
-    return {
+    return Object.assign(worker.events.emitter, {
       close: (options?: CloseOptions) => handedOut(close(options)),
       health: () => worker.health(),
       [Symbol.asyncDispose]: close,
-    };
+    });
   }
 
   async drain(task: Task): Promise<Drained> {

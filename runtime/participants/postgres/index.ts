@@ -18,10 +18,10 @@ const WANTED =
 
 type PoolOption = {
   /**
-   * The `pg` pool that `db` uses, for a library that hides it, such as Kysely. Ayes can then close connections that have stopped
-   * answering, and receive notifications.
+   * The `pg` pool or the postgres.js instance that `db` uses, for a library that hides it, such as Kysely. Ayes can then receive
+   * notifications, and with `pg` also close connections that have stopped answering.
    */
-  pool?: { readonly totalCount: number } | undefined;
+  pool?: { readonly totalCount: number } | { readonly unsafe: unknown; readonly listen: unknown } | undefined;
 };
 
 /** Refuses all else when it is compiled. */
@@ -65,13 +65,13 @@ function isPool(given: unknown): given is Pool {
 }
 
 function databaseOf(db: unknown, pool: unknown): Database<object> {
-  if (pool !== undefined && !isPool(pool)) {
-    throw new AyesError("invalid", "the option pool of postgres() is not a pg Pool", {
+  if (pool !== undefined && !isPool(pool) && !hasAll(Object(pool), ["unsafe", "listen", "reserve"])) {
+    throw new AyesError("invalid", "the option pool of postgres() is not a pg Pool or a postgres.js instance", {
       next: "pass the pool that your library uses, or leave the option out",
     });
   }
   if ((typeof db === "object" && db !== null) || typeof db === "function") {
-    const library = libraryOf(db, pool);
+    const library = libraryOf(db, pool as object | undefined);
     if (library) return new CallbackDatabase(library);
     if (isPool(db)) return new PoolDatabase(db);
   }

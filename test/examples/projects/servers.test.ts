@@ -96,7 +96,7 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
     const server = await instance();
     expect(await server.put("1", { item: "tea" })).toEqual([200, { orderId: "1" }]);
     expect(await server.put("1", { item: "tea" }), "sent again").toEqual([200, { orderId: "1" }]);
-    await expect.poll(server.output, POLLING).toContain("Confirming order 1");
+    await expect.poll(server.output, POLLING).toContain("The email for order 1 was sent");
 
     const lock = await lockOrders(database);
     const keepUsing = await busyConnection(server.origin);

@@ -193,6 +193,9 @@ const OF_DRAFT: Calls<TransactionCollection<Value>> = {
 
 const OF_QUEUE: Calls<Queue> = {
   sendMany: (bills) => bills.sendMany([{ data: 1 }, { data: 2 }]),
+  trySend: (bills: Queue) => bills.trySend(1, { id: "a" }),
+  isPaused: (bills: Queue) => bills.isPaused(),
+  schedules: (bills: Queue) => bills.schedules(),
   pause: (bills) => bills.pause(),
   resume: (bills) => bills.resume(),
   send: (bills) => bills.send(1, { id: "a" }),

@@ -18,7 +18,7 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
   const sending = Promise.all(numbers.map((number) => shop.send("mails", number)));
   const named = shop.send("bills", "named", { id: "order-7" });
   const elsewhere = shop.send("bills", "plain");
-  await t.rejects(shop.send("mails", 1, { delayMs: -1 }), { code: "invalid" }, "a wrong one fails alone");
+  await t.rejects(shop.send("mails", 1, { delayMs: Number.NaN }), { code: "invalid" }, "a wrong one fails alone");
   const sent = await sending;
   const commits = new Set([...sent, await named, await elsewhere].map(({ txn }) => txn));
   if (t.name.endsWith("PostgreSQL")) t.equal(commits.size, 2, "one for all plain jobs, and one for an id");

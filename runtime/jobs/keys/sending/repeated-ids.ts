@@ -36,6 +36,7 @@ export async function repeatedSends(
       if (queued ?? replacement ?? (running && !canFollow)) repeated.add(change);
     }
   }
+  for (const change of named) change.job.isDuplicate = repeated.has(change);
   return repeated;
 }
 

@@ -84,7 +84,10 @@ export class Actions {
       row.failures = (row.failures ?? 0) + 1;
       const isAborted = row.kind === "step" && isInstance(error, AyesError) && error.code === "declined";
       if (isAborted || row.failures >= retry.maxAttempts) row.thrown = storedError(error);
-      else Object.assign(row, { retryAt: timerNow(this.#host) + retry.backoffMs(row.failures), position: undefined });
+      else {
+        const backoffMs = retry.backoffMs(row.failures, { thrown: error, job: this.#host.shown });
+        Object.assign(row, { retryAt: timerNow(this.#host) + backoffMs, position: undefined });
+      }
     }
     const undo = row.thrown && "undoIfFailed" in action && action.undoIfFailed ? action.undo : undefined;
     const write = (t: StoreTransaction): StepRow => {

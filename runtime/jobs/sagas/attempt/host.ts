@@ -1,5 +1,6 @@
 /** What the parts of a saga's attempt share. */
 
+import type { JobAttempt } from "../../../api/jobs.js";
 import type { StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
 import type { ClaimedJob, JobStore, KeyAccess, StepError } from "../../job-store.js";
 import type { JobReports } from "../../reports.js";
@@ -11,6 +12,8 @@ export type Pause = NonNullable<Head["waitingFor"]>[number];
 /** What the steps need of their attempt. */
 export type StepHost = {
   readonly job: ClaimedJob;
+  /** The job as a function for the backoff receives it. */
+  readonly shown: JobAttempt<unknown>;
   readonly keys: KeyAccess;
   readonly store: JobStore;
   readonly sagas: Sagas;

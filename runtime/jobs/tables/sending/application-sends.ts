@@ -15,7 +15,7 @@ import { heldByKeys } from "../key-jobs.js";
 import { addressingEvents } from "../reading/locating.js";
 import type { Notifications } from "../wake-ups/notifications.js";
 import { inSavepoint, inTurn } from "./batch-savepoints.js";
-import { batchesOf, insertSteps } from "./inserts.js";
+import { batchesOf, insertingNow } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
 const OTHER_CONNECTION_MS = 5000;
@@ -125,7 +125,7 @@ function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }
   yield* requiringColumns(home, jobs);
   const [first = []] = insert ? batchesOf(jobs) : [];
   if (insert && !(yield* insert.inScope(first, scope))) return false;
-  for (const step of insertSteps(home, jobs.slice(first.length), sql.guardedZero)) yield step;
+  yield* insertingNow(home, jobs.slice(first.length), sql.guardedZero);
   return true;
 }
 

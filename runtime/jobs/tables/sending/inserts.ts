@@ -1,5 +1,6 @@
 /** The statements that add jobs. None of them fails for a duplicate id, because that would abort the application's transaction. */
 
+import { randomInt } from "node:crypto";
 import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import { type Fragment, listOf, q, type Term, trusted } from "../../../participants/database/fragment.js";
 import {
@@ -40,21 +41,47 @@ const ROW_BYTES = 1024;
 /** A batch with more runs is inserted as a whole. That takes more locks in MariaDB and MySQL. */
 const MAX_RUNS = 8;
 
-export function insertStatements(home: JobHome, jobs: readonly NewJob[]): Fragment[] {
-  return [...insertSteps(home, jobs)].flat();
+/** A `marker` is written into the column `lease` of a new row, and tells it from the row of an earlier job. */
+type Marked = NewJob & { marker?: number };
+
+export function insertStatements({ sql, adapter }: JobHome, jobs: readonly NewJob[]): Fragment[] {
+  const { insert } = adapter.jobs;
+  return batchesOf(jobs, adapter.keys.packetLimit?.bytes).flatMap((batch) =>
+    insert && !batch[0]?.replace ? insert.inCommit(batch) : [...upsertSteps(sql, batch, 0)].flat(),
+  );
 }
 
-/** The statements of a step fit into one message. In a transaction of the application, `zero` is the dialect's `guardedZero`. */
-export function* insertSteps(
-  { sql, adapter }: JobHome,
-  jobs: readonly NewJob[],
-  zero: Term = 0,
-): Generator<Fragment[]> {
+/**
+ * Inserts jobs in steps that each fit into one message. It finds out which of them are duplicates if they are tried, or if that costs
+ * nothing. In a transaction of the application, `zero` is the dialect's `guardedZero`.
+ */
+export function* insertingNow({ sql, adapter }: JobHome, jobs: readonly NewJob[], zero: Term = 0): Script<void> {
   const { insert } = adapter.jobs;
   for (const batch of batchesOf(jobs, adapter.keys.packetLimit?.bytes)) {
-    if (insert && !batch[0]?.replace) yield [insert.inCommit(batch)];
-    else yield* upsertSteps(sql, batch, zero);
+    if (insert && !batch[0]?.replace) {
+      const { statement, take } = insert.reporting(batch);
+      take(yield [statement]);
+    } else if (batch.some(({ isTried }) => isTried)) {
+      for (const [queue, some] of groupBy(batch, (job) => job.queue)) yield* upsertingMarked(sql, queue, some, zero);
+    } else for (const step of upsertSteps(sql, batch, zero)) yield step;
   }
+}
+
+/** The drivers' counts of changed rows do not tell an insert from a duplicate. The message that writes the markers also removes them. */
+function* upsertingMarked(sql: Sql, queue: string, jobs: readonly NewJob[], zero: Term): Script<void> {
+  const first = randomInt(1, 2 ** 47);
+  const marked = jobs.map((job, index) => ({ ...job, marker: first + index }));
+  const isMarked = q`id ${sql.among(jobs.map(({ id }) => id))} and queue = ${sql.value(queue)} and reserved = ${OWNER}
+    and lease between ${sql.value(first)} and ${sql.value(first + jobs.length)}`;
+  const steps = [...upsertSteps(sql, marked, zero)];
+  for (const step of steps.slice(0, -1)) yield step;
+  const rows = yield [
+    ...(steps.at(-1) ?? []),
+    q`select ${columns("lease")} from ${sql.jobs} ${sql.using("id")} where ${isMarked} ${sql.forUpdate}`,
+    q`update ${sql.jobs} ${sql.using("id")} set lease = null where ${isMarked}`,
+  ];
+  const added = new Set(rows.map(([marker]) => Number(marker) - first));
+  for (const [index, job] of jobs.entries()) job.isDuplicate = !added.has(index);
 }
 
 function* upsertSteps(sql: Sql, batch: readonly NewJob[], zero: Term): Generator<Fragment[]> {
@@ -129,7 +156,7 @@ function runsOf(jobs: readonly NewJob[]): NewJob[][] {
 }
 
 /** With `mayFollow`, an earlier job with the id may still have a lease. The row is then pending, so that a claim checks that. */
-function rowOf(sql: Sql, job: NewJob, zero: Term, mayFollow: boolean): Assignments {
+function rowOf(sql: Sql, job: Marked, zero: Term, mayFollow: boolean): Assignments {
   const { now } = sql;
   const delayed = job.delayMs === undefined ? undefined : q`${now} + ${sql.value(job.delayMs)}`;
   const dueAt = job.at === undefined ? delayed : sql.value(job.at);
@@ -143,6 +170,7 @@ function rowOf(sql: Sql, job: NewJob, zero: Term, mayFollow: boolean): Assignmen
     due_at: dueAt ?? now,
     ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace || mayFollow ? now : undefined)),
     reserved: OWNER,
+    ...(job.marker !== undefined && { lease: sql.value(job.marker) }),
     turn: job.group === undefined ? null : TURN.sent,
     deduplicates_until: job.isNamed ? q`${now} + ${sql.value(job.deduplicateMs ?? DEDUPLICATION_MS)}` : null,
   };

@@ -2,6 +2,7 @@
 
 import type { Value } from "../../../../actors/transaction.js";
 import { AyesError, because } from "../../../api/errors.js";
+import type { Row } from "../adapter.js";
 import type { ApplicationTransaction } from "../connections.js";
 import type { Fragment } from "../fragment.js";
 import type { JobDialect } from "./dialect.js";
@@ -78,7 +79,9 @@ export type BlindEndings = {
 export interface StoredInsert {
   /** The statement selects nothing. */
   inCommit(jobs: readonly Insertion[]): Fragment;
-  /** For a transaction of the application. Returns false, and inserts nothing, if the database has another scope. */
+  /** Like `inCommit`, but the statement selects a row if there are duplicates. `take` receives the rows, and sets `isDuplicate`. */
+  reporting(jobs: readonly Insertion[]): { statement: Fragment; take(rows: readonly Row[]): void };
+  /** For a transaction of the application. It sets `isDuplicate`. Returns false, and inserts nothing, if the database has another scope. */
   inScope(jobs: readonly Insertion[], scope: string): Script<boolean>;
 }
 
@@ -135,4 +138,5 @@ export type Insertion = {
   deduplicateMs?: number | undefined;
   maxAttempts?: number | undefined;
   traceparent?: string | undefined;
+  isDuplicate?: boolean | undefined;
 };

@@ -21,7 +21,7 @@ type Source = NonNullable<Spares["source"]>;
 type Notification = { channel: string; payload?: string };
 
 const REMEDIES = {
-  kysely: "pass the pg pool of its dialect too, as in postgres(db, { pool })",
+  kysely: "pass the pg pool or the postgres.js instance of its dialect too, as in postgres(db, { pool })",
   prisma: "create the client with new PrismaPg(pool) from @prisma/adapter-pg, where pool is a pg Pool",
   postgresJs4: "set the option query_timeout of postgres.js, for example to 30",
   postgresJs3: "set the option keep_alive of postgres.js to 10, or upgrade to version 4 and set query_timeout",

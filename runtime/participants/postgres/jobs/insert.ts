@@ -20,8 +20,9 @@ export const INSERT_FUNCTION = "ayes_insert_";
 const ATTEMPTS = 4;
 
 /**
- * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the `server` to pass
- * next time: the name of a running server and a database that are known to have this scope, which saves reading the scope.
+ * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the ordinals of the
+ * duplicates, a semicolon, and the `server` to pass next time. That is the name of a running server and a database that are known to have
+ * this scope, which saves reading the scope.
  */
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
@@ -33,7 +34,7 @@ export function insertFunctionIn(place: string): StoredFunction {
     settings: CACHED_PLANS,
     body: `
 declare
-  sent bigint := ${NOW}; missing integer := jsonb_array_length(jobs); scope text;
+  sent bigint := ${NOW}; missing integer := jsonb_array_length(jobs); scope text; added text[] := '{}';
 begin
   if own_scope is not null and server <> ${server} then
     select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
@@ -42,8 +43,13 @@ begin
     end if;
     server := case when scope is null then '' else ${server} end;
   end if;
-${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts")}
-  return server;
+${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts", true)}
+  if has_ids and cardinality(added) < jsonb_array_length(jobs) then
+    return (select string_agg(ordinal::text, ',') from
+      (select ordinal, queue || ' ' || id as name, row_number() over (partition by queue, id order by ordinal) as nth from ${source}) given
+      where nth > 1 or name <> all (added)) || ';' || server;
+  end if;
+  return ';' || server;
 end`,
   });
 }
@@ -63,12 +69,19 @@ export class PostgresInserts implements StoredInsert {
     return reusable(q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`);
   }
 
+  reporting(jobs: readonly Insertion[]): ReturnType<StoredInsert["reporting"]> {
+    return {
+      statement: reusable(q`select answer from ${this.#call(jobs, q`null, ''`)} answer where answer <> ';'`),
+      take: ([[answer = ";"] = []]) => void readAnswer(jobs, String(answer)),
+    };
+  }
+
   *inScope(jobs: readonly Insertion[], scope: string): Script<boolean> {
     const [[server] = []] = yield [
       q`select ${this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}`)} as server`,
     ];
     if (server === null) return false;
-    this.#server = String(server);
+    this.#server = readAnswer(jobs, String(server));
     return true;
   }
 
@@ -95,6 +108,14 @@ export class PostgresInserts implements StoredInsert {
   }
 }
 
+/** Marks the duplicates that the function has listed, and returns the name of the server. */
+function readAnswer(jobs: readonly Insertion[], answer: string): string {
+  const end = answer.indexOf(";");
+  for (const ordinal of end > 0 ? answer.slice(0, end).split(",") : [])
+    (jobs[Number(ordinal) - 1] as Insertion).isDuplicate = true;
+  return answer.slice(end + 1);
+}
+
 /**
  * A block that inserts the rows of `source`, including the columns in `copied`. It needs the variables `sent`, `has_ids` and `missing`,
  * which starts as the number of rows. A duplicate neither fails nor locks the earlier job.
@@ -105,13 +126,24 @@ export class PostgresInserts implements StoredInsert {
  * a cancelled job may still be running.
  *
  * The queue is compared as an expression, because a plan for an empty table could otherwise choose the index of stages.
+ *
+ * With `listsAdded`, the variable `added` gets the queue and the id of each inserted job if `has_ids` is true.
  */
-export function insertionIn(place: string, source: string, copied: string): string {
+export function insertionIn(place: string, source: string, copied: string, listsAdded = false): string {
   const jobs = place + JOBS_TABLE;
   const isReady = "num_nonnulls(at_ms, delay_ms, group_name) = 0 and are_over[ordinal] is null";
   const dueAt = "coalesce(at_ms, sent + delay_ms, sent)";
   const isOver = "state in ('done', 'cancelled') and coalesce(deduplicates_until, 0) <= sent";
   const hint = dollarQuoted(`Run this SQL as the owner of the table: ${repairOf(jobNumberingIn(place))}`, "hint");
+  const insert = `insert into ${jobs} (queue, id, priority, group_name, ${copied},
+        state, attempt, reserved, sent_at, due_at, sort_at, deduplicates_until, stage, sort_rank, turn)
+      select queue, id, priority, group_name, ${copied},
+        'waiting', 0, ${OWNER}, sent, ${dueAt}, ${dueAt}, sent + deduplicate_ms,
+        case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end,
+        case when ${isReady} then -priority::bigint else 0 end,
+        case when group_name is not null then ${TURN.sent} end
+      from ${source}
+      where are_over[ordinal] is not false on conflict do nothing`;
   return `  declare
     reads_first boolean := has_ids; are_over boolean[]; expired bigint[]; retired bigint; inserted integer;
   begin
@@ -135,17 +167,21 @@ export function insertionIn(place: string, source: string, copied: string): stri
         ${catchingUpIn(place)}
       end if;
     end if;
-    insert into ${jobs} (queue, id, priority, group_name, ${copied},
-        state, attempt, reserved, sent_at, due_at, sort_at, deduplicates_until, stage, sort_rank, turn)
-      select queue, id, priority, group_name, ${copied},
-        'waiting', 0, ${OWNER}, sent, ${dueAt}, ${dueAt}, sent + deduplicate_ms,
-        case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end,
-        case when ${isReady} then -priority::bigint else 0 end,
-        case when group_name is not null then ${TURN.sent} end
-      from ${source}
-      where are_over[ordinal] is not false on conflict do nothing;
-    get diagnostics inserted = row_count;
+    ${counting(insert, listsAdded)}
     exit when inserted = missing;
   end loop;
   end;`;
+}
+
+/** Runs the insert, and sets the variable `inserted`. */
+function counting(insert: string, listsAdded: boolean): string {
+  const counted = `${insert};
+    get diagnostics inserted = row_count;`;
+  const listed = `if has_ids then
+    with fresh as (${insert} returning queue, id)
+      select count(*), added || array_agg(queue || ' ' || id) into inserted, added from fresh;
+    else
+    ${counted}
+    end if;`;
+  return listsAdded ? listed : counted;
 }

@@ -207,6 +207,8 @@ test.skipIf(NO_POSTGRES)(
     expect(await warningsOf(await adapterOf("Drizzle over postgres.js"))).toContain("query_timeout");
     const limited = closing(connectTo({ ...options, query_timeout: 30 }), (sql) => sql.end());
     expect(await warningsOf(postgres(limited))).toBe("");
+    const kysely = (await ON_POSTGRES.Kysely?.(options, 2))?.root;
+    expect(await warningsOf(postgres(kysely as never, { pool: limited })), "a dialect over postgres.js").toBe("");
     expect(() => postgres(limited, { pool: {} as Pool })).toThrow(/not a pg Pool/);
   },
 );

@@ -62,6 +62,19 @@ async function checkSends(library: Library): Promise<void> {
   await checkOvertakingRollback(library, scene);
   await checkNestedSends(scene);
   await checkBatches(library, scene);
+  await checkTriedSends(library, scene);
+}
+
+async function checkTriedSends(library: Library, { mails, drained }: Scene): Promise<void> {
+  await mails.send(0, { id: "freed", deduplicateMs: 0 });
+  await drained();
+  const answers: unknown[] = [];
+  await library.transaction(async ({ handle: transaction }) => {
+    const ids = ["second", "tried", "tried", "freed"];
+    answers.push(...(await Promise.all(ids.map((id) => mails.trySend(1, { id, transaction })))));
+  });
+  expect(answers.sort()).toEqual(["freed", "tried", undefined, undefined]);
+  expect(await drained()).toEqual({ tried: 1, freed: 1 });
 }
 
 type Scene = Awaited<ReturnType<typeof appOn>>;
