@@ -21,7 +21,7 @@ const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 const LOST = new AyesError("gateway-lost", "the connection was lost");
 
 /** Codes of calls that the cluster has not answered. */
-type Lost = "gateway-lost" | "closed" | "timeout" | "no-cluster" | "unauthenticated";
+type Lost = "gateway-lost" | "closed" | "timeout" | "no-cluster" | "unauthenticated" | "cancelled";
 
 type Waiting = {
   id: number;
@@ -30,6 +30,7 @@ type Waiting = {
   weight: number;
   /** Whether it was sent: if not, it cannot have taken effect. */
   sent: boolean;
+  signal: AbortSignal | undefined;
   timer: NodeJS.Timeout;
   resolve(result: unknown): void;
   reject(error: AyesError): void;
@@ -42,7 +43,8 @@ export class LinkCalls {
   /** The name of the cluster, to refuse another one at the same address. */
   readonly #cluster: string;
   readonly #waiting = new Map<number, Waiting>();
-  #queue: Waiting[] = [];
+  /** The calls that have not been sent, in order. A call that has been rejected must never be sent. */
+  #queue = new Set<Waiting>();
   #scheduled = false;
   #socket: Socket | undefined;
   #nextId = 1;
@@ -66,17 +68,20 @@ export class LinkCalls {
     this.#adopt(link);
   }
 
-  /** Rejects with the cluster's error, with `gateway-lost` or `timeout`, or with `no-cluster` if it was never sent. */
-  call(method: Method, args: readonly unknown[], withinMs: number): Promise<unknown> {
+  /**
+   * Rejects with the cluster's error, with `gateway-lost` or `timeout`, or with `no-cluster` if it was never sent. If `signal` is
+   * aborted while the call waits for a connection, the call is not sent.
+   */
+  call(method: Method, args: readonly unknown[], withinMs: number, signal?: AbortSignal): Promise<unknown> {
     // Three-phase commit has two pauses.
     const deadlineMs = withinMs + (method === "transact" ? 2 * this.#delayMs : 0);
     if (this.#closed) return Promise.reject(new AyesError("closed", "this connection is closed"));
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
       const timer = setTimeout(() => this.#onDeadline(id, deadlineMs), deadlineMs);
-      const waiting = { id, method, args, weight: weigh(args), sent: false, timer, resolve, reject };
+      const waiting = { id, method, args, weight: weigh(args), sent: false, signal, timer, resolve, reject };
       this.#waiting.set(id, waiting);
-      this.#queue.push(waiting);
+      this.#queue.add(waiting);
       this.#schedule();
     });
   }
@@ -105,7 +110,6 @@ export class LinkCalls {
       waiting.timer = setTimeout(() => this.#onSilence(waiting, deadlineMs), SLACK_MS);
       return;
     }
-    this.#queue = this.#queue.filter((queued) => queued !== waiting);
     const { message } = this.#whyAway;
     const { origin } = this.#url;
     const detail = message.includes(origin) ? message : `cannot connect to ${origin}: ${message}`;
@@ -140,11 +144,11 @@ export class LinkCalls {
   }
 
   #flush(): void {
-    if (!this.#socket || this.#queue.length === 0) return;
+    if (!this.#socket || this.#queue.size === 0) return;
     // Calls that a slow cluster has not room for wait here until `drain`.
     if (this.#socket.writableLength > BACKLOG_BYTES) return;
-    const calls = this.#queue;
-    this.#queue = [];
+    const calls = [...this.#queue];
+    this.#queue.clear();
     for (const call of calls) call.sent = true;
     const entries = calls.map(({ id, method, args, weight }) => ({ entry: { id, method, args }, weight }));
     writeBatch(this.#socket, entries);
@@ -192,7 +196,7 @@ export class LinkCalls {
   #takeBack(begun: ReadonlySet<unknown>): void {
     const back = [...this.#waiting.values()].filter(({ id, sent }) => sent && !begun.has(id));
     for (const waiting of back) waiting.sent = false;
-    this.#queue.unshift(...back);
+    this.#queue = new Set([...back, ...this.#queue]);
     const socket = this.#socket;
     // Nothing more is sent on it.
     this.#socket = undefined;
@@ -236,6 +240,7 @@ export class LinkCalls {
         `the server at this address now runs cluster ${link.cluster}, not ${this.#cluster}`,
       );
     }
+    this.#fail(({ signal }) => signal?.aborted === true, "cancelled", "the call was cancelled before it was sent");
     this.#adopt(link);
   }
 
@@ -250,9 +255,10 @@ export class LinkCalls {
     waiting.reject(error);
   }
 
-  #forget({ id, timer }: Waiting): void {
-    clearTimeout(timer);
-    this.#waiting.delete(id);
+  #forget(waiting: Waiting): void {
+    clearTimeout(waiting.timer);
+    this.#waiting.delete(waiting.id);
+    this.#queue.delete(waiting);
   }
 }
 

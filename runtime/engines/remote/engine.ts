@@ -84,11 +84,11 @@ function onlyEmbedded(method: string, route: string): never {
   throw new AyesError("invalid", detail, { next: `over HTTP, use ${route}` });
 }
 
-async function ask(calls: LinkCalls, method: Method, args: readonly unknown[]): Promise<unknown> {
+async function ask(calls: LinkCalls, method: Method, args: readonly unknown[], signal?: AbortSignal): Promise<unknown> {
   const crossing = writeArguments(method, args);
   const { deadlineMs = DEFAULT_DEADLINE_MS } = rowOf(method);
   const waitMs = deadlineMs === "asked" ? (crossing.at(-1) as { deadlineMs: number }).deadlineMs : deadlineMs;
-  return readAnswer(method, await calls.call(method, crossing, waitMs).catch(refuseOlder));
+  return readAnswer(method, await calls.call(method, crossing, waitMs, signal).catch(refuseOlder));
 }
 
 /** All that crosses was checked here: what the other end does not know is newer than it. */
@@ -116,7 +116,7 @@ async function transact(
   const sendAs = async (txn: string): Promise<Result> => {
     try {
       const asked = { ...how, id: txn };
-      const send = (how: object) => ask(calls, "transact", [crossing, how]) as Promise<Result>;
+      const send = (how: object) => ask(calls, "transact", [crossing, how], signal) as Promise<Result>;
       if (options?.retry !== false) return await send(asked);
       // An older server has nothing that it would try again.
       return await send({ ...asked, retry: false }).catch((error: unknown) => {
