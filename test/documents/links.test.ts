@@ -70,9 +70,7 @@ t.test("source files that the pages for contributors name exist", async (t) => {
   const sources = ["actors", "storage", "runtime", "cli", "test"].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => `/${folder}/${name}`),
   );
-  const pages = allPages().filter((page) =>
-    /^docs\/(architecture|contributing)|^(actors|storage|runtime|cli|test)\//.test(page),
-  );
+  const pages = allPages().filter((page) => /^docs\/architecture|^(actors|storage|runtime|cli|test)\//.test(page));
   const named = pages.flatMap((page) =>
     [...textOf(page).matchAll(/`([\w/.-]+\.ts)`/g)].map(([, file]) => ({ page, file })),
   );

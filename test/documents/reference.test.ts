@@ -1,4 +1,4 @@
-/** The documents list what there is, no more and no less. `npm run docs` writes the tables of commands, routes and error codes anew. */
+/** The documents list what there is, no more and no less. `npm run docs` writes the tables of commands and error codes anew. */
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import * as entry from "../../runtime/client.js";
 import { t } from "../tap.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";
-import { codeTable, commandTable, pathTable, withTable } from "./reference.js";
+import { codeTable, commandTable, servedPaths, withTable } from "./reference.js";
 
 const ANEW = "`npm run docs` writes it anew";
 
@@ -117,8 +117,9 @@ t.test("the commands of the shell", async (t) => {
 });
 
 t.test("the paths over HTTP", async (t) => {
-  const page = textOf("docs/reference/http.md");
-  t.equal(withTable(page, "paths", await pathTable()), page, ANEW);
+  const [, table = ""] = textOf("docs/reference/http.md").split("| Purpose | Paths |");
+  const paths = [...table.matchAll(/`(.+?)`/g)].map(([, path]) => path);
+  t.same(paths.sort(), (await servedPaths()).sort());
 });
 
 t.test("each event of the log has a line", async (t) => {

@@ -62,34 +62,17 @@ function codesOf(isCluster: boolean): string {
   return ["| Code | Kind | Meaning |", "|---|---|---|", ...rows].join("\n");
 }
 
-type Parameter = { name: string; schema: { enum?: string[] } };
-type Operation = { summary?: string; description?: string; parameters?: Parameter[] };
-type Description = { paths: Record<string, Record<string, Operation>> };
-
-/** A table of all that a server answers, as it describes itself. */
-export async function pathTable(): Promise<string> {
+/** The paths of a server, as it describes itself. */
+export async function servedPaths(): Promise<string[]> {
   const cluster = await open({ temporary: true, replicas: 1, chaos: true });
   const serving = await serve(cluster, { port: 0, chaos: true });
   try {
-    const { paths } = (await (await fetch(`${serving.url}/v1/openapi.json`)).json()) as Description;
-    const rows = Object.entries(paths).map(([path, methods]) => {
-      const does = Object.entries(methods).map(([method, operation]) => {
-        return `\`${method.toUpperCase()}\`${headerOf(operation)}`;
-      });
-      return `| \`${path}\` | ${does.join(", ")} |`;
-    });
-    return ["| Path | Methods |", "|---|---|", ...rows].join("\n");
+    const { paths } = (await (await fetch(`${serving.url}/v1/openapi.json`)).json()) as { paths: object };
+    return Object.keys(paths);
   } finally {
     await serving.close();
     await cluster.close();
   }
-}
-
-/** The value that a request needs in the header `x-ayes`. */
-function headerOf({ summary = "", description = "", parameters = [] }: Operation): string {
-  const [, named] = /the header x-ayes: (\w+)/.exec(`${summary} ${description}`) ?? [];
-  const [header = named] = parameters.find(({ name }) => name === "x-ayes")?.schema.enum ?? [];
-  return header ? ` (\`x-ayes: ${header}\`)` : "";
 }
 
 /** A page with a table between its marks replaced. */

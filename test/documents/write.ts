@@ -1,9 +1,9 @@
-/** `npm run docs`: writes the tables of commands, routes and error codes anew. */
+/** `npm run docs`: writes the tables of commands and error codes anew. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, textOf } from "./pages.js";
-import { codeTable, commandTable, pathTable, withTable } from "./reference.js";
+import { codeTable, commandTable, withTable } from "./reference.js";
 
 function writeTable(page: string, name: string, table: string): void {
   writeFileSync(join(ROOT, page), withTable(textOf(page), name, table));
@@ -11,4 +11,3 @@ function writeTable(page: string, name: string, table: string): void {
 
 writeTable("docs/reference/cli.md", "commands", commandTable());
 writeTable("docs/reference/errors.md", "codes", codeTable());
-writeTable("docs/reference/http.md", "paths", await pathTable());
