@@ -43,6 +43,8 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "concurrent transactions and reads",
     "requests to a node that does not respond",
   ],
+  "test/runtime/engines/cluster/routing/admission.test.ts": ["transactions that the nodes work on at a time"],
+  "test/runtime/server/http/read-bursts.long.test.ts": ["reads in one turn of the event loop"],
   "test/runtime/engines/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
   "test/runtime/server/access/access.test.ts": ["wrong tokens per source"],
 };
@@ -68,7 +70,7 @@ t.test("the size limits", async (t) => {
     `a key | ${grouped(LIMITS.keyBytes)} bytes; an array key has up to ${LIMITS.keyParts} elements`,
     `a job's data or result | ${inUnits(LIMITS.valueBytes)},`,
     `idempotency key | ${LIMITS.idCharacters} characters`,
-    `operations | ${grouped(LIMITS.operations)} on keys, or ${grouped(LIMITS.fileOperations)} with files`,
+    `operations | ${grouped(LIMITS.operations)} on keys; only the transaction's size limits those on files`,
     `size | ${inUnits(LIMITS.transactionBytes)}; each operation after the first ${grouped(LIMITS.lightOperations)}`,
     `a snapshot | ${grouped(LIMITS.readKeys)} keys and ${LIMITS.readScans} scans`,
     `a file | ${inUnits(LIMITS.fileBytes)}; up to ${inUnits(LIMITS.inlineBytes)} without [staging]`,
@@ -76,6 +78,8 @@ t.test("the size limits", async (t) => {
   ]) {
     t.ok(page.includes(row), row);
   }
+  const extraBytes = (LIMITS.fileOperations - LIMITS.lightOperations) * LIMITS.extraBytes;
+  t.ok(extraBytes > LIMITS.transactionBytes, "operations on files reach the limit on the size first");
 });
 
 t.test("a limit stands on one page", async (t) => {
