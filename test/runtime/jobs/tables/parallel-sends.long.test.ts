@@ -1,5 +1,6 @@
 /** Parallel sends share their commits, also with ids. A job that is refused or has to wait does not take the others along. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { join, postgres, type Store, sqlite } from "../../../../runtime/client.js";
 import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
@@ -78,6 +79,18 @@ for (const kind of KINDS) {
     });
 
     if (kind !== "PostgreSQL") return;
+    await t.test("a batch that waits for an open transaction does not make it the victim of a deadlock", async (t) => {
+      const transaction = await begin(t, database);
+      await app.send("crossed", 0, { id: "a", transaction });
+      const batch = Promise.all(["b", "a"].map((id) => app.send("crossed", 0, { id })));
+      // A session checks for a deadlock only once, after a second. The next session that waits would find it.
+      await sleep(1200);
+      await app.send("crossed", 0, { id: "b", transaction });
+      await transaction.query("commit");
+      t.match(await batch, [{ outcome: "committed" }, { outcome: "committed" }]);
+      t.match(await app.queue("crossed").counts(), { ready: 2 });
+    });
+
     await t.test("a burst leaves most of the pool to the application", async (t) => {
       const pool = new Pool({ connectionString: database.url });
       const sender = await join({ db: postgres(pool, { decides: true }) }, { aborts: "throw", log: () => undefined });
