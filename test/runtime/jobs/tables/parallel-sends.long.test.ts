@@ -28,6 +28,19 @@ async function checkSharing(t: Test, app: App): Promise<void> {
   for (const id of [950, 1049]) t.match(await app.queue("shared").get(`id ${id}`), { data: id });
 }
 
+/** Each id is tried twice, in two queues. A plain send in the same batch takes one id first, and an earlier job has another. */
+async function checkTries(t: Test, app: App): Promise<void> {
+  await app.send("tried-0", 0, { id: "id 1" });
+  const plain = app.send("tried-0", 0, { id: "id 2" });
+  const tries = numbers(120).map((n) => app.queue(`tried-${n % 2}`).trySend(n, { id: `id ${(n >> 1) % 30}` }));
+  const results = await Promise.all(tries);
+  t.same([...new Set(results.map(({ txn }) => txn))], [(await plain).txn], "there is one commit");
+  t.same(
+    numbers(120).filter((n) => Reflect.get(results[n] ?? {}, "value") !== undefined),
+    numbers(60).filter((n) => n !== 2 && n !== 4),
+  );
+}
+
 /** The table refuses the priority 7. */
 async function checkRefusal(t: Test, app: App): Promise<void> {
   for (const queue of ["named", "unnamed"]) {
@@ -48,6 +61,7 @@ for (const kind of KINDS) {
     const database = await (await startSqlServer(t, kind)).database();
     const app = await appOn(t, database);
     await t.test("they share commits", (t) => checkSharing(t, app));
+    await t.test("each trySend in a batch learns whether it has got its id", (t) => checkTries(t, app));
 
     await t.test("only the send waits whose id an open transaction has sent", async (t) => {
       const transaction = await begin(t, database);
@@ -114,6 +128,7 @@ t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
   await using app = await join({ db: sqlite(() => openSqlite(file)) }, { log: () => undefined });
   await app.send("setup", 0);
   await checkSharing(t, app);
+  await checkTries(t, app);
   const other = openSqlite(file);
   other.exec(
     "create trigger refusing before insert on ayes_jobs when new.priority = 7 begin select raise(abort, 'refused'); end",
