@@ -67,11 +67,12 @@ for (const kind of KINDS) {
       const transaction = await begin(t, database);
       await app.send("held", "theirs", { id: "held", transaction });
       const waiting = app.send("held", "duplicate", { id: "held" });
-      const others = await Promise.all(["a", "b"].map((id) => app.send("held", id, { id })));
+      // A send that waits in InnoDB also blocks the gap before its id, so these ids come later in the index.
+      const others = await Promise.all(["x", "y"].map((id) => app.send("held", id, { id })));
       t.match(others, [{ outcome: "committed" }, { outcome: "committed" }]);
       await transaction.query("commit");
       t.match(await waiting, { outcome: "committed" });
-      t.same((await drained(app.queue("held"))).sort(), ["a", "b", "theirs"]);
+      t.same((await drained(app.queue("held"))).sort(), ["theirs", "x", "y"]);
     });
 
     await t.test("a connection gets its lock timeout back", async (t) => {
