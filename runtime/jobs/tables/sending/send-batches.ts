@@ -16,8 +16,10 @@ const MAX_GROUPS = 20;
 const CONCURRENCY = { named: 1, unnamed: 3 };
 /** A batch that has failed is split into this many parts, so three splits isolate a job. */
 const PARTS = 8;
-/** A batch that has taken this long to fail has met an outage, which its parts would meet too. */
-const SPLIT_WITHIN_MS = 8000;
+/** A batch that has been failing for this long waits for more than an id. */
+const OUTAGE_MS = 5000;
+/** After nearly the default deadline of a transaction, the sends get the failure of their batch. */
+const SPLIT_WITHIN_MS = 9000;
 
 type Result = FunctionResult<void>;
 type Ended = Result | { outcome: "thrown"; error: unknown };
@@ -45,33 +47,35 @@ export class SendBatches {
       // During an outage, the batches must not use up their deadlines one after the other.
       let isDown = false;
       return eachOf(commitsOf(sends), isNamed ? CONCURRENCY.named : CONCURRENCY.unnamed, async (batch) => {
-        const committing = this.#commit(batch, sends.length > 1);
-        if (!isDown && (await committing) === "timed out") isDown = true;
+        const startedAt = performance.now();
+        const committing = this.#commit(batch, sends.length > 1, startedAt);
+        if (!isDown && !(await committing) && performance.now() - startedAt > OUTAGE_MS) isDown = true;
       });
     });
     return sends;
   }
 
-  /** `isShared` says that other sends depend on this commit. If it then fails, its jobs are committed again in parts. */
-  async #commit(batch: readonly Send[], isShared: boolean): Promise<"timed out" | undefined> {
-    const startedAt = performance.now();
+  /**
+   * Resolves with whether the batch has committed as a whole. `isShared` says that other sends depend on this commit. If it then fails, its
+   * jobs are committed again in parts.
+   */
+  async #commit(batch: readonly Send[], isShared: boolean, startedAt: number): Promise<boolean> {
     const ended: Ended = await this.#transact(batch, isShared).catch((error: unknown) => ({
       outcome: "thrown",
       error,
     }));
-    const isLate = ended.outcome !== "committed" && performance.now() - startedAt > SPLIT_WITHIN_MS;
-    if (isShared && !isLate && isUnwritten(ended)) {
+    if (isShared && isUnwritten(ended) && performance.now() - startedAt < SPLIT_WITHIN_MS) {
       // Nothing waits for a single job, because it may wait for an open transaction until its deadline.
       const commitPart = (part: Send[]): unknown =>
-        part.length > 1 ? this.#commit(part, true) : void this.#commit(part, false);
+        part.length > 1 ? this.#commit(part, true, startedAt) : void this.#commit(part, false, startedAt);
       await Promise.all(chunksOf(batch, Math.ceil(batch.length / PARTS)).map(commitPart));
-      return undefined;
+      return false;
     }
     for (const { resolve, reject } of batch) {
       if (ended.outcome === "thrown") reject(ended.error);
       else resolve(ended);
     }
-    return isLate ? "timed out" : undefined;
+    return ended.outcome === "committed";
   }
 
   /** An open transaction may have sent one of the ids. A shared commit then gives up soon, and only the job with that id goes on waiting. */
