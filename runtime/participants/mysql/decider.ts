@@ -109,7 +109,11 @@ export class MysqlDecider implements DecidingAdapter<object> {
       const old = await connection.send([ON_PRIMARY, query, END_READ]);
       const keys = [...txns, ...old.map(([txn]) => String(txn))].map(quotedId);
       for (let from = 0; from < keys.length; from += MANY) {
-        await connection.send([`delete from ${table} where txn in (${keys.slice(from, from + MANY)})`, "commit"]);
+        const some = keys.slice(from, from + MANY);
+        // Without the order and the limit, MariaDB scans a small table. The scan would wait for the row of the scope, which a send in an
+        // open transaction locks, and would block all commits meanwhile.
+        const deletion = `delete from ${table} where txn in (${some}) order by txn limit ${some.length}`;
+        await connection.send([deletion, "commit"]);
       }
     });
   }

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, postgres, type Store, sqlite } from "../../../../runtime/client.js";
-import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { join, type Participant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
+import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
+import { type Database, type Handle, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -58,7 +59,8 @@ async function checkRefusal(t: Test, app: App): Promise<void> {
 
 for (const kind of KINDS) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
-    const database = await (await startSqlServer(t, kind)).database();
+    const server = await startSqlServer(t, kind);
+    const database = await server.database();
     const app = await appOn(t, database);
     await t.test("they share commits", (t) => checkSharing(t, app));
     await t.test("each trySend in a batch learns whether it has got its id", (t) => checkTries(t, app));
@@ -74,6 +76,22 @@ for (const kind of KINDS) {
       t.match(await waiting, { outcome: "committed" });
       t.same((await drained(app.queue("held"))).sort(), ["theirs", "x", "y"]);
     });
+
+    await t.test(
+      "the clean-up of decisions, which can block commits, does not wait for an open transaction",
+      async (t) => {
+        const small = await server.database();
+        const sender = await appOn(t, small);
+        const txns: string[] = [];
+        for (const data of numbers(8)) txns.push(String((await sender.send("q", data)).txn));
+        const transaction = await begin(t, small);
+        await sender.send("q", 0, { transaction });
+        const decider = small.store({}, true) as Participant<Handle> & Pick<DecidingAdapter<Handle>, "forget">;
+        await decider.forget(txns);
+        t.same(await small.query(`select txn from ayes_decisions where txn in ('${txns.join("', '")}')`), []);
+        await transaction.query("commit");
+      },
+    );
 
     await t.test("a connection gets its lock timeout back", async (t) => {
       const pool = kind === "PostgreSQL" ? { max: 1 } : { connectionLimit: 1 };
