@@ -52,6 +52,11 @@ export class Availability {
 function unavailableApp(names: Names, reason: () => string): HttpApp {
   const app = guardedApp(names);
   mountHealth(app, async () => reason());
+  // A browser ignores `retry-after`, and would show this answer until a person reloads the dashboard.
+  app.get("/", (request) => {
+    const answer = notYet(reason());
+    return send(request, { ...answer, headers: { ...answer.headers, refresh: "1" } });
+  });
   app.all("*", (request) => send(request, notYet(reason())));
   return app;
 }

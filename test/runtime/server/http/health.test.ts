@@ -33,6 +33,11 @@ t.test("from before there is a cluster until after it", async (t) => {
     await t.rejects(connectLink(entrance.url, {}, 1), { code: "unavailable", message: /n1 reads its log/ });
   });
 
+  await t.test("a browser that opens the dashboard too early is told to reload it", async (t) => {
+    const answer = await fetch(entrance.url, { headers: { accept: "text/html" } });
+    t.match([answer.status, answer.headers.get("refresh"), await answer.text()], [503, "1", /n1 reads its log/]);
+  });
+
   const early = connectLink(entrance.url, {}, 600_000);
 
   const cluster = await open({ data, chaos: true });
