@@ -7,7 +7,7 @@ import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { positionText } from "../../../runtime/encoding/positions.js";
 import { coreKey, shownLocks } from "../../../runtime/encoding/user-keys.js";
-import { listed, plural } from "../../../runtime/support/text.js";
+import { listed, plural, shortened } from "../../../runtime/support/text.js";
 import { recordLabel } from "../../diagram/terms.js";
 import { harmlessTable } from "../../terminal/table.js";
 import type { Shown, View } from "../../terminal/view.js";
@@ -151,6 +151,8 @@ function noteOf(record: LogRecord): string {
 
 function namesOf({ keys, files = [] }: Subjects = { keys: [] }): string {
   const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
+  // One long name would widen the column in every line.
+  const shown = names.slice(0, NAMES_SHOWN).map((name) => shortened(name));
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "";
-  return `${names.slice(0, NAMES_SHOWN).join(" ")}${more}` || "-";
+  return `${shown.join(" ")}${more}` || "-";
 }

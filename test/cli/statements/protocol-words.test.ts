@@ -50,6 +50,14 @@ t.test("the log names records and keys, and marks what a restart would have to f
   t.match(await third, { outcome: "committed" });
 });
 
+t.test("a long key does not widen every line of the log", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  await cluster.put("k".repeat(1000), 1, { deadlineMs: 60_000 });
+  const run = promptOn(cluster);
+  await until("the key is listed", async () => /"kkk/.test(await run("log n1")));
+  t.match(await run("log n1"), / "k{39}…( |$)/m);
+});
+
 t.test("steps, and a vote that nobody answers", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 2, chaos: true, aborts: "return" });
   const run = promptOn(cluster);
