@@ -62,6 +62,64 @@ async function crashBlocks(_t: Test, visit: Visit, stage: Stage): Promise<void> 
   await visit.see(`${card("n3")} .holds`, "unlocked");
 }
 
+async function menuFollowsNode(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await visit.press("replica n1", ".living");
+  await visit.see(".choices button:focus", "Kill");
+  await stage.run("crash n1 stay");
+  await visit.miss(".choices");
+  await visit.see(`${card("n1")} button:focus`);
+  await visit.page.keyboard.press("Enter");
+  await visit.see(".choices button:focus", "Restart");
+  await visit.page.keyboard.press("Enter");
+  await stage.becomes("n1", "up");
+  t.same(await visit.texts(".living [role=alert]"), []);
+}
+
+async function tabClosesMenu(_t: Test, visit: Visit): Promise<void> {
+  await visit.press("coordinator c1", ".living");
+  await visit.see(".choices button:focus", "Kill");
+  await visit.page.keyboard.press("Tab");
+  await visit.see(".choices button:focus", "Kill and leave down");
+  await visit.page.keyboard.press("Tab");
+  await visit.miss(".choices");
+}
+
+async function clickResumesNode(_t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await stage.run("pause n3");
+  await visit.see(`${card("n3")} .says`, "paused");
+  await visit.press("replica n3", ".living");
+  await visit.press("Resume", ".choices");
+  await stage.becomes("n3", "up");
+}
+
+async function failureEndsWithRestart(_t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await visit.page.route("**/v1/nodes/c1/crash", (route) => route.abort());
+  await visit.press("coordinator c1", ".living");
+  await visit.press("Kill", ".choices");
+  await visit.see(".living [role=alert]");
+  await visit.page.unroute("**/v1/nodes/c1/crash");
+  await stage.run("crash c1");
+  await visit.miss(".living [role=alert]");
+}
+
+async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await stage.run("cut c1 n1");
+  await visit.see("[data-tone=warn]", "The link between c1 and n1 is cut.");
+  await stage.run("mend c1 n1");
+  await visit.see("[data-tone=good] h1", "All is well");
+}
+
+async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await visit.see(card("n2"));
+  await stage.run("put stock 8");
+  await visit.see(`${showing("present")} .caption`, "The last replay");
+  const other = await Stage.begin(t, ["--replicas", "1"]);
+  await visit.page.route("**/v1/status", async (route) => route.fulfill({ json: await other.ask("v1/status") }));
+  await visit.miss(card("n2"));
+  await visit.see(".living .caption", "Each node is an actor");
+  await visit.page.unrouteAll({ behavior: "wait" });
+}
+
 async function loadShowsRates(t: Test, visit: Visit, stage: Stage): Promise<void> {
   let isLoaded = true;
   const load = (async () => {
@@ -96,8 +154,22 @@ if (browser) {
     await t.test("a write from the prompt travels through the nodes", (t) => writeTravels(t, visit, stage));
     await t.test("a node is killed with the keyboard, and restarts", (t) => keyboardKillsNode(t, visit));
     await t.test("a crashed coordinator blocks until a click restarts it", (t) => crashBlocks(t, visit, stage));
+    await t.test("a cut link is a headline", (t) => cutLinkIsReported(t, visit, stage));
+    await t.test("Tab closes a menu that it leaves", (t) => tabClosesMenu(t, visit));
+    await t.test("the error of a click disappears after a restart", (t) => failureEndsWithRestart(t, visit, stage));
+    await t.test("a menu closes when its node goes down", (t) => menuFollowsNode(t, visit, stage));
+    await t.test("a click resumes a paused node", (t) => clickResumesNode(t, visit, stage));
     await t.test("under load, rates replace the messages", (t) => loadShowsRates(t, visit, stage));
     t.same(visit.wrongs, []);
+    await visit.page.close();
+  });
+  await t.test("two replicas", async (t) => {
+    const stage = await Stage.begin(t, ["--replicas", "2"]);
+    const visit = await Visit.begin(browser, stage.url);
+    await t.test("another cluster inherits no replay", (t) => otherClusterStartsAfresh(t, visit, stage));
+    // The headline shortens a long key.
+    await stage.block("k".repeat(1000));
+    await visit.see("[data-tone=blocked] h1", /^Blocked: the write to "k{40}…" waits for c1, which is down\.$/);
     await visit.page.close();
   });
   await t.test("nine replicas fit, also on a phone", async (t) => {

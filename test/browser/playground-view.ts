@@ -69,6 +69,7 @@ export async function commitIsDisturbed(t: Test, visit: Visit, stage: Stage): Pr
   if ((await page.locator("[data-message=COMMIT]").count()) === 0) await step(visit, "flushes a commit record");
   await choose(visit, "COMMIT from c1 to n3", "Drop");
   await visit.see(".caption", "The network loses COMMIT from c1 to n3.");
+  await visit.see(".stage:focus-within");
   await choose(visit, "COMMIT from c1 to n2", "Delay");
   await visit.see("[data-badge=delayed]");
   await choose(visit, "COMMIT from c1 to n1", "Deliver now");

@@ -62,10 +62,10 @@ export class Stage {
     void this.tell("v1/transactions", { operations, deadlineMs: 2000 }).catch(() => undefined);
   }
 
-  /** Blocks a write to the key `tea`: its coordinator crashes after the decision, and stays down. */
-  async block(): Promise<void> {
+  /** Blocks a write to a key: its coordinator crashes after the decision, and stays down. */
+  async block(key = "tea"): Promise<void> {
     await this.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
-    void this.tell("v1/transactions", { operations: [{ op: "put", key: "tea", value: 1 }] }).catch(() => undefined);
+    void this.tell("v1/transactions", { operations: [{ op: "put", key, value: 1 }] }).catch(() => undefined);
   }
 
   /** Resolves when a node is so. */

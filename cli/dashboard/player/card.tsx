@@ -41,7 +41,13 @@ export function Card({
       {subtitle}
       <span class="says">{says.split("\n").map(visible).join("\n")}</span>
       {children}
-      <Target name={`${role} ${lane}`} choices={clicks?.nodeChoices(lane) ?? []} box={box} clicks={clicks} />
+      <Target
+        name={`${role} ${lane}`}
+        lane={lane}
+        choices={clicks?.nodeChoices(lane) ?? []}
+        box={box}
+        clicks={clicks}
+      />
     </div>
   );
 }

@@ -1,7 +1,7 @@
 /** The menu that opens when a node or a message in the player is clicked. */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Flight } from "../../diagram/film.js";
 import type { Member } from "../../diagram/scene.js";
 import type { Box, Pair, Stage } from "../../diagram/stage.js";
@@ -20,30 +20,41 @@ export type Interaction = {
   pause(): void;
 };
 
-type OpenMenu = { title: string; choices: readonly Choice[]; anchor: Box; opener: HTMLElement };
+/** A node or a message that has a menu. Only a node has a `lane`. */
+type Item = { name: string; lane?: string; choices: readonly Choice[]; box: Box };
+
+type OpenMenu = Item & { opener: HTMLElement };
 
 /** The interaction of a live picture, and the function that opens a menu. */
-export type Clicks = Interaction & { open(title: string, choices: readonly Choice[], anchor: Box, event: Event): void };
+export type Clicks = Interaction & { open(item: Item, event: Event): void };
 
 /** Returns the clicks for the items of a picture, and the menu that is open. */
 export function useMenu(interaction: Interaction | undefined, stage: Stage): [Clicks | undefined, ComponentChildren] {
   const [menu, setMenu] = useState<OpenMenu | undefined>(undefined);
   const clicks: Clicks | undefined = interaction && {
     ...interaction,
-    open(title, choices, anchor, { currentTarget }) {
+    open(item, { currentTarget }) {
       interaction.pause();
-      setMenu({ title, choices, anchor, opener: currentTarget as HTMLElement });
+      setMenu({ ...item, opener: currentTarget as HTMLElement });
     },
   };
-  return [clicks, menu && <Menu menu={menu} stage={stage} close={() => setMenu(undefined)} />];
+  const isOutdated =
+    menu?.lane !== undefined && labelsOf(interaction?.nodeChoices(menu.lane) ?? []) !== labelsOf(menu.choices);
+  return [clicks, menu && <Menu menu={menu} stage={stage} isOutdated={isOutdated} close={() => setMenu(undefined)} />];
+}
+
+function labelsOf(choices: readonly Choice[]): string {
+  return choices.map(({ label }) => label).join();
 }
 
 const WIDTH = 204;
 const ITEM_HEIGHT = 38;
 const TITLE_HEIGHT = 34;
 
-function Menu({ menu, stage, close }: { menu: OpenMenu; stage: Stage; close(): void }) {
-  const { title, choices, anchor, opener } = menu;
+type MenuProps = { menu: OpenMenu; stage: Stage; isOutdated: boolean; close(): void };
+
+function Menu({ menu, stage, isOutdated, close }: MenuProps) {
+  const { name: title, choices, box: anchor, opener } = menu;
   const box = useRef<HTMLFieldSetElement>(null);
   const leave = () => {
     close();
@@ -55,6 +66,10 @@ function Menu({ menu, stage, close }: { menu: OpenMenu; stage: Stage; close(): v
     addEventListener("pointerdown", closeOutside);
     return () => removeEventListener("pointerdown", closeOutside);
   }, [menu]);
+  // Replacing the choices instead would turn a click that was meant for Kill into a restart.
+  useEffect(() => {
+    if (isOutdated) leave();
+  }, [isOutdated]);
   const left = Math.max(0, Math.min(stage.width - WIDTH, anchor.x + (anchor.width - WIDTH) / 2));
   // The menu stands below its item, or else above it, so that the item's state stays in sight.
   const height = TITLE_HEIGHT + choices.length * ITEM_HEIGHT;
@@ -67,6 +82,7 @@ function Menu({ menu, stage, close }: { menu: OpenMenu; stage: Stage; close(): v
       aria-label={title}
       style={{ left: `${left}px`, top: `${top}px`, width: `${WIDTH}px` }}
       onKeyDown={({ key }) => key === "Escape" && leave()}
+      onFocusOut={({ relatedTarget }) => relatedTarget && !box.current?.contains(relatedTarget as Node) && close()}
     >
       <span class="faint">{title}</span>
       {choices.map(({ label, run }) => (
@@ -85,17 +101,29 @@ function Menu({ menu, stage, close }: { menu: OpenMenu; stage: Stage; close(): v
   );
 }
 
-type TargetProps = { name: string; choices: readonly Choice[]; box: Box; clicks: Clicks | undefined };
+type TargetProps = Item & { clicks: Clicks | undefined };
 
 /** The button that covers a node or a message, and opens its menu. */
-export function Target({ name, choices, box, clicks }: TargetProps) {
-  if (!clicks || choices.length === 0) return null;
+export function Target({ clicks, ...item }: TargetProps) {
+  return clicks && item.choices.length > 0 ? <TargetButton item={item} clicks={clicks} /> : null;
+}
+
+function TargetButton({ item, clicks }: { item: Item; clicks: Clicks }) {
+  const button = useRef<HTMLButtonElement>(null);
+  // A message disappears when it is dropped or delivered, and the keyboard's focus must stay in the picture.
+  useLayoutEffect(() => {
+    const element = button.current;
+    return () => {
+      if (element === document.activeElement) element?.closest<HTMLElement>(".stage")?.focus({ preventScroll: true });
+    };
+  }, []);
   return (
     <button
+      ref={button}
       type="button"
       class="target"
-      aria-label={name}
-      onClick={(event) => clicks.open(name, choices, box, event)}
+      aria-label={item.name}
+      onClick={(event) => clicks.open(item, event)}
     />
   );
 }

@@ -21,7 +21,7 @@ export function StageView({ show, at, width, interaction }: StageProps) {
   const { members, cuts } = motion.shown;
   const [clicks, menu] = useMenu(interaction, stage);
   return (
-    <div class={`stage ${stage.isNarrow ? "is-narrow" : ""}`} style={{ height: `${stage.height}px` }}>
+    <div class={`stage ${stage.isNarrow ? "is-narrow" : ""}`} tabIndex={-1} style={{ height: `${stage.height}px` }}>
       <Ways stage={stage} />
       {stage.handles?.map((handle) => (
         <Link key={handle.between.join(" ")} handle={handle} isCut={isAmong(cuts, ...handle.between)} clicks={clicks} />

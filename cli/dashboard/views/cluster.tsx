@@ -34,7 +34,7 @@ export function ClusterView() {
   return (
     <section>
       <Headlines headlines={headlines} chaos={status.chaos} />
-      <LivingCluster status={status} />
+      <LivingCluster key={status.cluster} status={status} />
       {has("server") && <Begin />}
       <h2>Nodes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>

@@ -2,6 +2,7 @@
 
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
 import { missingFor, PROMISED, type Tone } from "../live/states.js";
 import { many } from "../parts/amounts.js";
@@ -35,7 +36,7 @@ export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headli
   const blocking = blocked(status);
   // The headline of a blocked transaction already names the node that it waits for.
   const nodes = status.nodes.filter(({ id }) => id !== blocking?.restart);
-  return problemsOr([blocking, wrong(status), away({ ...status, nodes }), ...ofJobs], well(status));
+  return problemsOr([blocking, wrong(status), away({ ...status, nodes }), cutLinks(status), ...ofJobs], well(status));
 }
 
 /** A check that has not finished is shown only while no problem is known, because "all is well" would be premature. */
@@ -52,7 +53,7 @@ function blocked({ inDoubt, nodes }: Status): Headline | undefined {
   const [missing = ""] = missingFor(first, nodes);
   const promised = Object.keys(first.phases).filter((node) => PROMISED.has(first.phases[node] ?? ""));
   const have = promised.length === 1 ? "has" : "have";
-  const held = [...first.keys.map(keyText), ...(first.files ?? [])].map((name) => `"${name}"`);
+  const held = [...first.keys.map(keyText), ...(first.files ?? [])].map((name) => `"${shortened(name)}"`);
   const name = held.length > 1 ? `${held[0]} and ${held.length - 1} more` : (held[0] ?? first.txn);
   const what = waiting.length > 1 ? `${many(waiting.length, "transaction")} wait` : `the write to ${name} waits`;
   return {
@@ -92,6 +93,17 @@ function away({ nodes, membership }: Status): Headline | undefined {
   const needed = role === "coordinator" || membership === "all";
   const so = next ?? (needed ? `${writesWithout(first)} Reads work.` : "The others go on without it.");
   return { tone: "bad", says, so, ...(state !== "silent" && { restart: id }) };
+}
+
+function cutLinks({ links = [] }: Status): Headline | undefined {
+  const [first, ...others] = links.filter(({ cut }) => cut);
+  if (!first) return undefined;
+  const says =
+    others.length === 0
+      ? `The link between ${first.between.join(" and ")} is cut.`
+      : `${many(others.length + 1, "link")} are cut.`;
+  const so = "A cut link loses every message, so writes may abort or block. Mend it under Links, below.";
+  return { tone: "warn", says, so };
 }
 
 /** Writes wait only for a node that may come back by itself. */

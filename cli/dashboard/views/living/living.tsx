@@ -12,6 +12,7 @@ import { recordLabel } from "../../../diagram/terms.js";
 import type { Refusal } from "../../live/ask.js";
 import { samples } from "../../live/samples.js";
 import { may } from "../../live/session.js";
+import { conditionOf } from "../../live/states.js";
 import { countText } from "../../parts/amounts.js";
 import { Alert, visible } from "../../parts/text.js";
 import { useWidth } from "../../parts/width.js";
@@ -31,11 +32,14 @@ const ABOUT: Readonly<Record<string, string>> = {
   [SUPERVISOR]: "Restarts a node that crashes, which then replays its log.",
 };
 
+/** An action on a node that has failed. `node` is the node's status before the action. */
+type Failure = { node: NodeStatus; text: string };
+
 export function LivingCluster({ status }: { status: Status }) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
   const reel = useMemo(() => new Reel(), []);
-  const [failure, setFailure] = useState<string | undefined>(undefined);
+  const [failure, setFailure] = useState<Failure | undefined>(undefined);
   const recent = useMemo(() => trafficOf(samples.value), [samples.value]);
   const mayReplay = status.traced === true && may("trace") && !recent?.isBusy;
   useEffect(() => reel.observe(status, mayReplay), [status]);
@@ -67,9 +71,13 @@ export function LivingCluster({ status }: { status: Status }) {
           <span class="faint">{visible(caption.means)}</span>
         </p>
       </div>
-      <Alert>{failure}</Alert>
+      <Alert>{failure && !hasRestarted(failure.node, status) ? failure.text : undefined}</Alert>
     </section>
   );
+}
+
+function hasRestarted(before: NodeStatus, { nodes }: Status): boolean {
+  return nodes.some(({ id, state, epoch }) => id === before.id && state === "up" && epoch !== before.epoch);
 }
 
 type Shown = { status: Status; clip: Clip | undefined; latest: Replayed | undefined; traffic: Traffic | undefined };
@@ -173,21 +181,23 @@ function captionFor({ status, clip, latest, traffic }: Shown): Caption {
   };
 }
 
-function interactionOf({ nodes }: Status, fail: (text: string | undefined) => void): Interaction {
+function interactionOf(status: Status, fail: (failure: Failure | undefined) => void): Interaction {
   return {
     nodeChoices(id) {
+      const node = status.nodes.find((one) => one.id === id);
+      if (!node) return [];
       const choice = (label: string, what: string, body = {}): Choice => ({
         label,
         run: () =>
           void actOnNode(id, what, body).then(
             () => fail(undefined),
-            (error: Refusal) => fail(error.text),
+            (error: Refusal) => fail({ node, text: error.text }),
           ),
       });
-      const state = nodes.find((node) => node.id === id)?.state;
-      if (state === undefined) return [];
+      const { state } = node;
       if (state !== "up" && state !== "silent" && state !== "catching-up") return [choice("Restart", "restart")];
-      return [choice("Kill", "crash"), choice("Kill and leave down", "crash", { restart: false })];
+      const resume = conditionOf(node, status).word === "paused" ? [choice("Resume", "resume")] : [];
+      return [...resume, choice("Kill", "crash"), choice("Kill and leave down", "crash", { restart: false })];
     },
     messageChoices: () => [],
     badge: () => undefined,
