@@ -46,6 +46,9 @@ export function hasExpiredLease({ state, leaseExpiresAt }: Described, now: numbe
 
 function waitingStatusOf({ attempt, dueAt = 0, waitingFor = [] }: Described, now: number, timeText: TimeText): Status {
   if (dueAt <= now) return { label: "ready", detail: "", tone: "faint" };
+  const backoff = waitingFor.find(({ retrying }) => retrying);
+  if (backoff)
+    return { label: "retrying", detail: `"${backoff.name}" at ${timeText(backoff.until ?? dueAt)}`, tone: "warn" };
   const events = waitingFor.filter(({ kind }) => kind === "wait");
   if (events.length > 0) {
     const waits = events.map(({ name, until }) => `"${name}"${until === undefined ? "" : ` until ${timeText(until)}`}`);

@@ -123,8 +123,8 @@ export type StepInfo = {
 export type SagaInfo = {
   /** In the order of their starts. Only `queue.get()` returns them. */
   steps?: StepInfo[];
-  /** The sleeps, events and children that a waiting job is suspended for. The backoff of a step counts as a sleep. */
-  waitingFor?: { kind: "sleep" | "wait" | "child"; name: string; until?: number }[];
+  /** The sleeps, events and children that a waiting job is suspended for. The backoff of a step counts as a sleep, and `retrying` marks the latest. */
+  waitingFor?: { kind: "sleep" | "wait" | "child"; name: string; until?: number; retrying?: true }[];
   /** Set once compensation has begun. The job can then not be retried. `blocked` means that a compensation is dead-lettered. */
   compensation?: "running" | "blocked" | "done";
   /** For a compensation: the step that it undoes. Only `queue.get()` returns it, and leaves out a large result. */

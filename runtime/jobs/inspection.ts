@@ -248,7 +248,9 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
   const [saga] = await sagasOf(jobsIn(inspected), [job], false);
-  const reason = saga?.compensation ? "its compensation has begun" : "its parent has ended and cannot be retried";
+  const reason = saga?.compensation
+    ? "its compensation has begun"
+    : "its parent has ended and cannot be retried, or has gone on without it";
   throw new AyesError("invalid", `job ${wanted} of queue ${name} cannot be retried, because ${reason}`, {
     next: "send a new job instead. If a compensation has failed, retry that job",
   });

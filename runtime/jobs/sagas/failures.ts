@@ -1,6 +1,16 @@
 /** Decides which failures a retry of a saga repeats. A failure that the handler has gone on from stays, so that a replay takes the same way. */
 
-import { hasSucceeded, type Repair, type StepRow } from "./layout.js";
+import type { KeyAccess } from "../job-store.js";
+import {
+  childId,
+  hasSucceeded,
+  type JobName,
+  parentStepOf,
+  type Repair,
+  readHeads,
+  readSteps,
+  type StepRow,
+} from "./layout.js";
 
 /** What the last attempt knows, by the names of the steps. */
 export type SeenFailures = {
@@ -27,6 +37,23 @@ function isHandled({ name, order, finishedAt = 0 }: StepRow, steps: readonly Ste
   const wentOn = seen?.wentOn.get(name);
   const unknown = wentOn === undefined ? steps : steps.filter((row) => !seen?.reached.has(row.name));
   return wentOn || unknown.some((row) => row.order > order && row.startedAt >= finishedAt);
+}
+
+/** The ids of the children whose parents have gone on from their failures. A retry of such a child would charge the card after the wallet has paid. */
+export async function withHandledFailures(keys: KeyAccess, jobs: readonly JobName[]): Promise<Set<string>> {
+  const ids = new Set<string>();
+  for (const run of new Set(jobs.flatMap(({ id }) => parentStepOf(id)?.run ?? []))) {
+    const steps = await readSteps(keys, run);
+    const failed = steps.filter(({ child, state }) => child && state === "failed");
+    const parent = failed[0]?.child?.parent;
+    if (!parent) continue;
+    const [head] = await readHeads(keys, [parent]);
+    const hasEnded = head?.run !== run || head.state === "ended";
+    for (const row of failed)
+      if (hasEnded || (!awaitsRepair(row, head.repair) && isHandled(row, steps)))
+        ids.add(childId({ run, order: row.order }));
+  }
+  return ids;
 }
 
 export function awaitsRepair(row: StepRow, repair: Repair | undefined): boolean {

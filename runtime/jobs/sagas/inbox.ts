@@ -9,7 +9,7 @@ import { tryOr } from "../../support/thrown-values.js";
 import type { JobTransaction } from "../job-store.js";
 import type { KeyReader } from "../key-requests.js";
 import { nameOf } from "../reports.js";
-import type { JobName } from "./layout.js";
+import { headKey, isChild, type JobName } from "./layout.js";
 
 /** Without `sentAt`, the job does not exist yet. The first job with its id then gets the events. */
 type Recipient = JobName & { readonly sentAt?: number | undefined };
@@ -18,9 +18,26 @@ type Writer = Pick<JobTransaction, "read" | "put" | "del">;
 export type Received = { name: string; value: Value; at?: number | undefined };
 export type ReceivedEvents = Map<string, Received>;
 
+export function inboxesOf(queue: string): string {
+  return hiddenKey(["inbox", queue]);
+}
+
+/** The key of the events that were sent before a job had the id. */
+export function earlyKey({ queue, id }: JobName): string {
+  return hiddenKey(["inbox", queue, id, "early"]);
+}
+
 function keysOf({ queue, id, sentAt }: Recipient): [own: string, ...early: string[]] {
-  const early = hiddenKey(["inbox", queue, id, "early"]);
+  const early = earlyKey({ queue, id });
   return sentAt === undefined ? [early] : [hiddenKey(["inbox", queue, id, sentAt]), early];
+}
+
+/**
+ * Whether the next job with this id would get events that were meant for this job. A child keeps its events, because its parent can send
+ * it again. The request also reads the head, which every cancellation needs, so the answer costs no round trip.
+ */
+export async function leavesEarlyEvents(t: Pick<Writer, "read">, job: JobName): Promise<boolean> {
+  return !isChild(job) && (await t.read([earlyKey(job), headKey(job)]))[0]?.value !== undefined;
 }
 
 /** Needs no read. */

@@ -49,9 +49,12 @@ async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boo
   // An attempt that fails before it reaches its wait leaves the head unchanged, but the job is then in its backoff.
   const failure = job.errors.at(-1);
   const isSuspended = job.state === "waiting" && (failure?.startedAt !== job.startedAt || failure?.step !== undefined);
+  const waitingFor = head.waitingFor?.map((wait) =>
+    wait.name === failure?.step ? { ...wait, retrying: true as const } : wait,
+  );
   return compact({
     steps: withSteps && steps.length > 0 ? steps : undefined,
-    waitingFor: isSuspended ? head.waitingFor : undefined,
+    waitingFor: isSuspended ? waitingFor : undefined,
     compensation: compensations[head.state],
   });
 }

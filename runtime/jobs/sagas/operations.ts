@@ -5,12 +5,14 @@ import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { draftOf } from "../job-draft.js";
 import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js";
-import { commit, inBatches } from "../key-requests.js";
+import { commit, inBatches, readAll } from "../key-requests.js";
 import { nameOf } from "../reports.js";
 import type { BulkChange, JobSummary } from "../selection/summary.js";
 import type { Ancestors } from "./ancestors.js";
 import { Bursts } from "./bursts.js";
-import { belongsToSaga, type Head, headsOf, isChild, type JobName, readHeads } from "./layout.js";
+import { withHandledFailures } from "./failures.js";
+import { earlyKey, inboxesOf, leavesEarlyEvents } from "./inbox.js";
+import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads } from "./layout.js";
 import type { Teardowns } from "./teardowns.js";
 import type { SagaTransitions } from "./transitions.js";
 
@@ -94,7 +96,7 @@ export class Operations {
     return job?.state === "failed" && (await this.#prepareRetry([job])).length > 0 ? store.writer.retry(queue, id) : 0;
   }
 
-  /** Leaves out the jobs that are being undone, and the children of such jobs. A job that slips through by a race does not get far. */
+  /** Leaves out the jobs that are being undone, and the children of such jobs and of parents that have gone on without them. */
   async retryable<Job extends Sent>(jobs: readonly Job[], known?: readonly (Head | undefined)[]): Promise<Job[]> {
     const heads = known ?? (await this.#headsInQueue(jobs));
     const open = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt !== sentAt || heads[index].state === "open");
@@ -103,7 +105,9 @@ export class Operations {
     await eachOf(open.filter(isChild), 2 * CONCURRENCY, async (job) =>
       mayRetry.set(job, await this.#parts.ancestors.mayRetry(job)),
     );
-    return open.filter((job) => mayRetry.get(job) ?? true);
+    const allowed = open.filter((job) => mayRetry.get(job) ?? true);
+    const handled = await withHandledFailures(this.#parts.keys, allowed);
+    return allowed.filter(({ id }) => !handled.has(id));
   }
 
   /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
@@ -113,15 +117,21 @@ export class Operations {
       some.length > 0 ? this.#parts.store.writer.changeMany({ ...change, jobs: some }) : 0;
     if (action === "retry") return write(await this.#prepareRetry(jobs));
     if (action === "run") return this.#skipBackoffs(jobs).then(() => write(jobs));
-    const heads = await this.#headsInQueue(jobs);
+    const stored = await readAll(
+      this.#parts.keys,
+      (await this.#mayHaveSagas(jobs)) ? [...jobs.map(headKey), ...jobs.map(earlyKey)] : [],
+    );
+    const heads = stored.slice(0, jobs.length).map(({ value }) => value as Head | undefined);
+    const hasEvents = stored.slice(jobs.length).map(({ value }) => value !== undefined);
     if (!jobs.some(isUnfinished)) {
-      const sagas = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt === sentAt);
+      const sagas = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt === sentAt || hasEvents[index]);
       await eachOf(sagas, CONCURRENCY, (job) => this.#forget(job));
       return write(jobs);
     }
     const single = new Set(
       jobs.filter(
-        (job, index) => heads[index] || job.state === "running" || job.mayFollowAnother || belongsToSaga(job),
+        (job, index) =>
+          heads[index] || hasEvents[index] || job.state === "running" || job.mayFollowAnother || belongsToSaga(job),
       ),
     );
     let count = await write(jobs.filter((job) => !single.has(job)));
@@ -192,8 +202,12 @@ export class Operations {
     const { keys, store } = this.#parts;
     const followers: Promise<void>[] = [];
     let hasChanged = false;
-    await commit(keys, (t) => {
+    await commit(keys, async (t) => {
       hasChanged = false;
+      if (change.kind === "cancel" && (await leavesEarlyEvents(t, change))) {
+        // A job in a table has been looked up already. The events of an id without a job stay for the first job.
+        if (store.usesTables || (await store.reader.get(change.queue, [change.id]))[0]) t.del(earlyKey(change));
+      }
       const followed: JobChange & Followed = { ...change, followers, onChange: () => (hasChanged = true) };
       draftOf(t).add(followed);
     });
@@ -204,11 +218,14 @@ export class Operations {
 
   /** For jobs of one queue. The answer is empty if that queue has no sagas. */
   async #headsInQueue(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
-    return jobs[1] && !(await this.#hasSagas(jobs[1].queue)) ? [] : readHeads(this.#parts.keys, jobs);
+    return (await this.#mayHaveSagas(jobs)) ? readHeads(this.#parts.keys, jobs) : [];
   }
 
-  async #hasSagas(queue: string): Promise<boolean> {
-    const { pages } = await this.#parts.keys.snapshot({ scans: [{ prefix: headsOf(queue), limit: 1, values: false }] });
+  /** Whether the queue of these jobs has heads or events. For a single job, reading its keys is as cheap as this check. */
+  async #mayHaveSagas([, job]: readonly JobName[]): Promise<boolean> {
+    if (!job) return true;
+    const scans = [headsOf, inboxesOf].map((prefixOf) => ({ prefix: prefixOf(job.queue), limit: 1, values: false }));
+    const { pages } = await this.#parts.keys.snapshot({ scans });
     return pages.some(({ entries, next }) => entries.length > 0 || next);
   }
 }

@@ -16,6 +16,7 @@ import { variantsOf } from "../policy.js";
 import { Ancestors } from "./ancestors.js";
 import { noteUnstarted, reportToParent } from "./children.js";
 import type { SeenFailures } from "./failures.js";
+import { earlyKey, leavesEarlyEvents } from "./inbox.js";
 import {
   belongsToSaga,
   headKey,
@@ -100,6 +101,7 @@ export class Sagas {
     for (const change of changes) {
       if (!mayConcernSaga(change)) written.push(change);
       else {
+        if ("cancels" in change && (await leavesEarlyEvents(t, change.job))) t.del(earlyKey(change.job));
         const [fences, reports] = await Promise.all([this.#fence(t, change), reportToParent(t, change)]);
         written.push(await apply(sagas, change), ...fences, ...reports);
       }

@@ -8,7 +8,7 @@ import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-st
 import { commit, inBatches, scannerOf } from "../key-requests.js";
 import { noteInParent, openRowOf } from "./children.js";
 import { reopened, repairOf, type SeenFailures } from "./failures.js";
-import { deleteInbox, Inbox } from "./inbox.js";
+import { deleteInbox, earlyKey, Inbox, leavesEarlyEvents } from "./inbox.js";
 import {
   type Head,
   hasSucceeded,
@@ -112,6 +112,7 @@ export class SagaTransitions {
 
   /** Deletes the steps of a job that is done or cancelled, as soon as no compensation needs them. */
   async forget(job: JobName): Promise<void> {
+    if (await leavesEarlyEvents(this.#t, job)) this.#t.del(earlyKey(job));
     const head = await this.#readAny(job);
     if (head?.parked === "cancelled") return this.cancel(job, 0, true);
     if (head?.keepMs !== undefined) await this.#settle(job, { ...head, keepMs: 0 });

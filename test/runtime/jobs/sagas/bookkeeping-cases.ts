@@ -1,8 +1,10 @@
 /** Internal jobs stay out of the application's limits, the retries of steps are visible, and an id belongs to one job at a time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { statusOf } from "../../../../cli/diagram/job-status.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
+import { jobsOf } from "../../../../runtime/jobs/inspection.js";
 import { handedBack } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { dataKey, sentKey } from "../../../../runtime/jobs/keys/layout.js";
@@ -60,6 +62,50 @@ export const BOOKKEEPING_CASES: Cases = {
     }
     t.match(await s.get(), { state: "done", result: 3 });
     t.same(jobsIn(s.app).meter.of(s.name).stepFailures, { retry: 2, final: 0 });
+  },
+
+  async "a step in its backoff is labelled as it is counted, and a later sleep is not"(t, s) {
+    const tried = new Set<string>();
+    const root = async (job: Job) => {
+      const charge = () => tried.has(job.id) || Promise.reject(new Error(`status 503 ${tried.add(job.id).size}`));
+      const charging = job.call("charge", charge, { retry: { backoffMs: HOUR_MS } });
+      await (job.id === "a" ? charging : Promise.race([charging, job.waitFor("x")]));
+      await job.sleep("rest", HOUR_MS);
+    };
+    const labels = async () =>
+      [...(await jobsOf(s.other, s.name, 10)), await s.get()].map(
+        (job) => statusOf({ ...job, state: "waiting" }, Date.now(), String).label,
+      );
+    for (const id of ["a", "raced"]) await s.queue.send(null, { id });
+    await s.queue.drain(root);
+    t.same(await labels(), Array(3).fill("retrying"));
+    await s.remote.remove("raced");
+    await s.remote.runAll();
+    await s.queue.drain(root);
+    t.same(await labels(), Array(2).fill("sleeping"));
+  },
+
+  async "an early event ends with a job that is cancelled or removed before its first step"(t, s) {
+    const ends: Record<string, (id: string) => Promise<unknown>> = {
+      cancel: (id) => s.remote.cancel(id),
+      remove: (id) => s.remote.remove(id),
+      cancelAll: () => s.remote.cancelAll(),
+      removeAll: () => s.remote.removeAll(),
+      handler: () => s.queue.drain((job) => job.cancel("no")),
+      removeDone: (id) => s.queue.drain(() => 1).then(() => s.remote.remove(id)),
+      removeAllDone: () => s.queue.drain(() => 1).then(() => s.remote.removeAll({ state: "done" })),
+    };
+    for (const [id, end] of Object.entries(ends)) {
+      await s.remote.notify(id, "approved");
+      await s.queue.sendMany([{ ...REUSED, id, data: 10 }, { data: "bystander" }]);
+      await end(id);
+    }
+    await s.remote.notify("unused", "approved");
+    t.equal(await s.remote.cancel("unused"), false);
+    for (const id of [...Object.keys(ends), "unused"]) await s.queue.send(9000, { ...REUSED, id });
+    const approved: string[] = [];
+    await s.queue.drain((job) => job.waitFor("approved").then(() => approved.push(job.id)));
+    t.same(approved, ["unused"]);
   },
 
   async "the cause of a parent is the error of its child, at any depth"(t, s) {

@@ -74,6 +74,24 @@ export const REPAIR_CASES: Cases = {
     t.same(ran.sort(), ["card", "mail", "mail", "text", "text", "voucher", "wallet"]);
   },
 
+  async "a child cannot be retried by hand once its parent has gone on from its failure"(t, s) {
+    const root = async (job: Job) => {
+      const card = job.child("card", s.parts, job.id);
+      if (job.id === "unhandled") return card;
+      if (job.id === "detached") return job.step("note", () => 1);
+      await card.catch(() => job.step("wallet", () => 1));
+      if (job.id === "failed") job.fail("not shipped");
+      return job.id === "waiting" && job.waitFor("shipped");
+    };
+    for (const id of ["done", "waiting", "failed", "unhandled", "detached"]) await s.queue.send(null, { id });
+    await settle(s, root, (job) => job.fail("declined"));
+    t.equal(await s.parts.retry((await s.get("done")).steps?.[0]?.child?.id ?? ""), false);
+    t.equal(await s.parts.retryAll(), 2);
+    const charged: unknown[] = [];
+    await s.parts.drain((job) => charged.push(job.data));
+    t.same(charged.sort(), ["detached", "unhandled"]);
+  },
+
   async "a child that was undone starts anew, after its handler and its compensation have ended"(t, s) {
     const keys: string[] = [];
     const [started, mayEnd] = [deferred(), deferred()];
