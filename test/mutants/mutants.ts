@@ -15,7 +15,7 @@ export type Mutant = {
   /** What the simulator runs, if not two-phase commits. */
   protocol?: Mix;
   /** Runs the job workload instead of the simulator. Only a violation of one of the `rules` counts. */
-  workload?: Pick<Choice, "setup" | "faults"> & { rules: string[] };
+  workload?: Pick<Choice, "setup" | "faults" | "operations"> & { rules: string[] };
 };
 
 const LOOP = "runtime/nodes/loop.js";

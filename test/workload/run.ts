@@ -2,20 +2,22 @@
 
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { OPERATIONS } from "./application/operations.js";
 import { FAULTS } from "./driver/faults.js";
 import { failureOf, summaryOf } from "./driver/report.js";
 import { SETUPS } from "./driver/setups.js";
 import { type Options, runWorkload } from "./driver/workload.js";
 
 const HELP = `Usage: npm run workload -- [options]
-  --setup A,B    default: all of ${Object.keys(SETUPS).join(", ")}
-  --seed N       the first seed; default: a random one
-  --seeds N      how many seeds to run in each setup; default: 1
-  --minutes N    starts runs with further seeds until this time has passed
-  --seconds N    the planned length of one run, without the waits for recovery; default: 60
-  --faults A,B   "none", or some of ${Object.keys(FAULTS).join(", ")}
-  --parallel N   how many runs are under way at a time; default: 1
-  --package DIR  tests another built checkout, or an installed package`;
+  --setup A,B       default: all of ${Object.keys(SETUPS).join(", ")}
+  --seed N          the first seed; default: a random one
+  --seeds N         how many seeds to run in each setup; default: 1
+  --minutes N       starts runs with further seeds until this time has passed
+  --seconds N       the planned length of one run, without the waits for recovery; default: 60
+  --faults A,B      "none", or some of ${Object.keys(FAULTS).join(", ")}
+  --operations A,B  some of ${Object.keys(OPERATIONS).join(", ")}
+  --parallel N      how many runs are under way at a time; default: 1
+  --package DIR     tests another built checkout, or an installed package`;
 
 const text = { type: "string" } as const;
 const { values } = parseArgs({
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     minutes: text,
     seconds: text,
     faults: text,
+    operations: text,
     parallel: text,
     package: text,
     help: { type: "boolean" },
@@ -49,7 +52,7 @@ function numberOf(name: keyof typeof values, otherwise: number, least = 1): numb
     : refuse(`--${name} must be a whole number of at least ${least}.`);
 }
 
-function namesOf<Name extends string>(option: "setup" | "faults", known: Record<Name, unknown>): Name[] {
+function namesOf<Name extends string>(option: "setup" | "faults" | "operations", known: Record<Name, unknown>): Name[] {
   const names = values[option]?.split(",") ?? Object.keys(known);
   for (const name of names) if (!Object.hasOwn(known, name)) refuse(`--${option} does not accept "${name}".`);
   return names as Name[];
@@ -67,10 +70,11 @@ function* chosenRuns(): Generator<Options> {
   const seeds = numberOf("seeds", values.minutes === undefined ? 1 : Number.POSITIVE_INFINITY);
   const endsAt = Date.now() + 60_000 * numberOf("minutes", Number.POSITIVE_INFINITY);
   const faults = values.faults === "none" ? [] : values.faults ? namesOf("faults", FAULTS) : undefined;
+  const operations = values.operations ? namesOf("operations", OPERATIONS) : undefined;
   for (let seed = first; seed < first + seeds; seed += 1) {
     for (const setup of setups) {
       if (Date.now() > endsAt) return;
-      yield { setup, seed, seconds: numberOf("seconds", 60), faults, package: values.package };
+      yield { setup, seed, seconds: numberOf("seconds", 60), faults, operations, package: values.package };
     }
   }
 }

@@ -81,10 +81,9 @@ export function dataOf({ token, behavior, workMs, cancelled }: Send): Data {
 }
 
 /** Odd delays are given as a time, so that both options are used. */
-export function optionsOf({ id, replace, group, priority, delayMs, maxAttempts, deduplicateMs }: Send): JobOptions {
+export function optionsOf({ id, replace, group, priority, delayMs, maxAttempts }: Send): JobOptions {
   return {
     maxAttempts,
-    deduplicateMs,
     id,
     replace,
     group,

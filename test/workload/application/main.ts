@@ -4,16 +4,29 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { FailureNotice, JobInfo, JobState } from "../../../runtime/client.js";
 import { HistoryFile } from "../history-file.js";
 import type { Call, StoredJob } from "../model/history.js";
-import { DRAINED, FAILURES, PAUSED, privateQueue, SHARED } from "../model/queues.js";
+import {
+  DRAINED,
+  FAILURES,
+  PAUSED,
+  PAUSED_SAGAS,
+  privateQueue,
+  SAGA_QUEUES,
+  SHARED,
+  UNDO_QUEUE,
+} from "../model/queues.js";
+import type { Effect } from "../model/saga-history.js";
 import { Application, type Data, type Settings } from "./application.js";
 import { OPERATIONS } from "./operations.js";
-import { startSagaWorkers, storedSagas } from "./sagas.js";
+import { isSaturated } from "./saga-operator.js";
+import { runRationed, startSagaWorkers, storedEffects } from "./sagas.js";
 import { CLOSE_DEADLINE_MS, Workers } from "./workers.js";
 
 /** Like a web server, the application sheds load when this many batches of calls are waiting. */
 const MAX_BATCHES = 8;
 const PAGE = 1000;
 const PARALLEL_READS = 12;
+const SAGA_PAUSE_INTERVAL_MS = 2000;
+const SAGA_PAUSE_MS = 800;
 
 const history = new HistoryFile(process.argv[2] ?? "");
 let application: Application;
@@ -38,6 +51,7 @@ const commands = {
     if (slot !== 0) return;
     void workers.keepDraining(DRAINED);
     void workers.keepPausing(PAUSED);
+    void workers.keepPausing(PAUSED_SAGAS, SAGA_PAUSE_INTERVAL_MS, SAGA_PAUSE_MS);
     void workers.keepCheckingHealth("rated");
   },
 
@@ -48,7 +62,7 @@ const commands = {
   },
 
   async offer(calls: Call[]): Promise<void> {
-    if (batches >= MAX_BATCHES) return;
+    if (batches >= MAX_BATCHES || (calls[0]?.operation === "saga" && isSaturated())) return;
     batches += 1;
     await commands.perform(calls);
     batches -= 1;
@@ -96,7 +110,19 @@ const commands = {
     return names;
   },
 
-  sagas: () => storedSagas(application),
+  async sagas(): Promise<{ jobs: StoredJob[]; effects: Effect[] }> {
+    const jobs = await commands.list(
+      [...SAGA_QUEUES, UNDO_QUEUE],
+      ["waiting", "running", "failed", "cancelled", "done"],
+    );
+    return { jobs, effects: await storedEffects(application) };
+  },
+
+  async endBackoffs(queues: string[]): Promise<void> {
+    for (const queue of queues) await application.store.queue(queue).runAll({ state: "retrying" });
+  },
+
+  rationed: () => runRationed(application),
 
   async close(): Promise<void> {
     workers.close();

@@ -8,7 +8,7 @@ import { type Application, type Data, dataOf, optionsOf, RolledBack, witnessStat
 import { changeGroup, sweep } from "./bulk-operations.js";
 import { type Database, SCHEMA } from "./libraries.js";
 import type { Requests } from "./requests.js";
-import { sendSaga } from "./sagas.js";
+import { sendTree } from "./saga-operator.js";
 import type { Workers } from "./workers.js";
 
 /** `own-transaction`: the jobs are in the application's only database. `sql`: that database has the function `send`. */
@@ -40,7 +40,6 @@ export const OPERATIONS: Record<string, Operation> = {
       together(requests, [...requests.random.some([requests.about("cancel")], 0.2), ...requests.sends(5)]),
     perform: sendInFunction,
   },
-  reuse: { weight: 4, draw: (requests) => separately([requests.reusingSend()]), perform: sendAlone },
   "send-many": {
     weight: 6,
     draw: (requests) => [{ requests: batchOf(requests) }],
@@ -94,13 +93,8 @@ export const OPERATIONS: Record<string, Operation> = {
     perform: async (call, { store }) =>
       (await store.queue<Data>(targetOf(call).queue).get(targetOf(call).id))?.data.token ?? null,
   },
-  saga: {
-    weight: 8,
-    draw: ({ random }) => [
-      { requests: [], sagaEnding: random.pick(["ship", "ship", "fail", "cancel", "cancelled from outside"] as const) },
-    ],
-    perform: sendSaga,
-  },
+  saga: { weight: 12, draw: ({ sagas }) => [sagas.tree()], perform: sendTree },
+  reuse: { weight: 6, draw: ({ sagas }) => [sagas.reuse()], perform: sendTree },
   close: {
     weight: 4,
     draw: ({ random }) => separately([{ kind: "close", queue: random.pick(SHARED) }]),

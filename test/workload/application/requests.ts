@@ -3,6 +3,7 @@
 import type { Random } from "../../../cli/prove/simulation/random.js";
 import type { Behavior, Request, Send } from "../model/history.js";
 import { DRAINED, LEASE_MS } from "../model/queues.js";
+import { SagaPlans } from "./saga-plans.js";
 
 const BEHAVIORS: Behavior[] = [
   "return",
@@ -26,6 +27,7 @@ type Named = Send & { id: string };
 
 export class Requests {
   readonly random: Random;
+  readonly sagas: SagaPlans;
   readonly #queues: readonly string[];
   readonly #named: Named[] = [];
   #count = 0;
@@ -33,6 +35,7 @@ export class Requests {
 
   constructor(random: Random, queues: readonly string[]) {
     this.random = random;
+    this.sagas = new SagaPlans(random);
     // The drained queue runs one job at a time, so it gets half as many jobs as the others.
     const others = queues.filter((queue) => queue !== "quick" && queue !== DRAINED);
     this.#queues = [DRAINED, ...others, ...others];
@@ -41,10 +44,6 @@ export class Requests {
   quickSend(): Send {
     this.#count += 1;
     return { kind: "send", queue: "quick", token: `job-${this.#count}`, behavior: "return", workMs: 0 };
-  }
-
-  reusingSend(): Send {
-    return { ...this.quickSend(), queue: "plain", id: "reused", deduplicateMs: 0, workMs: this.random.pick([0, 600]) };
   }
 
   /** The sends of one call tend to be alike, as in an application that loops over its rows. */

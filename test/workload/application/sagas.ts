@@ -1,63 +1,183 @@
-/** A checkout with a race, a child, an event and compensations. Each of its commits counts itself in a key, for the model to check. */
+/** The handlers of sagas and compensations. They follow the plan in a job's data, and each of their commits counts itself in a key. */
 
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Job, StoreTransaction } from "../../../runtime/client.js";
-import type { Call, StoredSaga } from "../model/history.js";
-import { BACKOFF_MS, LEASE_MS, SAGA_QUEUES } from "../model/queues.js";
+import type { Job, JobOptions, StoreTransaction } from "../../../runtime/client.js";
+import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
+import { type Action, type Effect, INJECTED, OUTAGE, type Plan, rootTokenOf } from "../model/saga-history.js";
 import type { Application } from "./application.js";
 
-type Data = { token: string; ending?: Call["sagaEnding"] };
+type Undone = { token: string; action: string };
 
-const [SAGAS, PARTS] = SAGA_QUEUES;
-const CALL_MS = 2000;
+const CALL_MS = 3000;
+const UNDO_MS = 30;
+const HOUR_MS = 3_600_000;
+const RATIONED_CHILDREN = 8;
 
-export async function sendSaga({ name, sagaEnding }: Call, { store }: Application): Promise<undefined> {
-  await store.send<Data>(SAGAS, { token: name, ending: sagaEnding }, { id: name });
-  if (sagaEnding !== "cancelled from outside") return;
-  await sleep(200);
-  await store.queue(SAGAS).cancel(name);
-}
+let runs = 0;
 
 export function startSagaWorkers(application: Application): void {
-  const options = { concurrency: 2, leaseMs: LEASE_MS, backoffMs: BACKOFF_MS };
-  application.store.work<Data>(SAGAS, (job) => checkout(job, application), options);
-  // A dead-lettered compensation would rightly leave its saga half undone.
-  application.store.work<Data>(PARTS, packOrUndo, { ...options, maxAttempts: 1000 });
-}
-
-async function checkout(job: Job<Data>, { history }: Application): Promise<void> {
-  const { token, ending } = job.data;
-  const undo = { queue: PARTS, data: { token } };
-  const step = (name: string) => job.step(name, (t) => count(t, token, name), { undo });
-  const ask = (carrier: string, ms: number) => {
-    const work = ({ key }: { key: string }) => {
-      history.record({ type: "asked", call: `${token} ${carrier}`, key });
-      return sleep(ms, carrier);
-    };
-    return job.call(carrier, work, { deadlineMs: CALL_MS, retry: { backoffMs: BACKOFF_MS } });
+  const { store, history } = application;
+  const optionsOf = (queue: string) => ({ ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS });
+  for (const queue of SAGA_QUEUES)
+    store.work<Plan>(queue, (job) => new SagaRun(job, application).handle(), optionsOf(queue));
+  const undo = async ({ data: { token, action }, undoing, transaction }: Job<Undone>): Promise<void> => {
+    history.record({ type: "undo-started", token, action });
+    await sleep(UNDO_MS);
+    await transaction((t) => count(t, { token, name: `undo ${action}`, key: String(undoing?.key) }));
   };
-  await step("reserve");
-  await step(`book ${await Promise.race([ask("rail", 150), ask("road", 0)])}`);
-  await Promise.all([job.child("pack", PARTS, { token }), job.waitFor("packed"), job.sleep("pause", 100)]);
-  if (ending === "fail" || ending === "cancel") job[ending]("declined");
-  await job.transaction((t) => count(t, token, "ship"));
+  store.work<Undone>(UNDO_QUEUE, undo, optionsOf(UNDO_QUEUE));
 }
 
-function packOrUndo({ data: { token }, undoing, transaction }: Job<Data>): Promise<unknown> {
-  return transaction((t) => {
-    count(t, token, undoing ? `undo ${undoing.step}` : "pack");
-    if (!undoing) t.notify(SAGAS, token, "packed");
-  });
+export function optionsOfPlan({ group, delayMs, ending }: Plan): JobOptions {
+  return { group, delayMs, maxAttempts: ending === "throw" ? 2 : undefined };
 }
 
-function count(t: StoreTransaction, token: string, effect: string): void {
-  t.add(["effects", token, effect], 1);
+/** The outage of a tree lasts until this file exists. */
+export function repairFileOf({ history }: Application, token: string): string {
+  return `${history.path}.${rootTokenOf(token)}`;
 }
 
-export async function storedSagas({ store }: Application): Promise<StoredSaga[]> {
-  const jobs = await store.queue(SAGAS).list({ limit: 10_000 });
-  const sagas = new Map(jobs.map(({ id, state }): [unknown, StoredSaga] => [id, { id, state, effects: [] }]));
+/** One invocation of the handler of a saga. */
+class SagaRun {
+  readonly #job: Job<Plan>;
+  readonly #application: Application;
+  readonly #run: string;
+
+  constructor(job: Job<Plan>, application: Application) {
+    runs += 1;
+    this.#job = job;
+    this.#application = application;
+    this.#run = `saga-run-${process.pid}-${runs}`;
+  }
+
+  async handle(): Promise<void> {
+    const [job, run, { history }] = [this.#job, this.#run, this.#application];
+    const { token, stages, workMs } = job.data;
+    history.record({ type: "saga-started", run, token, id: job.id });
+    const onAbort = (): void => history.record({ type: "signalled", run, code: Object(job.signal.reason).code });
+    if (job.signal.aborted) onAbort();
+    else job.signal.addEventListener("abort", onAbort);
+    try {
+      for (const stage of stages) await Promise.all(stage.map((action) => this.#settle(action)));
+    } catch (thrown) {
+      const { message: error, code } = Object(thrown);
+      history.record({ type: "saga-ended", run, ending: "error", error, code });
+      // No further attempt can succeed. The model reports this code.
+      if (code === "invalid") job.fail(thrown);
+      throw thrown;
+    }
+    if (workMs > 0) {
+      await sleep(workMs);
+      history.record({ type: "worked", run });
+    }
+    const failure = ["fail", "throw"].includes(job.data.ending) ? this.#failureOf("end") : null;
+    const ending = failure === undefined ? "commit" : job.data.ending;
+    history.record({ type: "saga-ended", run, ending });
+    if (ending === "throw") throw failure;
+    if (ending === "fail") job.fail(failure);
+    if (ending === "cancel") job.cancel("declined");
+    if (ending === "commit") await job.transaction((t) => count(t, { token, name: "end" }));
+  }
+
+  async #settle(action: Action): Promise<void> {
+    const { history } = this.#application;
+    const settled = { type: "settled", run: this.#run, action: action.name } as const;
+    try {
+      const value = await this.#perform(action);
+      history.record({ ...settled, ...(action.kind === "wait" && typeof value === "string" && { value }) });
+    } catch (thrown) {
+      const { message: error, code } = Object(thrown);
+      history.record({ ...settled, error, code });
+      if (!action.fallback || this.#job.signal.aborted || !isFinal(action, error, code)) throw thrown;
+      await this.#settle(action.fallback);
+    }
+  }
+
+  async #perform(action: Action): Promise<unknown> {
+    const job = this.#job;
+    const { kind, name, ms, child } = action;
+    if (kind === "sleep") return job.sleep(name, ms);
+    if (kind === "wait") return job.waitFor(name, { timeoutMs: ms });
+    if (kind === "step") return this.#step(name, action);
+    if (kind === "call") return this.#call(action);
+    if (child) {
+      this.#application.history.record({ type: "reached", run: this.#run, action: name });
+      const result = job.child(name, child.queue, child, { ...optionsOfPlan(child), undo: this.#undoOf(action) });
+      return action.isDetached ? Promise.race([result, job.sleep(`${name} timeout`, ms)]) : result;
+    }
+    const ask = (carrier: string, ms: number) => this.#call({ kind: "call", name: `${name} ${carrier}`, ms });
+    return this.#step(`book ${await Promise.race([ask("rail", ms), ask("road", 0)])}`, { ...action, ms: 0 });
+  }
+
+  #step(name: string, action: Action): Promise<unknown> {
+    const { ms, pivot, fails } = action;
+    const work = async (t: StoreTransaction): Promise<void> => {
+      await this.#work(action, ms);
+      count(t, { token: this.#job.data.token, name: action.name });
+    };
+    const retry = fails ? { maxAttempts: 2, backoffMs: BACKOFF_MS } : undefined;
+    return this.#job.step(name, work, { undo: this.#undoOf(action), pivot, retry });
+  }
+
+  #call(action: Action): Promise<string> {
+    const { name, ms, fails, undoIfFailed, hasLongBackoff } = action;
+    const work = async ({ key }: { key: string }): Promise<string> => {
+      this.#application.history.record({ type: "asked", run: this.#run, action: name, key });
+      await this.#work(action, ms);
+      return name;
+    };
+    const retry = { maxAttempts: fails ? 2 : 1000, backoffMs: hasLongBackoff ? HOUR_MS : BACKOFF_MS };
+    const options = { undo: this.#undoOf(action), deadlineMs: CALL_MS, retry, ...(undoIfFailed && { undoIfFailed }) };
+    return this.#job.call(name, work, options);
+  }
+
+  async #work({ name, fails }: Action, ms: number): Promise<void> {
+    if (ms > 0) await sleep(ms);
+    const failure = fails && this.#failureOf(name);
+    if (failure) throw failure;
+  }
+
+  /** Returns an error that no other failure has, or undefined if the outage has ended. */
+  #failureOf(action: string): Error | undefined {
+    if (existsSync(repairFileOf(this.#application, this.#job.data.token))) return undefined;
+    runs += 1;
+    const error = `${OUTAGE} <${process.pid}-${runs}>`;
+    this.#application.history.record({ type: "injected", run: this.#run, action, error });
+    return new Error(error);
+  }
+
+  #undoOf({ name, hasUndo }: Action): { queue: string; data: Undone } | undefined {
+    return hasUndo ? { queue: UNDO_QUEUE, data: { token: this.#job.data.token, action: name } } : undefined;
+  }
+}
+
+/** Whether every replay will throw this error too. The refusal of a child must name its reason. */
+function isFinal({ kind, isBlocked }: Action, error: string, code: unknown): boolean {
+  if (isBlocked) return /group/.test(error);
+  return kind === "child" ? code === "job-failed" || code === "job-cancelled" : INJECTED.test(error);
+}
+
+function count(t: StoreTransaction, effect: Omit<Effect, "at">): void {
+  t.add(["effects", JSON.stringify({ ...effect, at: Date.now() })], 1);
+}
+
+export async function storedEffects({ store }: Application): Promise<Effect[]> {
+  const effects: Effect[] = [];
   for await (const { key, value } of store.scanAll({ prefix: ["effects"] }))
-    sagas.get(key[1])?.effects.push(...Array(Number(value)).fill(key[2]));
-  return [...sagas.values()];
+    effects.push(...Array(Number(value)).fill(JSON.parse(String(key[1]))));
+  return effects;
+}
+
+/** The parent needs two of the four claims that its queue allows in an hour. If reports of its children use the rest, this call hangs. */
+export async function runRationed({ store }: Application): Promise<void> {
+  const [parents, children] = [store.queue("rationed"), store.queue("rationed-children")];
+  const options = { concurrency: 1, leaseMs: HOUR_MS, rateLimit: { max: 4, perMs: HOUR_MS } };
+  const fanOut = (job: Job): Promise<unknown> =>
+    Promise.all(Array.from({ length: RATIONED_CHILDREN }, (_, index) => job.child(`part ${index}`, children, null)));
+  const id = await parents.send(null);
+  await parents.drain(fanOut, options);
+  await children.drain(() => null, { leaseMs: HOUR_MS });
+  parents.work(fanOut, options);
+  await parents.result(id, { deadlineMs: HOUR_MS });
 }

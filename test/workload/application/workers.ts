@@ -25,6 +25,10 @@ export class Workers {
     this.#application = application;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   start(queue: string): void {
     this.#workers.set(queue, this.#application.store.queue<Data>(queue).work(...this.#argumentsFor(queue)));
   }
@@ -47,7 +51,7 @@ export class Workers {
   }
 
   /** It begins with `resume`, because an earlier process may have died during a pause. */
-  async keepPausing(name: string): Promise<void> {
+  async keepPausing(name: string, intervalMs = PAUSE_INTERVAL_MS, pauseMs = PAUSE_MS): Promise<void> {
     const { store, history } = this.#application;
     const queue = store.queue(name);
     const succeeds = (call: Promise<void>): Promise<boolean> =>
@@ -58,9 +62,9 @@ export class Workers {
     // A `resume` that has failed can still take effect during any later pause.
     for (let isCertain = true; !this.#isClosed; ) {
       if (!(await succeeds(queue.resume()))) isCertain = false;
-      await sleep(PAUSE_INTERVAL_MS);
+      await sleep(intervalMs);
       const [isPaused, from] = [await succeeds(queue.pause()), Date.now()];
-      await sleep(PAUSE_MS);
+      await sleep(pauseMs);
       if (isPaused && isCertain) history.record({ type: "paused", queue: name, from });
     }
   }

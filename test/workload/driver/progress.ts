@@ -1,11 +1,13 @@
 /** Waits for the progress that Ayes owes after a fault, and reads what is stored at the end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Send, StoredJob } from "../model/history.js";
-import { keyOf, sendsOf } from "../model/model.js";
-import { queuesOf, SAGA_QUEUES } from "../model/queues.js";
+import type { Event, Send, StoredJob } from "../model/history.js";
+import { keyOf, Model, sendsOf } from "../model/model.js";
+import { queuesOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
+import type { Finding } from "../model/rule.js";
+import { debtsOf } from "../model/saga-rules.js";
 import type { Fleet } from "./fleet.js";
-import { eventually, Overdue, POLL_MS } from "./patience.js";
+import { eventually, Overdue, POLL_MS, within } from "./patience.js";
 
 const PROBE_PRIORITY = 100;
 const SHOWN_JOBS = 3;
@@ -50,21 +52,55 @@ export async function awaitEnd(fleet: Fleet): Promise<void> {
     const calls = (await Promise.all(fleet.slots.map((slot) => fleet.at(slot)?.ask("pending") ?? []))).flat();
     const prepared = (await fleet.backend.prepared?.()) ? ["a prepared transaction"] : [];
     const jobs = await runnableJobs(fleet);
-    const left = [...prepared, ...calls.map(({ name }) => name), ...jobs.map(({ token }) => token)];
+    await endBackoffs(fleet, jobs);
+    const work = [...prepared, ...calls.map(({ name }) => name), ...jobs.map(({ token, id }) => `${token} (${id})`)];
+    const debts = work.length === 0 ? await owedCompensations(fleet) : [];
+    const left = [...work, ...debts.map(([text]) => text)];
     const endedBefore = ended.size;
     for (const name of seen) if (!left.includes(name)) ended.add(name);
     for (const name of left) seen.add(name);
     if (left.length === 0 || ended.size > endedBefore) return left.length === 0;
-    const tokens = [...calls.flatMap(sendsOf), ...jobs].slice(0, SHOWN_JOBS).map(({ token }) => token);
+    const tokens = [...calls.flatMap(sendsOf), ...jobs, ...debts.flatMap(([, ...sagas]) => sagas)]
+      .slice(0, SHOWN_JOBS)
+      .map(({ token }) => token);
     throw new Overdue(`${left.length} calls or jobs are left, such as ${left.slice(0, SHOWN_JOBS).join(", ")}`, tokens);
   };
   // A job that changes its state between two listings can be missed, so the end must be seen twice in a row.
   for (let streak = 0; streak < 2; ) {
-    streak = (await eventually("the remaining work made no progress", fleet.recoveryMs, requireProgress))
-      ? streak + 1
-      : 0;
+    const milestones = milestonesIn(fleet.history.read());
+    const isOver = await eventually("the remaining work made no progress", fleet.recoveryMs, requireProgress).catch(
+      // On a slow machine, two listings can take longer than the deadline. The history then shows the progress.
+      (error) => (milestonesIn(fleet.history.read()) > milestones ? false : Promise.reject(error)),
+    );
+    streak = isOver ? streak + 1 : 0;
     if (streak === 0) await sleep(POLL_MS);
   }
+}
+
+/** Counts what happens only once for each call, job or action, so that endless retries are no progress. */
+function milestonesIn(events: readonly Event[]): number {
+  const tokens = new Map(events.flatMap((event) => (event.type === "saga-started" ? [[event.run, event.token]] : [])));
+  const names = events.map((event) => {
+    if (event.type === "returned") return event.outcome === "committed" && event.name;
+    if (event.type === "settled") return `${tokens.get(event.run)} ${event.action}`;
+    return ["started", "saga-started", "undo-started"].includes(event.type) && `${event.type} ${Object(event).token}`;
+  });
+  return new Set(names).size;
+}
+
+/** The operator who was to end a long backoff may have been killed, or may have come too early. */
+async function endBackoffs(fleet: Fleet, jobs: readonly StoredJob[]): Promise<void> {
+  const queues = SAGA_QUEUES.filter((name) =>
+    jobs.some(({ queue, state, error }) => queue === name && state === "waiting" && error),
+  );
+  await fleet.at(0)?.ask("endBackoffs", queues);
+}
+
+async function owedCompensations(fleet: Fleet): Promise<Finding[]> {
+  const stored = await fleet.at(0)?.ask("sagas");
+  if (!stored) return [];
+  const model = new Model([...fleet.history.read(), { type: "sagas", ...stored, at: Date.now(), pid: process.pid }]);
+  return [...debtsOf(model)];
 }
 
 /** A dead-lettered job holds up its group for ever. */
@@ -72,7 +108,8 @@ async function runnableJobs(fleet: Fleet): Promise<StoredJob[]> {
   const jobs =
     (await fleet
       .at(0)
-      ?.ask("list", [...queuesOf(fleet.slots.length), ...SAGA_QUEUES], ["waiting", "running", "failed"])) ?? [];
+      ?.ask("list", [...queuesOf(fleet.slots.length), ...SAGA_QUEUES, UNDO_QUEUE], ["waiting", "running", "failed"])) ??
+    [];
   const failed = jobs.filter(({ state }) => state === "failed");
   const isBlocked = ({ queue, group }: StoredJob): boolean =>
     group !== undefined && failed.some((job) => job.queue === queue && job.group === group);
@@ -99,10 +136,16 @@ export async function recordStored(fleet: Fleet): Promise<void> {
       tokens: await reader.ask("notices"),
     };
   });
+  // The faults are over and this process has new connections, so no lost claim can use up the rate limit.
+  const isDone = await within(recoveryMs, reader.ask("rationed"), () => new Overdue("")).then(
+    () => true,
+    (error) => (error instanceof Overdue ? false : Promise.reject(error)),
+  );
   await reader.kill();
+  history.record({ type: "rationed", isDone });
   await fleet.recordWitnesses();
   history.record({ type: "witnesses", place: "keys", names });
   history.record({ type: "notices", tokens });
-  history.record({ type: "sagas", sagas });
+  history.record({ type: "sagas", ...sagas });
   history.record({ type: "stored", ...stored });
 }

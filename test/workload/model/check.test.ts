@@ -2,7 +2,7 @@
 
 import { contains, t } from "../../tap.js";
 import { SWEPT } from "./bulk-rules.js";
-import { check, historyOf, RULES } from "./check.js";
+import { check, historyOf, RULES, TREE_RULES } from "./check.js";
 import type { Answer, Call, Ending, Event, Fact, Outcome, Send, StoredError, StoredJob } from "./history.js";
 import { REPORTING_MS } from "./queues.js";
 
@@ -106,7 +106,6 @@ class Story {
 }
 
 const [ID, REPLACE, GROUP] = [{ id: "x" }, { id: "x", replace: true }, { group: "g" }];
-const REUSED = { id: "x", deduplicateMs: 0 } as const;
 const OUTAGE: Fact = { type: "fault", fault: "outage" };
 const KILL: Fact = { type: "stopped", target: PID };
 const NOTHING: Fact = { type: "logged", text: "" };
@@ -319,13 +318,6 @@ rejects("partial-batch", "half of a batch with an unknown outcome", (s, isBad) =
   s.call({ operation: "send-many", requests: [s.draft("a"), s.draft("b")] }, "unknown").store("a");
   if (!isBad) s.store("b");
 });
-rejects("reused-id", "a second job while the first one waits", (s, isBad) =>
-  s.send("a", REUSED)[isBad ? "store" : "complete"]("a").send("b", REUSED).store("b"),
-);
-rejects("reused-id", "a dropped send long after the end", (s, isBad) => {
-  s.stepMs = 900;
-  s.send("a", REUSED)[isBad ? "complete" : "store"]("a").send("b", REUSED);
-});
 rejects("bulk", "a wrong count", (s, isBad) =>
   s.call({ operation: "sweep" }, "committed", JSON.stringify({ ...SWEPT, left: Number(isBad) })),
 );
@@ -338,19 +330,6 @@ rejects("state", "a bulk action that cancels another group", (s, isBad) =>
 rejects("liveness", "a missed deadline", (s, isBad) =>
   s.add(isBad ? { type: "overdue", what: "", tokens: [] } : NOTHING),
 );
-for (const [what, state, good, bad] of [
-  ["two carriers", "done", "reserve,book road,pack,ship", "reserve,book road,book rail,pack,ship"],
-  ["a missing compensation", "cancelled", "reserve,undo reserve", "reserve"],
-] as const) {
-  rejects("saga", what, (s, isBad) =>
-    s
-      .call({ name: "a", sagaEnding: "ship" })
-      .add({ type: "sagas", sagas: [{ id: "a", state, effects: (isBad ? bad : good).split(",") }] }),
-  );
-}
-rejects("idempotency-key", "another key in a retry", (s, isBad) =>
-  s.add({ type: "asked", call: "a", key: "1" }).add({ type: "asked", call: "a", key: isBad ? "2" : "1" }),
-);
 rejects("crash", "an exit without a kill", (s, isBad) =>
   s.add(isBad ? { type: "crashed", target: PID, stderr: "" } : KILL),
 );
@@ -362,7 +341,10 @@ rejects("sessions", "a lasting excess", (s, isBad) => {
     s.add({ type: "sessions", counts: { process1: count }, allowed: 6 });
 });
 
-t.test("every rule has a case", async (t) => t.same([...tested].sort(), Object.keys(RULES).sort()));
+t.test("every rule that is not about sagas has a case", async (t) => {
+  const rules = Object.keys(RULES).filter((rule) => !(rule in TREE_RULES));
+  t.same([...tested].sort(), rules.sort());
+});
 
 t.test("a history without the stored jobs does not pass", async (t) => t.match(check([]), [{ rule: "liveness" }]));
 

@@ -3,6 +3,8 @@
  * this machine, which all processes and servers share.
  */
 
+import type { Command, Move, SagaFact } from "./saga-history.js";
+
 /** `fail` and `snooze` apply only while the job is young, and `throw-once` only to the first attempt. The handler then returns. */
 export type Behavior = "return" | "commit" | "throw" | "throw-once" | "fail" | "snooze";
 
@@ -19,8 +21,6 @@ export type Send = {
   priority?: number;
   delayMs?: number;
   maxAttempts?: number;
-  /** All sends of such an id have this option, and no other call uses the id. */
-  deduplicateMs?: 0;
   /** The application cancels the running job just before its handler ends, or at the same time. */
   cancelled?: "before" | "racing";
   savepoint?: "released" | "undone";
@@ -37,8 +37,10 @@ export type Call = {
   hasWitness?: boolean;
   isParallel?: boolean;
   rollsBack?: boolean;
-  /** Is set if the call sends a saga, whose id is the name of the call. */
-  sagaEnding?: "ship" | "fail" | "cancel" | "cancelled from outside";
+  /** Is set if the call concerns a saga. It then has no requests. */
+  command?: Command;
+  /** What operators do, at the same time, after the call has sent its saga. Each move is recorded as a call of its own. */
+  scripts?: Move[][];
 };
 
 export type Outcome = "committed" | "aborted" | "unknown";
@@ -57,6 +59,8 @@ export type StoredJob = {
   state: "waiting" | "running" | "done" | "failed" | "cancelled";
   attempt: number;
   errors: StoredError[];
+  error?: string;
+  worker?: string;
   result?: unknown;
   progress?: unknown;
   finishedAt?: number;
@@ -64,10 +68,8 @@ export type StoredJob = {
   startedAt?: number;
 };
 
-/** Each effect occurs as often as it has committed. */
-export type StoredSaga = Pick<StoredJob, "id" | "state"> & { effects: string[] };
-
 export type Fact =
+  | SagaFact
   | ({ type: "called" } & Call)
   | { type: "returned"; name: string; outcome: Outcome; answer?: Answer; error?: string; code?: string }
   | ({ type: "started" } & Start)
@@ -89,9 +91,6 @@ export type Fact =
   | { type: "overdue"; what: string; tokens: string[] }
   /** `listed` comes from `list`. `current` has the result of `get` for each id that the application has chosen. */
   | { type: "stored"; listed: StoredJob[]; current: StoredJob[] }
-  /** A saga has called another service with this idempotency key. */
-  | { type: "asked"; call: string; key: string }
-  | { type: "sagas"; sagas: StoredSaga[] }
   | { type: "witnesses"; place: string; names: string[] };
 
 export type Event = Fact & { at: number; pid: number };

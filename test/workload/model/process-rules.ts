@@ -3,6 +3,7 @@
 import { sendsOf } from "./model.js";
 import { RECOVERY_MS } from "./queues.js";
 import type { Rules } from "./rule.js";
+import { sagasOf } from "./sagas.js";
 
 /** A session outlives its socket for a moment, so only an excess in this many consecutive samples counts. */
 const SAMPLES = 5;
@@ -22,6 +23,10 @@ export const PROCESS_RULES: Rules = {
     for (const { name, code = "", error } of model.all("returned")) {
       const sends = sendsOf(model.calls.get(name) ?? { requests: [] });
       if (WRONG_CODES.includes(code)) yield [`call ${name} has failed with the code ${code}: ${error}`, ...sends];
+    }
+    for (const saga of sagasOf(model)) {
+      const { code, error } = saga.runs.find(({ end }) => WRONG_CODES.includes(end?.code ?? ""))?.end ?? {};
+      if (code) yield [`saga ${saga.token} has failed with the code ${code}: ${error}`, saga];
     }
   },
 

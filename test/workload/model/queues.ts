@@ -23,8 +23,13 @@ export const PAUSED = "quick";
 export const FAILURES = "failures";
 /** A handler that works this long reports the name of its run as its progress. */
 export const REPORTING_MS = 200;
-/** The queue of the sagas, and the queue of their children and compensations. Only the rules for sagas and liveness apply to them. */
-export const SAGA_QUEUES = ["sagas", "saga-parts"] as const;
+/** The first process keeps this queue of sagas paused for about a third of the time. */
+export const PAUSED_SAGAS = "paused-sagas";
+/** The queues of sagas and their children. Only the rules for sagas and liveness apply to them and to the queue of compensations. */
+export const SAGA_QUEUES = ["sagas", PAUSED_SAGAS, "limited-sagas"] as const;
+export const UNDO_QUEUE = "compensations";
+/** No fault may dead-letter a compensation, because that would rightly leave its saga half undone. */
+const MANY_ATTEMPTS = 1000;
 
 const POLICIES: Record<string, Policy> = {
   plain: { concurrency: 4, maxAttempts: 3 },
@@ -32,6 +37,15 @@ const POLICIES: Record<string, Policy> = {
   limited: { concurrency: 3, maxAttempts: 3, globalConcurrency: 2 },
   rated: { concurrency: 4, maxAttempts: 3, rateLimit: { max: 3, perMs: 500 } },
   [DRAINED]: { concurrency: 2, maxAttempts: 3, globalConcurrency: 1 },
+  sagas: { concurrency: 4, maxAttempts: MANY_ATTEMPTS },
+  [PAUSED_SAGAS]: { concurrency: 4, maxAttempts: MANY_ATTEMPTS },
+  "limited-sagas": {
+    concurrency: 2,
+    maxAttempts: MANY_ATTEMPTS,
+    globalConcurrency: 2,
+    rateLimit: { max: 6, perMs: 500 },
+  },
+  [UNDO_QUEUE]: { concurrency: 3, maxAttempts: MANY_ATTEMPTS },
 };
 const PRIVATE_POLICY: Policy = { concurrency: 2, maxAttempts: 2 };
 

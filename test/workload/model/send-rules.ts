@@ -1,7 +1,6 @@
 /** Which jobs exist: each committed send has its job, unless an id deduplicates or replaces it, and no other job exists. */
 
-import { finalRunOf, groupBy, type Job, keyOf, NEVER, precedes, sendsOf } from "./model.js";
-import { LEASE_MS } from "./queues.js";
+import { groupBy, type Job, keyOf, NEVER, precedes, sendsOf } from "./model.js";
 import type { Finding, Rules } from "./rule.js";
 
 export const SEND_RULES: Rules = {
@@ -64,25 +63,8 @@ export const SEND_RULES: Rules = {
     }
   },
 
-  *"reused-id"(model) {
-    for (const job of model.jobs.filter(({ deduplicateMs }) => deduplicateMs === 0)) {
-      const { from, to } = job.call;
-      const others = model.families.get(keyOf(job))?.filter((other) => other !== job && other.stored) ?? [];
-      const holds = (other: Job): boolean => precedes(other, job) && (finalRunOf(other)?.endedAt ?? NEVER) > to;
-      // The end of a job commits some time after its `finishedAt`.
-      const mayHold = ({ call, stored }: Job): boolean => {
-        const endedAt = stored?.state === "done" ? (stored.finishedAt ?? 0) : NEVER;
-        return call.from <= to && (endedAt + LEASE_MS > from || model.isDisturbed({ from: endedAt, to }));
-      };
-      if (job.stored && others.some(holds)) yield [`job ${job.token} has the id of an unfinished job`, job];
-      if (!job.stored && job.outcome === "committed" && !others.some(mayHold))
-        yield [`job ${job.token} was dropped, although its id was free`, job];
-    }
-  },
-
   *deduplication({ families }) {
     for (const [key, family] of families) {
-      if (family[0]?.deduplicateMs === 0) continue;
       const added = family.filter(({ replace, runs, stored }) => !replace && (stored || runs.length > 0));
       const isRepeated = (job: Job): boolean =>
         family.some((other) => other.outcome === "committed" && precedes(other, job));
