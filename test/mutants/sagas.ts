@@ -7,7 +7,7 @@ type Finder = Pick<Mutant, "test" | "workload">;
 const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
 
 function workload(rule: string): Finder {
-  return { workload: { setup: "sqlite", faults: [], rules: [rule] } };
+  return { workload: { setup: "sqlite", faults: [], operations: ["saga", "reuse"], rules: [rule] } };
 }
 
 function planted(name: string, finder: Finder, file: string, find: string, put: string): Mutant {
@@ -37,10 +37,10 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "isFinal(reached.row)",
     'kind !== "step" && isFinal(reached.row)',
   ),
-  planted("only the newest compensation runs", workload("saga"), "transitions", "!sent.pivot", "false"),
+  planted("only the newest compensation runs", workload("compensation"), "transitions", "!sent.pivot", "false"),
   planted(
     "job.cancel compensates nothing",
-    workload("saga"),
+    workload("compensation"),
     "sagas",
     'await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);',
     'if (change.kind === "cancel") await sagas.cancel(job, change.keepMs);',
@@ -51,5 +51,68 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "attempt/journal",
     "this.#installation, this.run, name",
     "this.#installation, name",
+  ),
+  planted(
+    "the children of a dead-lettered parent go on",
+    workload("children-stop"),
+    "teardown",
+    "return stops !== undefined;",
+    'return stops === "all";',
+  ),
+  planted(
+    "a compensation does not wait for a child's handler",
+    workload("children-first"),
+    "teardown",
+    "isRunning(child) || isUndoing(child)",
+    "isUndoing(child)",
+  ),
+  planted(
+    "a parent undoes a child that has undone itself",
+    workload("compensation"),
+    "teardown",
+    "isUndone || !mayHaveStarted(child)",
+    "!mayHaveStarted(child)",
+  ),
+  planted(
+    "a retry leaves the cancelled children",
+    workload("repair"),
+    "failures",
+    "return !hasSucceeded(row);",
+    "return false;",
+  ),
+  planted(
+    "a child waits in the group of its ancestor",
+    workload("bookkeeping"),
+    "ancestors",
+    "if (!holder)",
+    "if (true)",
+  ),
+  planted(
+    "internal jobs use the rate limit",
+    workload("bookkeeping"),
+    "../tables/claims",
+    "!internalKindOf(id)",
+    "true",
+  ),
+  planted(
+    "the backoff of a step hides its error",
+    workload("step-retries"),
+    "../tables/endings",
+    "ending.stepError && errorsWith(held, ending.stepError)",
+    "undefined",
+  ),
+  planted(
+    "a removed job keeps its id",
+    workload("reused-id"),
+    "../tables/endings",
+    "freesId && ID_FREED",
+    "false",
+  ),
+  planted(
+    "an event reaches the next job with the id",
+    workload("event"),
+    "events",
+    "return job?.sentAt !== sentTo;",
+    "return false;",
   ),
 ];
