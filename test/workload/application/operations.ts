@@ -5,7 +5,7 @@ import type { Answer, Call, Request, Send } from "../model/history.js";
 import { sendsOf } from "../model/model.js";
 import { SHARED } from "../model/queues.js";
 import { type Application, type Data, dataOf, optionsOf, RolledBack, witnessStatement } from "./application.js";
-import { changeGroup, sweep } from "./bulk-operations.js";
+import { changeGroup, expire, sweep } from "./bulk-operations.js";
 import { type Database, SCHEMA } from "./libraries.js";
 import type { Requests } from "./requests.js";
 import { sendTree } from "./saga-operator.js";
@@ -39,6 +39,19 @@ export const OPERATIONS: Record<string, Operation> = {
     draw: (requests) =>
       together(requests, [...requests.random.some([requests.about("cancel")], 0.2), ...requests.sends(5)]),
     perform: sendInFunction,
+  },
+  "try-send": { weight: 6, draw: (requests) => separately(requests.rivals()), perform: trySend },
+  "own-try-send": {
+    weight: 3,
+    needs: "own-transaction",
+    draw: (requests) => requests.rivals().flatMap((send) => together(requests, [send])),
+    perform: async (call, application) => {
+      let isAdded: boolean | undefined;
+      await inOwnTransaction(call, application, async (_, handle) => {
+        isAdded = await trySend(call, application, undefined, handle);
+      });
+      return isAdded;
+    },
   },
   "send-many": {
     weight: 6,
@@ -77,7 +90,9 @@ export const OPERATIONS: Record<string, Operation> = {
   },
   cancel: {
     weight: 10,
-    draw: (requests) => separately([requests.about("cancel")]),
+    // Cancellations that arrive together share their commits.
+    draw: (requests) =>
+      separately(Array.from({ length: requests.random.pick([1, 1, 3]) }, () => requests.about("cancel"))),
     perform: (call, { store }) => store.queue(targetOf(call).queue).cancel(targetOf(call).id),
   },
   retry: {
@@ -87,6 +102,7 @@ export const OPERATIONS: Record<string, Operation> = {
   },
   bulk: { weight: 4, draw: (requests) => separately([requests.aboutGroup()]), perform: changeGroup },
   sweep: { weight: 1, draw: () => [{ requests: [] }], perform: sweep },
+  expire: { weight: 1, draw: () => [{ requests: [] }], perform: expire },
   get: {
     weight: 6,
     draw: (requests) => separately([requests.about("get")]),
@@ -132,6 +148,12 @@ function targetOf({ requests: [request] }: Call): { queue: string; id: string } 
 
 async function sendAlone(call: Call, { store }: Application): Promise<undefined> {
   for (const send of sendsOf(call)) await store.send(send.queue, dataOf(send), optionsOf(send));
+}
+
+async function trySend(call: Call, { store }: Application, _?: Workers, transaction?: object): Promise<boolean> {
+  const [send] = sendsOf(call) as [Send];
+  const options = { ...optionsOf(send), id: send.id ?? "", transaction };
+  return (await store.queue<Data>(send.queue).trySend(dataOf(send), options)) !== undefined;
 }
 
 async function sendInFunction(call: Call, application: Application): Promise<undefined> {

@@ -56,6 +56,12 @@ export class Requests {
     }));
   }
 
+  /** Two sends with one id. That id is new, or another process may be sending it too. */
+  rivals(): Send[] {
+    const first = this.#send(this.random.pick(this.#queues), this.random.pick(["named", "repeated"] as const));
+    return [first, { ...this.quickSend(), queue: first.queue, id: first.id ?? "" }];
+  }
+
   /** A request about a recent job, and about a job with one of these behaviors if there is one. */
   about(kind: "cancel" | "retry" | "get", behaviors: readonly Behavior[] = BEHAVIORS): Request {
     const { queue, id } = this.#recent(

@@ -131,6 +131,20 @@ rejects("atomicity", "a commit in only one database", (s, isBad) =>
     .add(witnesses("main", "a"))
     .add(witnesses("other", isBad ? "" : "a")),
 );
+for (const [what, winner] of [
+  ["a duplicate that was reported as added", "a"],
+  ["an added job that was reported as a duplicate", "b"],
+] as const) {
+  rejects("try-send", what, (s, isBad) =>
+    s
+      .send("a", ID, winner === "a" ? "committed" : "unknown")
+      .call({ operation: "try-send", requests: [s.draft("b", ID)] }, "committed", (winner === "b") !== isBad)
+      .store(winner),
+  );
+}
+rejects("dead-letter", "an id that stays taken", (s, isBad) =>
+  s.call({ operation: "expire" }, "committed", JSON.stringify({ isEarly: false, hasFollowed: true, isFree: !isBad })),
+);
 rejects("lost", "an acknowledged send without a job", (s, isBad) => s.send("a", {}, isBad ? "committed" : "unknown"));
 rejects("lost", "a row without its job", (s, isBad) =>
   s.send("a", {}, "unknown", true).add(witnesses("main", isBad ? "a" : "")),

@@ -63,6 +63,18 @@ export const SEND_RULES: Rules = {
     }
   },
 
+  *"try-send"(model) {
+    for (const job of model.jobs) {
+      const { operation, reported, answer, to } = job.call;
+      if (!operation.endsWith("try-send") || reported !== "committed") continue;
+      const exists = job.stored !== undefined || job.runs.length > 0;
+      const family = model.families.get(keyOf(job)) ?? [];
+      const hasRival = family.some((other) => other !== job && other.outcome !== "aborted" && other.call.from <= to);
+      if (answer === true ? !exists && model.isAlone(job) : exists || !hasRival)
+        yield [`trySend has answered ${answer} for job ${job.token}, which is wrong`, ...family];
+    }
+  },
+
   *deduplication({ families }) {
     for (const [key, family] of families) {
       const added = family.filter(({ replace, runs, stored }) => !replace && (stored || runs.length > 0));
