@@ -126,7 +126,7 @@ export class Supervisor {
       throw new AyesError(
         "unavailable",
         `${node} cannot be crashed, because it is not up (its state is ${child.state})`,
-        { node },
+        { node, next: `start it first with \`restart ${node}\`` },
       );
     const { at } = plan;
     if (at === VOTE_NO) return host.control.call((control) => control.validate({ rule: "no-next" }));

@@ -69,7 +69,8 @@ export class Inspection {
 
   #up(node: NodeId): Host {
     const host = this.#supervisor.host(node);
-    if (!host) throw new AyesError("unavailable", `${node} is down`, { node });
+    if (!host)
+      throw new AyesError("unavailable", `${node} is down`, { node, next: `start it with \`restart ${node}\`` });
     return host;
   }
 }

@@ -138,10 +138,10 @@ t.test("only the node that died is restarted, and comes back as a new incarnatio
 t.test("calls on a node that is down are refused with its name", async (t) => {
   const { cluster } = await clusterOf(t);
   await cluster.crash("c1", { restart: false });
-  await t.rejects(cluster.log("c1"), { code: "unavailable", message: /c1/ });
+  await t.rejects(cluster.log("c1"), { code: "unavailable", message: /c1 is down.*`restart c1`/ });
   await t.rejects(cluster.crash("c1"), {
     code: "unavailable",
-    message: /c1 cannot be crashed, because it is not up \(its state is held\)/,
+    message: /c1 cannot be crashed, because it is not up \(its state is held\).*`restart c1`/,
   });
   await t.rejects(cluster.crash("n9"), { code: "no-such-node", message: /The nodes are c1, n1, n2, n3/ });
   await t.rejects(cluster.restart("n9"), { code: "no-such-node" });
