@@ -24,14 +24,17 @@ const tarball = join(folder, packed?.filename ?? "");
 const paths = packed?.files.map(({ path }) => path) ?? [];
 
 t.test("only what runs, its types, and what tells of it", async (t) => {
+  // The page about the design links to the source of the protocols and of the main interfaces.
+  const linked = linksIn("docs/concepts/design.md").map((target) => join("docs/concepts", target));
+  const others = paths.filter((path) => !linked.includes(path));
   const known =
     /^(package\.json|LICENSE|.*\.md|\.grafana\/(alerts\.yml|dashboard\.json)|docs\/pictures\/.*|cli\/commands\/grade\/.*|test\/examples\/.*\.ts|dist\/(bundled\/.*|cli\/dashboard-page\/.*|(actors|storage|runtime)\/.*\.d\.ts))$/;
   t.same(
-    paths.filter((path) => !known.test(path)),
+    others.filter((path) => !known.test(path)),
     [],
   );
   t.same(
-    paths.filter((path) => /\.(map|tsx?|tsbuildinfo|test\.js)$/.test(path) && !/\.d\.ts$|^test\/examples/.test(path)),
+    others.filter((path) => /\.(map|tsx?|tsbuildinfo|test\.js)$/.test(path) && !/\.d\.ts$|^test\/examples/.test(path)),
     [],
   );
   t.notOk(paths.includes("dist/runtime/engines/engine.d.ts"), "internal modules have no declarations");
