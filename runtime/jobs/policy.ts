@@ -4,6 +4,7 @@ import type { JobAttempt, RateLimit } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { handled } from "../async/handled-promises.js";
+import { warn } from "../diagnostics/warnings.js";
 import { redactUrls } from "../support/redaction.js";
 import { unicodeEscape } from "../support/text.js";
 import { messageOf, propertyOf, truncate } from "../support/thrown-values.js";
@@ -104,10 +105,18 @@ export function checkBackoff(backoff: unknown, name: string): RetryPolicy["backo
     try {
       const ms: unknown = backoff(attempt, cause?.thrown, cause?.job);
       // The rejection of an async function would otherwise end the process.
-      if (ms instanceof Promise) handled(ms);
+      if (ms instanceof Promise) {
+        handled(ms);
+        throw new Error("it returned a promise instead of a number");
+      }
       return checkInteger(Math.round(ms as number), name, 0, LIMITS.ttlMs);
-    } catch {
+    } catch (error) {
       // A function that throws, or returns no valid delay, must not keep a job from its next attempt.
+      const subject = cause ? `job ${cause.job.id}` : "a job";
+      warn(
+        "AYES_JOB",
+        `the function ${name} gave no delay for ${subject}, so the default backoff applies: ${messageOf(error)}`,
+      );
       return defaultBackoffMs(attempt);
     }
   };

@@ -48,6 +48,7 @@ const unawaitedPromises: Tried = async (t, [shop]) => {
   await until("the job is retried", () => attempts === 2);
   await worker.close();
   t.match(await takeWarning("of queue unawaited"), /job.transaction\(\) did not commit/);
+  t.match(await takeWarning("the function backoffMs"), /default backoff applies: .*returned a promise/);
 };
 
 const unchangedJobData: Tried = async (t, [shop]) => {
