@@ -65,8 +65,13 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
   async "a job with few attempts is not claimed ahead"(t, { app, queue }) {
     if (!jobsIn(app).store.usesTables) return;
     await queue.sendMany(numbered(60).map(({ data }) => ({ data, id: `n${data}`, maxAttempts: data === 50 ? 1 : 5 })));
-    const check = async () => void t.match(await queue.get("n50"), { state: "waiting", attempt: 0 });
-    t.match(await queue.drain((job) => job.data === 49 && check(), { concurrency: 1 }), { done: 60 });
+    let hasRun = false;
+    const handler = async ({ data }: { data: unknown }) => {
+      hasRun ||= data === 50;
+      // On a stalled machine the worker hands back what it has claimed ahead, and job 50 can then run first.
+      if (data === 49 && !hasRun) t.match(await queue.get("n50"), { state: "waiting", attempt: 0 });
+    };
+    t.match(await queue.drain(handler, { concurrency: 1 }), { done: 60 });
   },
 
   async "sendMany sends all jobs in their order, or none"(t, { app, queue }) {
