@@ -32,6 +32,19 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
   );
 });
 
+everywhere(t, "a burst of sends with ids shares commits, and adds each id once", async (t, [, shop]) => {
+  const queue = shop.queue<number>("receipts");
+  await queue.send(-1, { id: "order-7" });
+  const numbers = Array.from({ length: 200 }, (_, number) => number);
+  const sent = await Promise.all(numbers.map((number) => queue.trySend(number, { id: `order-${number}` })));
+  t.same(
+    sent.map((result) => result.outcome === "committed" && result.value),
+    numbers.map((number) => (number === 7 ? undefined : `order-${number}`)),
+  );
+  t.ok(new Set(sent.map(({ txn }) => txn)).size <= 50, "at least four sends share a commit");
+  t.match(await queue.counts(), { waiting: 200 });
+});
+
 t.test("a send is not refused because another transaction has lost the same key", async (t) => {
   // The reads of a replica in another process pass the router, which remembers the lost keys.
   await using app = await open({ temporary: true, replicas: 1, hosts: "processes" });

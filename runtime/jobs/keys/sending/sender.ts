@@ -19,13 +19,18 @@ import { repeatedSends } from "./repeated-ids.js";
 import { SenderQueue } from "./sender-queue.js";
 
 type Writer = KeyTransaction & Pick<JobTransaction, "abort" | "afterAttempt">;
-type Batch = { jobs: NewJob[]; results: Promise<Promise<FunctionResult<void>>[]> };
+type Results = Promise<FunctionResult<void>>[];
+type Batch = { jobs: NewJob[]; results: Promise<Results> };
+
+/** How many sends with different ids share a commit. */
+const BURST = { min: 32, max: 100 };
 
 export class Sender {
   readonly #keys: KeyAccess;
   readonly #queue = new SenderQueue();
   /** The batches that still accept jobs, by queue and by group or id. */
   readonly #open = new Map<string, Batch>();
+  #burst: { jobs: NewJob[]; shared: Promise<Results | undefined> } | undefined;
 
   constructor(keys: KeyAccess) {
     this.#keys = keys;
@@ -92,7 +97,9 @@ export class Sender {
       // The batches of a group or an id commit in the order of the calls, even if one of them is retried.
       const results = Promise.all([setImmediate(), isOrdered && batch?.results]).then(() => {
         if (this.#open.get(name)?.jobs === jobs) this.#open.delete(name);
-        return this.#commitAll(jobs);
+        const [only, other] = jobs;
+        const mayShare = only?.isNamed && !other && only.group === undefined && !only.replace && isSmall(only.data);
+        return mayShare ? this.#commitInBurst(only) : this.#commitAll(jobs);
       });
       batch = { jobs, results };
       this.#open.set(name, batch);
@@ -101,8 +108,29 @@ export class Sender {
     return { ...(await ((await batch.results)[index] as Promise<FunctionResult<void>>)) };
   }
 
+  /** A send with an id normally has its own commit, so that a locked id delays no other. A burst of such commits would miss its deadline. */
+  async #commitInBurst(job: NewJob): Promise<Results> {
+    if (!this.#burst || this.#burst.jobs.length === BURST.max) {
+      const jobs: NewJob[] = [];
+      const shared = setImmediate().then(() => {
+        if (this.#burst?.jobs === jobs) this.#burst = undefined;
+        return jobs.length < BURST.min ? undefined : this.#commitAll(jobs);
+      });
+      this.#burst = { jobs, shared };
+    }
+    const { jobs, shared } = this.#burst;
+    const index = jobs.push(job) - 1;
+    const result = (await shared)?.[index];
+    // The reason for an abort may be another job of the burst.
+    const isAborted = await result?.then(
+      ({ outcome }) => outcome === "aborted",
+      (error: unknown) => error instanceof AyesError && error.definite,
+    );
+    return result && !isAborted ? [result] : this.#commitAll([job]);
+  }
+
   /** Resolves with a settled result for each job. A batch that exceeds the limits of the engine is split, and keeps its order. */
-  async #commitAll(jobs: readonly NewJob[]): Promise<Promise<FunctionResult<void>>[]> {
+  async #commitAll(jobs: readonly NewJob[]): Promise<Results> {
     const result = this.#commit(jobs);
     const isRefused = await result.then(() => false, isTooLarge);
     if (!isRefused || jobs.length === 1) return jobs.map(() => result);
