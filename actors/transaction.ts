@@ -156,6 +156,7 @@ export type TransactionStatus =
 
 /** The coordinator of an id: always the same one, so that no two of them run one id. */
 export function homeOf(txn: TxnId, coordinators: readonly NodeId[]): NodeId {
+  if (coordinators.length <= 1) return coordinators[0] ?? "";
   let hash = 0;
   for (let index = 0; index < txn.length; index += 1) hash = (Math.imul(hash, 31) + txn.charCodeAt(index)) >>> 0;
   return coordinators[hash % coordinators.length] ?? "";

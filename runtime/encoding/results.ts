@@ -64,12 +64,16 @@ export async function refuse(error: unknown): Promise<never> {
 }
 
 /** The position of a transaction that committed and wrote anything. */
-export function positionOf({ standing }: OutcomeReport): Position {
+export function positionOf({ standing }: Pick<OutcomeReport, "standing">): Position {
   return standing.state === "committed" ? (standing.position ?? 0) : 0;
 }
 
 /** Undefined while it is undecided. */
-export function resultOf(txn: TxnId, report: OutcomeReport, cluster: string): Result | undefined {
+export function resultOf(
+  txn: TxnId,
+  report: Pick<OutcomeReport, "standing" | "refused">,
+  cluster: string,
+): Result | undefined {
   const { standing, refused } = report;
   const position = positionOf(report);
   if (refused?.code === "id-reused") return { outcome: "aborted", txn, why: shownWhy(refused) };

@@ -78,6 +78,7 @@ export class HotKeys {
 
   /** Whether a transaction is on anything that is contested. */
   isContested({ operations, checks }: Asked): boolean {
+    if (this.#keys.isEmpty && this.#ranges.size === 0) return false;
     const now = this.#now();
     for (const [bounds, { until }] of this.#ranges) if (now >= until) this.#ranges.delete(bounds);
     const ranges = [...this.#ranges.values()];

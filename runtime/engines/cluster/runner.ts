@@ -98,6 +98,7 @@ export class Runner {
   /** Makes an id whose coordinator is up and answers, if there is one: the id decides which coordinator leads. */
   freshId(protocol: ProtocolName = this.#options.shape.protocol): TxnId {
     const { coordinators, responders, members } = this.#options.router;
+    if (members.coordinators.length === 1) return newId();
     const answering = responders.preferred(members.coordinators);
     let id = newId();
     for (let tries = 0; tries < 16 && !answering.includes(coordinators.of(id, protocol) ?? ""); tries += 1)

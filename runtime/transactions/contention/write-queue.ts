@@ -1,14 +1,16 @@
 /** Keeps one queue of unfinished writes for each key. */
 
-import { deferred } from "../../async/deferred.js";
+import { PassingMap } from "../../../actors/collections/passing-map.js";
+import { type Deferred, deferred } from "../../async/deferred.js";
 
 /** Writes that take their turn together. `ahead` resolves when the writes in front of them have left. */
 type Group = {
+  key: string;
   isShared: boolean;
   size: number;
   ahead: Promise<unknown> | undefined;
-  left: Promise<unknown>;
-  end(): void;
+  /** Exists only once a later write waits for this group, because most writes have their key to themselves. */
+  ended: Deferred<void> | undefined;
 };
 
 export type Place = {
@@ -21,17 +23,17 @@ export type Place = {
 };
 
 export class WriteQueue {
-  readonly #last = new Map<string, Group>();
+  readonly #last = new PassingMap<string, Group>();
   #count = 0;
 
   /** Writes that share a key wait only for the writes that need that key alone. No key may be given twice. */
   enter(alone: readonly string[], shared: readonly string[]): Place {
     const groups = [...alone.map((key) => this.#join(key, false)), ...shared.map((key) => this.#join(key, true))];
-    const awaited = groups.flatMap(({ ahead }) => ahead ?? []);
+    const awaited = groups.map(({ ahead }) => ahead).filter((ahead) => ahead !== undefined);
     const leave = (): void => {
       for (const group of groups.splice(0)) {
         group.size -= 1;
-        if (group.size === 0) group.end();
+        if (group.size === 0) this.#end(group);
       }
     };
     this.#count += 1;
@@ -44,11 +46,23 @@ export class WriteQueue {
       last.size += 1;
       return last;
     }
-    const { promise: ended, resolve: end } = deferred();
-    const ahead = last?.left;
-    const group: Group = { isShared, size: 1, ahead, left: ahead ? ahead.then(() => ended) : ended, end };
+    const group: Group = { key, isShared, size: 1, ahead: last && whenLeft(last), ended: undefined };
     this.#last.set(key, group);
-    void group.left.then(() => this.#last.get(key) === group && this.#last.delete(key));
     return group;
   }
+
+  #end(group: Group): void {
+    group.ended?.resolve();
+    const forget = (): unknown => this.#last.get(group.key) === group && this.#last.delete(group.key);
+    if (group.ahead) void group.ahead.then(forget);
+    else forget();
+  }
+}
+
+/** Resolves when this group and all groups in front of it have left. */
+function whenLeft(group: Group): Promise<unknown> | undefined {
+  if (group.size === 0) return group.ahead;
+  group.ended ??= deferred();
+  const { promise: ended } = group.ended;
+  return group.ahead ? group.ahead.then(() => ended) : ended;
 }

@@ -1,6 +1,6 @@
 /** A transaction on its way to the nodes, and the result that the caller gets. */
 
-import type { Begin, OutcomeReport } from "../../../../actors/message.js";
+import type { Begin } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Result } from "../../../api/operations.js";
 import { notBegun, positionOf, resultOf } from "../../../encoding/results.js";
@@ -40,11 +40,13 @@ export function refusalAt({ router }: Client, { txn }: Write, node: NodeId): Pro
 /** The result for the caller. Without an `end`, `node` has not answered in time. */
 export function resultFor({ router, hotKeys }: Client, write: Write, node: NodeId, end: End): Result {
   const { txn } = write;
-  const timeout = { outcome: "unknown", txn, why: { code: "timeout", node } } as const;
-  if (!end) return timeout;
+  if (!end) return timedOut(txn, node);
   const { standing } = end;
   if (standing.state === "aborted" && standing.why.code === "conflict") hotKeys.note(write, standing.why.key);
-  const report: OutcomeReport = { kind: "outcome", request: 0, txn, ...end };
-  router.acknowledged = Math.max(router.acknowledged, positionOf(report));
-  return resultOf(txn, report, router.members.cluster) ?? timeout;
+  router.acknowledged = Math.max(router.acknowledged, positionOf(end));
+  return resultOf(txn, end, router.members.cluster) ?? timedOut(txn, node);
+}
+
+function timedOut(txn: Write["txn"], node: NodeId): Result {
+  return { outcome: "unknown", txn, why: { code: "timeout", node } };
 }
