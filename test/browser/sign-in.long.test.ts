@@ -3,12 +3,13 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Shell } from "../cli/shell.js";
+import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 
 const browser = await browserFor(t);
 if (browser) {
-  const folder = t.testdir({});
+  const folder = temporaryFolder(t);
   const shell = new Shell(t, folder);
   const data = join(folder, "served");
   const add = async (name: string, ...words: string[]) => {

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { until } from "../../cli/terminal/polling.js";
 import type { NodeState, Status } from "../../runtime/api/cluster/status.js";
 import { Shell } from "../cli/shell.js";
+import { temporaryFolder } from "../storage/folder.js";
 import type { Test } from "../tap.js";
 
 const JSON_TYPE = { "content-type": "application/json" };
@@ -20,7 +21,7 @@ export class Stage {
   }
 
   static async begin(t: Test, flags = ["--hosts", "processes"]): Promise<Stage> {
-    const shell = new Shell(t, t.testdir({}));
+    const shell = new Shell(t, temporaryFolder(t));
     const [url, server] = await shell.serve(...flags, "--chaos");
     const stage = new Stage(`${url}/`, shell);
     stage.#server = server;

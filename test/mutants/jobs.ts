@@ -53,7 +53,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "job.transaction commits without its lease in keys",
     ["exactly-once"],
     {
-      file: `${KEYS}/sending.js`,
+      file: `${KEYS}/sending/sender.js`,
       find: "(await transitions.finish(change)) || abortForLostLease(t)",
       put: "transitions.finish(change)",
     },

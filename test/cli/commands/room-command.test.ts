@@ -3,10 +3,11 @@
 import { once } from "node:events";
 import { until } from "../../../cli/terminal/polling.js";
 import { Guest } from "../../runtime/server/room/room-guest.js";
+import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
-const shell = new Shell(t, t.testdir({}));
+const shell = new Shell(t, temporaryFolder(t));
 
 /** Starts the command, and resolves with its first line. */
 async function begin(...words: string[]) {

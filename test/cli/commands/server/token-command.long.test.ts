@@ -2,11 +2,12 @@
 
 import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { CLOSED_URL } from "../../ayes.js";
 import { Shell } from "../../shell.js";
 
-const folder = t.testdir({});
+const folder = temporaryFolder(t);
 const shell = new Shell(t, folder);
 const data = join(folder, "served");
 const token = (...words: string[]) => shell.run(["token", ...words, "--data", data]);
