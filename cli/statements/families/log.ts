@@ -118,7 +118,7 @@ function unfinishedIn(records: readonly LogRecord[]): Set<LogRecord> {
 function dutyOf(record: LogRecord): string {
   switch (record.kind) {
     case "decided":
-      return `send COMMIT to ${listed(record.participants)}`;
+      return `send COMMIT to ${listed(record.participants.toSorted())}`;
     case "claimed":
       return "propose the commit to the external decision log again";
     case "forced":
