@@ -101,13 +101,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "ending.stepError && errorsWith(held, ending.stepError)",
     "undefined",
   ),
-  planted(
-    "a removed job keeps its id",
-    workload("reused-id"),
-    "../tables/endings",
-    "freesId && ID_FREED",
-    "false",
-  ),
+  planted("a removed job keeps its id", workload("reused-id"), "../tables/endings", "freesId && ID_FREED", "false"),
   planted(
     "an event reaches the next job with the id",
     workload("event"),

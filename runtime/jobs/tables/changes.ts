@@ -44,8 +44,7 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
   yield* requiringColumns(home, [...jobs, ...adopted]);
   const statements = yield* adoptStatements(sql, adopted);
-  if (sql.briefLockWaits && changes.some((change) => change.kind === "send" && change.waitsBriefly))
-    statements.unshift(sql.briefLockWaits);
+  statements.unshift(...lockWaitsOf(home, changes));
   const addressed = yield* addressingEvents(sql, jobs);
   if (!setting.hasKeys && jobs.length === changes.length && jobs.some(({ isNamed, replace }) => isNamed && !replace)) {
     const fresh = jobs.filter((job) => !duplicates.has(job)).map(addressed);
@@ -62,6 +61,11 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
     else statements.push(yield* byId(sql, change));
   }
   return { guards, statements: [...statements, ...insertStatements(home, sent)] };
+}
+
+function lockWaitsOf({ sql }: JobHome, changes: readonly JobChange[]): Fragment[] {
+  const waitsBriefly = changes.some((change) => change.kind === "send" && change.waitsBriefly);
+  return sql.briefLockWaits && waitsBriefly ? [sql.briefLockWaits] : [];
 }
 
 /** For a commit that only sends jobs, some of which may be duplicates. The statements in `first` precede the inserts. */
