@@ -10,17 +10,20 @@ export const LONG_WAIT_MS = 1000;
 /** The nodes time a transaction by their own clocks. */
 const SLACK_MS = 250;
 
-/** Resolves with the cause once it is known, or with undefined when `ended` is aborted. */
-export async function causeOfWrite(cluster: () => Promise<Cluster>, ended: AbortSignal): Promise<string | undefined> {
+/** Yields each cause once, until `ended` is aborted. The cause can change, for example when a slow node begins to ask a person. */
+export async function* causesOfWrite(cluster: () => Promise<Cluster>, ended: AbortSignal): AsyncGenerator<string> {
   const startedAt = performance.now();
+  const reported = new Set<string>();
   for (;;) {
     await sleepUnlessAborted(LONG_WAIT_MS, ended);
-    if (ended.aborted) return undefined;
+    if (ended.aborted) return;
     // The statement itself reports a cluster that is unreachable, and a database has no nodes to ask.
     const cause = await cluster()
       .then((found) => causeIn(found, startedAt))
       .catch(() => undefined);
-    if (cause !== undefined && !ended.aborted) return cause;
+    if (cause === undefined || ended.aborted || reported.has(cause)) continue;
+    reported.add(cause);
+    yield cause;
   }
 }
 

@@ -163,6 +163,7 @@ export class TypeAhead extends Transform {
   readonly #busy: () => boolean;
   #held = "";
   #closed = false;
+  #settling: NodeJS.Timeout | undefined;
 
   /** `busy` tells whether a statement runs; `interrupt` is called for a Ctrl-C meanwhile. */
   constructor(terminal: ReadStream, busy: () => boolean, interrupt: () => void) {
@@ -184,6 +185,7 @@ export class TypeAhead extends Transform {
 
   /** Lets the next line through, after a statement. */
   open(): void {
+    clearTimeout(this.#settling);
     this.#closed = false;
     this.#release();
   }
@@ -208,7 +210,15 @@ export class TypeAhead extends Transform {
     const passed = this.#held.slice(0, cut);
     this.#held = this.#held.slice(cut);
     this.#closed = end >= 0;
-    if (this.#closed) setTimeout(() => this.#busy() || this.open(), SETTLE_MS);
+    if (this.#closed) this.#openUnlessBusy();
     this.push(Buffer.from(passed, "latin1"));
+  }
+
+  /** The line editor reads nothing while it loads its history, so a line can wait here before it becomes a statement. */
+  #openUnlessBusy(): void {
+    this.#settling = setTimeout(() => {
+      if (this.readableLength > 0) this.#openUnlessBusy();
+      else if (!this.#busy()) this.open();
+    }, SETTLE_MS).unref();
   }
 }

@@ -10,7 +10,7 @@ import { Problem } from "../terminal/problem.js";
 import { harmless } from "../terminal/view.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
-import { causeOfWrite, LONG_WAIT_MS } from "./long-waits.js";
+import { causesOfWrite, LONG_WAIT_MS } from "./long-waits.js";
 import type { OpenTransaction } from "./open-transaction.js";
 import { parse } from "./parsing/parse.js";
 import type { Printer } from "./printer.js";
@@ -177,9 +177,9 @@ export class Runner {
       await sleepUnlessAborted(LONG_WAIT_MS, ended);
       if (!ended.aborted) this.#printer.say(WAITS);
     } else if (WRITES.includes(kind) && this.#isInteractive) {
-      const cause = await causeOfWrite(() => this.session.cluster(), ended);
       const advice = this.#atPrompt ? ". Ctrl-C ends the wait" : "";
-      if (cause !== undefined) this.#printer.say(harmless(`(still waiting: ${cause}${advice})`));
+      for await (const cause of causesOfWrite(() => this.session.cluster(), ended))
+        this.#printer.say(harmless(`(still waiting: ${cause}${advice})`));
     }
   }
 

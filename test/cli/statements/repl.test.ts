@@ -11,7 +11,7 @@ import { complete, type Names } from "../../../cli/statements/complete.js";
 import { TypeAhead } from "../../../cli/statements/repl.js";
 import { PATIENCE_MS, until } from "../../../cli/terminal/polling.js";
 import type { Key } from "../../../runtime/api/operations.js";
-import { t } from "../../tap.js";
+import { type Test, t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 const KEYS: Key[] = [["accounts", 5], ["accounts", 6, true], ["b"], "a", "user/1", "user/2", "with space", "#odd"];
@@ -123,6 +123,27 @@ t.test("lines typed ahead wait for the statement that runs; Ctrl-C does not", as
   await passes("get é\rget b\r\r\nx");
 });
 
+t.test("Ctrl-C reaches a statement whose line had to wait for the line editor", async (t) => {
+  const terminal = new PassThrough();
+  const lines: string[] = [];
+  let interrupts = 0;
+  const typeAhead = new TypeAhead(
+    terminal as unknown as ReadStream,
+    () => lines.length > 0,
+    () => {
+      interrupts += 1;
+    },
+  );
+  terminal.write("get a\rget b\r");
+  await until("the first line waits", () => typeAhead.readableLength > 0);
+  await sleep(50);
+  typeAhead.on("data", (chunk) => lines.push(String(chunk)));
+  await until("the first line is read", () => lines.length > 0);
+  terminal.write("\u0003");
+  await until("Ctrl-C has arrived somewhere", () => interrupts > 0 || lines.length > 1);
+  t.same({ lines, interrupts }, { lines: ["get a\r"], interrupts: 1 });
+});
+
 const PTY = "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)";
 const noPty = spawnSync("python3", ["-c", "import pty"]).status === 0 ? false : "needs python3 for a terminal";
 
@@ -131,12 +152,14 @@ class Terminal {
   #seen = "";
   #changed: () => void = () => undefined;
 
-  constructor(folder: string, words: readonly string[]) {
+  constructor(t: Test, folder: string, words: readonly string[]) {
     const { NODE_OPTIONS: _options, NO_COLOR: _plain, ...env } = process.env;
     this.#child = spawn("python3", ["-c", PTY, process.execPath, MAIN, ...words], {
       cwd: folder,
       env: { ...env, TERM: "xterm", NO_COLOR: "1", AYES_HISTORY: join(folder, "history") },
     });
+    // Otherwise a failed test would keep its file running until the time limit.
+    t.teardown(() => this.#child.kill("SIGKILL"));
     this.#child.stdout?.on("data", (chunk) => {
       this.#seen += chunk;
       this.#changed();
@@ -172,7 +195,7 @@ class Terminal {
 t.test("a person at a terminal", { skip: noPty }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const first = new Terminal(folder, []);
+  const first = new Terminal(t, folder, []);
   await first.see(/3 replicas in threads; data in .*; dashboard at http:\/\/127\.0\.0\.1:\d+/);
   await first.see(/ayes> /);
   first.type("put user/7 {\r");
@@ -216,7 +239,7 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   t.equal(statSync(history).mode & 0o777, 0o600);
   t.match(readFileSync(history, "utf8"), /get user\/7/);
 
-  const second = new Terminal(folder, []);
+  const second = new Terminal(t, folder, []);
   await second.see(/ayes> /);
   second.type("\u0012");
   await second.see(/bck-i-search/);
@@ -239,7 +262,7 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
 t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { skip: noPty }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const person = new Terminal(folder, ["--replicas", "2"]);
+  const person = new Terminal(t, folder, ["--replicas", "2"]);
   await person.see(/ayes> /);
   person.type("validator n2 person; tx --id lunch --deadline 600000 put lunch pizza; put after 1\r");
   await person.see(/still waiting: a person must vote for n2, at another prompt: vote n2 lunch commit\. Ctrl-C/);
@@ -261,9 +284,9 @@ t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { sk
 t.test("two people, one of whom changes what the other one has read", { skip: noPty }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const ann = new Terminal(folder, []);
+  const ann = new Terminal(t, folder, []);
   const url = /http:\S+:\d+/.exec(await ann.see(/http:\/\/127\.0\.0\.1:\d+/))?.[0] ?? "";
-  const bob = new Terminal(folder, ["repl", url]);
+  const bob = new Terminal(t, folder, ["repl", url]);
   await bob.see(/connected to .*ayes> /s);
   bob.type("put a 1; put user/1 x\r");
   await bob.see(/committed.*committed.*ayes> /s);
