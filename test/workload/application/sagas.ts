@@ -89,7 +89,9 @@ class SagaRun {
     } catch (thrown) {
       const { message: error, code } = Object(thrown);
       history.record({ ...settled, error, code });
-      if (!action.fallback || this.#job.signal.aborted || !isFinal(action, error, code)) throw thrown;
+      // A refusal can arrive after the signal. It must not end the handler, because the model reports the code "invalid".
+      const isInterrupted = this.#job.signal.aborted && !action.isBlocked;
+      if (!action.fallback || isInterrupted || !isFinal(action, error, code)) throw thrown;
       await this.#settle(action.fallback);
     }
   }

@@ -195,12 +195,15 @@ export const BOOKKEEPING_CASES: Cases = {
     await s.queue.cancel("a");
     const hasRead = deferred();
     const ended = hasRead.promise.then(() => sagas.finish(jobs.map((job) => handedBack(job, HOUR_MS))));
-    await s.other.transaction(async (t) => {
-      await t.read([dataKey(s.name, "a"), sentKey(s.name, "a")]);
-      hasRead.resolve();
-      await ended;
-      t.send(s.name, "second", REUSED);
-    });
+    await s.other.transaction(
+      async (t) => {
+        await t.read([dataKey(s.name, "a"), sentKey(s.name, "a")]);
+        hasRead.resolve();
+        await ended;
+        t.send(s.name, "second", REUSED);
+      },
+      { deadlineMs: 60_000 },
+    );
     t.match(await s.get(), { state: "waiting", data: "second" });
   },
 

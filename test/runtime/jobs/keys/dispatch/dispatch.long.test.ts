@@ -11,6 +11,7 @@ import type { Call } from "../../../../../runtime/engines/remote/wire-format.js"
 import type { ClaimRequest, QueueListener } from "../../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../../runtime/jobs/jobs.js";
 import type { SentClaim } from "../../../../../runtime/jobs/keys/dispatch/calls.js";
+import type { KeyJobStore } from "../../../../../runtime/jobs/keys/key-job-store.js";
 import { takeTickets } from "../../../../../runtime/jobs/tickets.js";
 import { encodeFrame, FrameReader } from "../../../../../runtime/network/frames.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
@@ -183,12 +184,20 @@ t.test("the server hands back the job of a client that has left during its claim
   const sent = await cluster.send("left", 0, { id: "job" });
   t.match(sent, { outcome: "committed" });
   const { call, close } = await bareClient(t, serving.url);
-  await cluster.step({});
+  // Stepping would also hold the last messages of the send, and the claim would then time out before its commit.
+  const { dispatcher } = jobsIn(cluster).store as KeyJobStore;
+  const dispatch = dispatcher.claim.bind(dispatcher);
+  dispatcher.claim = async (order, claimant) => {
+    if (order.queue !== "left") return dispatch(order, claimant);
+    const claimed = await dispatch(order, claimant);
+    close();
+    await until("the server has noticed", () => claimant.hasLeft?.() === true);
+    return claimed;
+  };
+  t.teardown(() => {
+    dispatcher.claim = dispatch;
+  });
   const claim = call("claimJobs", orderFor("left")).catch(() => "lost");
-  await until("the commit of the claim is held", async () => (await cluster.held()).held.length > 0);
-  close();
-  await until("the server has noticed", async () => /^ayes_links 0$/m.test(await metricsText()));
-  await cluster.step("off");
   t.equal(await claim, "lost");
   const queue = cluster.queue("left");
   await until("the job has been claimed and handed back", async () => {
@@ -197,10 +206,6 @@ t.test("the server hands back the job of a client that has left during its claim
   });
   t.match(await queue.get("job"), { attempt: 0, errors: [] });
 });
-
-async function metricsText(): Promise<string> {
-  return (await fetch(`${serving.url}/metrics`)).text();
-}
 
 t.test("a worker hands back the job of a claim whose response was lost", async (t) => {
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
