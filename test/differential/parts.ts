@@ -32,7 +32,8 @@ export async function openParts(pool?: Pool): Promise<Parts> {
   const dir = mkdtempSync(join(tmpdir(), "ayes-test-"));
   const site = join(dir, "site");
   mkdirSync(site);
-  const opened = await open({ data: join(dir, "data"), replicas: 2 });
+  // An early inquiry can abort a commit whose other replica has stalled. The judge expects only the retries that a program asks for.
+  const opened = await open({ data: join(dir, "data"), replicas: 2, settings: { inquireAfterMs: 15_000 } });
   await opened.folders.attach("site", site);
   const serving = await serve(opened, { port: 0, chaos: false });
   const connected: Cluster = await connect(serving.url);

@@ -52,7 +52,8 @@ t.test("they commit, and each tells what it knows", async (t) => {
   t.match(await cluster.transact([{ op: "put", key: "balance", value: 1000 }], { id: "TX1" }), {
     outcome: "committed",
   });
-  t.match(await cluster.get("balance"), { value: 1000 });
+  // The read waits until C has applied the commit, which its status below must show.
+  t.match(await cluster.get("balance", { replica: "C" }), { value: 1000 });
   t.match((await cluster.status()).nodes, [
     { id: "c1", host: "thread", state: "up" },
     { id: "B", host: "machine", state: "up" },

@@ -47,7 +47,8 @@ t.test("an import waits for a database that restarts", { skip: SKIP.PostgreSQL }
   const server = await startSqlServer(t, "PostgreSQL");
   const database = await server.database();
   await using app = await join({ db: database.store({}, true) }, { log: () => undefined });
-  await app.put("ready", true);
+  // The first write creates the tables, which can exceed the default deadline on a busy machine.
+  t.match(await app.put("ready", true, { deadlineMs: 120_000 }), { outcome: "committed" });
   await server.process.killAll();
   const refusals: string[] = [];
   const transact = (async (...given: Parameters<typeof app.transact>) => {

@@ -13,7 +13,9 @@ import { linked, rawLink } from "./link-session.js";
 
 const PATIENT = { deadlineMs: 60_000 };
 
-const cluster = await open({ temporary: true, replicas: 2, coordinators: 1 });
+// An inquiry can abort a write whose other replica has stalled, and the raw connections below do not retry.
+const settings = { inquireAfterMs: 60_000 };
+const cluster = await open({ temporary: true, replicas: 2, coordinators: 1, settings });
 const serving = await serve(cluster, { port: 0, chaos: false });
 t.teardown(async () => {
   await serving.close();

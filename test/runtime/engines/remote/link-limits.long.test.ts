@@ -7,6 +7,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { type Test, t } from "../../../tap.js";
+import { answeredStatus } from "../../answered-status.js";
 import { linked, rawLink, startLinks } from "./link-session.js";
 
 const PATIENCE_MS = 400;
@@ -109,7 +110,7 @@ t.test("all this time others are served", async (t) => {
   const link = await linked(t, serving.url);
   t.match(await link.put("others", 1), { outcome: "committed" });
   t.same(
-    (await cluster.status()).nodes.filter(({ state }) => state !== "up"),
+    (await answeredStatus(cluster)).nodes.filter(({ state }) => state !== "up"),
     [],
   );
 });

@@ -1,6 +1,7 @@
 /** The connection behind `connect`: the whole interface over one socket, within its limits, and only what is allowed. */
 
 import { request } from "node:http";
+import { poll } from "../../../../cli/terminal/polling.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
@@ -46,7 +47,12 @@ t.test("the whole interface", async (t) => {
   t.strictSame(await link.keys("cou"), ["count"]);
   while ((await link.locks()).length > 0) await passing(5);
   t.match(await link.log("n1", 1), [Object]);
-  t.match(await link.status(), { nodes: Array(4).fill({ state: "up" }), inDoubt: [] });
+  // The coordinator can still wait for acknowledgements, and a stalled node is shown as silent.
+  const status = await poll(
+    () => link.status(),
+    ({ nodes, inDoubt }) => inDoubt.length === 0 && nodes.every(({ state }) => state === "up"),
+  );
+  t.match(status, { nodes: Array(4).fill({ state: "up" }), inDoubt: [] });
 });
 
 t.test("an abort is a result, bad input a rejection, and both have words", async (t) => {

@@ -20,6 +20,8 @@ t.test("a scan in pages, each of which says how to ask for the next one", async 
     query = body.next === undefined ? undefined : String(new URLSearchParams(body.next as Record<string, string>));
   }
   t.same(keys, [...KEYS, "list/bytes"]);
+  // A committed read does not wait until its replica has applied the write.
+  for (const replica of ["n1", "n2", "n3"]) await http.cluster.get("list/0", { replica });
   const { body } = await http.send("/v1/scan?start=list/7&end=list/z&reverse=true&read=committed");
   t.match(body.entries, [{ key: "list/bytes", bytes: "AP8=" }, { key: "list/8", value: 8 }, { key: "list/7" }]);
   t.match(body, { read: "committed", next: undefined });

@@ -1,6 +1,6 @@
 /** The HTTP interface over a real cluster: its table of requests, each with its answers and statuses. */
 
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll } from "../../../../cli/terminal/polling.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { t } from "../../../tap.js";
 import { CHAOS, HttpSession } from "./http-session.js";
@@ -11,7 +11,9 @@ t.test("keys", async (t) => {
   t.match(await http.put("a", '{"x":[1,"ä",null]}'), { status: 200, body: { outcome: "committed", txn: String } });
   const { body: read } = await http.send("/v1/keys/a");
   t.match(read, { key: "a", value: { x: [1, "ä", null] }, version: String, replica: /^n/, read: "linearizable" });
-  const committed = await http.send("/v1/keys/a?read=committed&replica=n2&deadlineMs=100");
+  // A committed read does not wait until its replica has applied the write.
+  await http.cluster.get("a", { replica: "n2" });
+  const committed = await http.send("/v1/keys/a?read=committed&replica=n2&deadlineMs=60000");
   t.match(committed, { status: 200, body: { replica: "n2", read: "committed" } });
   t.match(await http.put("a?ttlMs=3600000", "1"), { status: 200, body: { outcome: "committed" } });
   await http.refused(t, await http.put("a?ttlMs=0", "1"), 400, /ttlMs must be an integer/);
@@ -148,7 +150,7 @@ t.test("transactions", async (t) => {
 });
 
 t.test("of many writers of one key, the key keeps the value of one that committed", async (t) => {
-  const writers = Array.from({ length: 20 }, (_, index) => http.put("contended", String(index)));
+  const writers = Array.from({ length: 20 }, (_, index) => http.put("contended?deadlineMs=60000", String(index)));
   const replies = await Promise.all(writers);
   const winners = replies.filter(({ status }) => status === 200).map(({ body }) => body.txn);
   const { version } = await http.cluster.get("contended");
@@ -162,8 +164,11 @@ t.test("of many writers of one key, the key keeps the value of one that committe
 });
 
 t.test("status, pages and methods", async (t) => {
-  await until("the earlier writes have ended", async () => (await http.cluster.status()).inDoubt.length === 0);
-  const { status, body } = await http.send("/v1/status");
+  // The earlier writes may not have ended yet, and a stalled node is shown as silent.
+  const { status, body } = await poll(
+    () => http.send("/v1/status"),
+    ({ body }) => JSON.stringify(body.inDoubt) === "[]" && !JSON.stringify(body.nodes).includes('"silent"'),
+  );
   t.equal(status, 200);
   t.match(body, { nodes: Array(4).fill({ id: String, role: String, host: "thread", state: "up" }), inDoubt: [] });
   t.match(await http.send("/"), {

@@ -1,7 +1,7 @@
 /** A burst of reads costs a server bounded memory and work, and keeps neither writes nor health checks out. */
 
 import { setImmediate } from "node:timers/promises";
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import type { Status } from "../../../../runtime/api/cluster/status.js";
 import { asAyesError } from "../../../../runtime/api/errors.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -78,7 +78,8 @@ for (const hosts of ["threads", "processes"]) {
       t.equal((await fetch(`${url}/healthz`)).status, 200);
       // The server disconnects a client that reads too slowly, as this one may on a busy machine.
       await until("a put commits", async () => (await codeOf(app.put("next", 1, PATIENT))) === "answered", 60_000);
-      t.match((await app.status()).nodes, [{ restarts: 0 }, { restarts: 0 }]);
+      const status = await poll(() => app.status().catch(() => undefined), Boolean);
+      t.match(status?.nodes, [{ restarts: 0 }, { restarts: 0 }]);
     } finally {
       await app.close();
       await server.stop();

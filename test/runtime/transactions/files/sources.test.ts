@@ -245,7 +245,10 @@ t.test("a write that was passed by a failing call still commits, and no rename t
   const slow = app.files.write("passed", stream, PATIENT);
   const hurried = { deadlineMs: 1000 };
   await t.rejects(app.files.rename("passed", "final", hurried), { code: "conflict", message: /earlier writes/ });
-  await t.rejects(app.files.copy("missing", "passed", hurried), { code: /^(not-found|conflict|abandoned|timeout)$/ });
+  // This call goes ahead after half of its deadline. If it then timed out, it would count as having replaced the slow write.
+  await t.rejects(app.files.copy("missing", "passed", { deadlineMs: 8000 }), {
+    code: /^(not-found|conflict|abandoned|timeout)$/,
+  });
   await t.rejects(app.files.copy("passed", "final", hurried), { code: "conflict", message: /earlier writes/ });
   stream.end("slow");
   await slow;

@@ -4,6 +4,7 @@ import { until } from "../../../../../cli/terminal/polling.js";
 import { attach, type Cluster, type Operation, open } from "../../../../../runtime/client.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
+import { answeredStatus } from "../../../answered-status.js";
 import { exportOf, HOUR, setDate } from "./dates.js";
 
 const PATIENT = { deadlineMs: 60_000 };
@@ -12,7 +13,7 @@ const sessions = (count: number, expiresAt: number): Operation[] =>
   Array.from({ length: count }, (_, index) => ({ op: "put", key: `session/${index}`, value: index, expiresAt }));
 
 async function storedKeys(cluster: Pick<Cluster, "status">): Promise<number | undefined> {
-  return (await cluster.status()).nodes.find(({ id }) => id === "n1")?.details?.keys;
+  return (await answeredStatus(cluster)).nodes.find(({ id }) => id === "n1")?.details?.keys;
 }
 
 t.test("a key has the expiry of its last write, and a deleted key leaves nothing", async (t) => {
@@ -82,10 +83,13 @@ t.test("while a replica is down", async (t) => {
     "n2 has never found it expired",
   );
   await until("the keys are removed", async () => (await storedKeys(reopened)) === 1);
+  // The probe must not be due, because the clock goes back only after two rounds that find no expired key.
   await until("the clock follows the system's time again", async () => {
-    await reopened.transact([{ op: "put", key: "new", value: 1, expiresAt: start + 1000 }], PATIENT);
-    return (await reopened.get("new", PATIENT)).value === 1;
+    await reopened.put("probe", 1, { ttlMs: HOUR, ...PATIENT });
+    return ((await exportOf(reopened.backup())).probe ?? Number.POSITIVE_INFINITY) < end + HOUR;
   });
+  await reopened.transact([{ op: "put", key: "new", value: 1, expiresAt: start + 1000 }], PATIENT);
+  t.equal((await reopened.get("new", PATIENT)).value, 1);
 });
 
 t.test("checks, sums, ranges and constraints treat an expired key as absent", async (t) => {

@@ -7,6 +7,7 @@ import { TraceBook } from "../../../../../runtime/engines/cluster/tracing/trace-
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
 import { partOf, splitByTransaction } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
 import { t } from "../../../../tap.js";
+import { answeredStatus } from "../../../answered-status.js";
 
 const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [], unfinished: () => 0 };
 
@@ -73,7 +74,7 @@ t.test("an observer does not make a burst of additions commit one by one", async
   const add = () => cluster.transact([{ op: "add", key: "sum", delta: 1 }], { deadlineMs: 120_000 });
   await Promise.all(Array.from({ length: 500 }, add));
   t.equal((await cluster.get("sum")).value, 500);
-  const flushes = (await cluster.status()).nodes.at(-1)?.details?.flushes ?? Number.NaN;
+  const flushes = (await answeredStatus(cluster)).nodes.at(-1)?.details?.flushes ?? Number.NaN;
   t.ok(flushes < 500, `${flushes} flushes for 500 additions`);
 });
 

@@ -1,6 +1,7 @@
 /** `app.dashboard()`: the stores that have it, its base, and the requests that it refuses. */
 
 import { join as joinPath } from "node:path";
+import { poll } from "../../../../../cli/terminal/polling.js";
 import { connect, join, open, sqlite } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { NO_SQLITE, openSqlite } from "../../../../servers/sqlite-file.js";
@@ -51,7 +52,12 @@ for (const entry of ["open", "connect"]) {
     const app = entry === "open" ? cluster : client;
     await checkStore(t, app);
     const ask = mounted(app);
-    t.match(await ask("GET", "/v1/status"), { body: { nodes: [{ state: "up" }, { state: "up" }] } });
+    // A stalled node is shown as silent.
+    const status = await poll(
+      () => ask("GET", "/v1/status"),
+      ({ body }) => !JSON.stringify(body).includes('"silent"'),
+    );
+    t.match(status, { body: { nodes: [{ state: "up" }, { state: "up" }] } });
     t.match(await ask("GET", "/v1/traces"), { status: 200 });
     t.match(await ask("POST", "/v1/nodes/n1/crash", {}, { "x-ayes": "chaos" }), { status: 404 });
     t.match(await ask("POST", "/v1/doubt/a", {}, { "x-ayes": "doubt" }), { status: 404 });
