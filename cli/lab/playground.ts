@@ -107,15 +107,18 @@ export class Playground {
         ),
       );
       await cluster.step({});
-      for (const [index, { id, key, value }] of writes.entries()) {
+      for (const { id, key, value } of writes) {
         // The picture shows the reply. Reading the outcome here prevents the warning about an unchecked abort.
         cluster.put(key, value, { id, deadlineMs: VOTE_TIMEOUT_MS, retry: false }).then(
           ({ outcome }) => outcome,
           () => undefined,
         );
-        await until("the coordinator has the transaction", async () => (await cluster.held()).held.length > index);
+        await until("the coordinator has the transaction", async () =>
+          (await cluster.held()).held.some(({ txn }) => txn === id),
+        );
+        // A busy replica could otherwise receive the second PREPARE before the first one.
+        await playground.#settle();
       }
-      await playground.#settle();
       return playground;
     } catch (error) {
       await cluster.close();
