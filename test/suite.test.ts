@@ -93,8 +93,15 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
 });
 
 t.test("a run ends with its processor time by folder and its most expensive files", { skip: NO_TIMES }, async (t) => {
-  const busy = `while (process.cpuUsage().user < 1_500_000); ${PASSES}`;
-  const { stdout } = runFiles(t, { "test/idle/a.mjs": PASSES, "test/busy/b.mjs": busy });
+  const idle = `appendFileSync("runs", "pid " + process.pid + "\\n"); ${PASSES}`;
+  // The runner cannot separate the times of files that end together, so the busy file waits until the idle process is reaped.
+  const busy = `import { existsSync } from "node:fs";
+    const started = process.cpuUsage();
+    while (process.cpuUsage(started).user + process.cpuUsage(started).system < 1_500_000);
+    const idlePid = () => /^pid (.+)$/m.exec(readFileSync("runs", "utf8"))?.[1] ?? "self";
+    while (existsSync("/proc/" + idlePid())) await new Promise((resolve) => setTimeout(resolve, 20));
+    ${PASSES}`;
+  const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy });
   t.match(stdout, /^# processor time by folder: .*\n# +[\d.]+ s +\d+ % +test\/busy\n# +[\d.]+ s +\d+ % +test\/idle\n/m);
   const [, seconds] =
     /most expensive files.*\n# +([\d.]+) s .* test\/busy\/b\.mjs\n# .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];

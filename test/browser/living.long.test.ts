@@ -2,7 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../cli/terminal/polling.js";
+import { poll, until } from "../../cli/terminal/polling.js";
 import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
@@ -27,12 +27,19 @@ async function captionsUntil({ page }: Visit, last: string): Promise<string> {
   return captions;
 }
 
+/** The page replays a transaction only if it has seen the log of a node before that transaction. */
+function seeLog(visit: Visit, node: string): Promise<void> {
+  return visit.see(`${card(node)} .log-end`);
+}
+
 async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.see(card("n1"), /replica.*process \d+.*mailbox 0.*unlocked.*write-ahead log/);
   await visit.page.evaluate(COLLECT);
   const before = visit.asked.size;
   await stage.run("put stock 8");
-  t.match(await captionsUntil(visit, "The last replay was put stock = 8"), /sends PREPARE.*YES.*sends COMMIT.*ACK/s);
+  // A slow commit is replayed in several parts, and the caption names the last replay after each part.
+  t.match(await captionsUntil(visit, "ACK"), /sends PREPARE.*YES.*sends COMMIT.*ACK/s);
+  await visit.see(`${showing("present")} .caption`, "The last replay was put stock = 8");
   await visit.see(`${card("n1")} .log-end`, /prepare.*commit/);
   t.match([...visit.asked].slice(before), [/v1\/traces\/\w+$/], "the page asks for the trace");
 }
@@ -72,7 +79,12 @@ async function menuFollowsNode(t: Test, visit: Visit, stage: Stage): Promise<voi
   await visit.see(".choices button:focus", "Restart");
   await visit.page.keyboard.press("Enter");
   await stage.becomes("n1", "up");
-  t.same(await visit.texts(".living [role=alert]"), []);
+  // The page reports a slow restart as a timeout, until its next poll shows that the node is up.
+  const alerts = await poll(
+    () => visit.texts(".living [role=alert]"),
+    (texts) => texts.length === 0,
+  );
+  t.same(alerts, []);
 }
 
 async function tabClosesMenu(_t: Test, visit: Visit): Promise<void> {
@@ -110,7 +122,7 @@ async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<
 }
 
 async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Promise<void> {
-  await visit.see(card("n2"));
+  await seeLog(visit, "n2");
   await stage.run("put stock 8");
   await visit.see(`${showing("present")} .caption`, "The last replay");
   const other = await Stage.begin(t, ["--replicas", "1"]);
@@ -134,12 +146,18 @@ async function loadShowsRates(t: Test, visit: Visit, stage: Stage): Promise<void
 
 async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.page.emulateMedia({ reducedMotion: "reduce" });
+  await seeLog(visit, "n9");
   await stage.block();
   await visit.see(`${showing("present")} .caption`, /^Blocked.*The last replay/);
   for (const look of LOOKS.some(({ width }) => width === PHONE.width) ? LOOKS : [...LOOKS, PHONE]) {
     await visit.wear(look);
     await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
-    t.equal(await visit.page.locator(".living .member.is-blocked").count(), 9);
+    // A node that answers one poll late is not shown as blocked until the next poll.
+    const blocked = await poll(
+      () => visit.page.locator(".living .member.is-blocked").count(),
+      (count) => count === 9,
+    );
+    t.equal(blocked, 9);
     t.same(await visit.page.evaluate(CUT_OFF), [], `all text is whole at ${look.width} pixels`);
     await keep(t, visit, "nine-replicas", look);
   }

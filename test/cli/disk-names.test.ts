@@ -30,6 +30,8 @@ const NOT_ON_WINDOWS = [
   "a/Com1.tar.gz",
 ];
 const ESCAPES = ["..\\outside", "a\\b", "C:file", "file:stream"];
+/** A transaction here flushes up to twenty files and their folders. */
+const PATIENT = { deadlineMs: 120_000 };
 let count = 0;
 
 function localFolder(t: Test, contents: Contents, disk?: Disk): string {
@@ -51,7 +53,7 @@ async function attached(dir: string) {
   const change = async (folder: TransactionFolder, paths: string[]): Promise<void> => {
     for (const path of paths) await (path.startsWith("-") ? folder.delete(path.slice(1)) : folder.write(path, "new"));
   };
-  return (...paths: string[]) => cluster.transaction((t) => change(t.folder(name), paths));
+  return (...paths: string[]) => cluster.transaction((t) => change(t.folder(name), paths), PATIENT);
 }
 
 /** Stores these files in the cluster, each with its path as its content, and returns their folder. */
@@ -59,7 +61,7 @@ async function stored(...paths: string[]): Promise<string> {
   count += 1;
   await cluster.transaction(async (t) => {
     for (const path of paths) await t.files.write(`site-${count}/${path}`, path);
-  });
+  }, PATIENT);
   return `ayes:site-${count}/`;
 }
 

@@ -67,8 +67,9 @@ t.test("the register", { skip: unless.skip ?? NO_ETCD }, async (t) => {
   await first.put("order", "tea");
   await first.close();
   const later = await open({ data, register: etcd.url("shop") });
+  // All votes must arrive within the deadline, or the transaction aborts.
   t.match(
-    await later.put("order", "milk", { deadlineMs: 3000 }),
+    await later.put("order", "milk", { deadlineMs: 10_000 }),
     { outcome: "unknown" },
     "all have promised, and wait",
   );

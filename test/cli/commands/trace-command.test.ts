@@ -30,6 +30,10 @@ t.test("on a cluster", async (t) => {
     const told = await cluster.tracing.traces();
     return told.length === 2 && told.every(({ outcome }) => outcome !== "undecided");
   });
+  await until("the trace has all acknowledgements", async () => {
+    const { arrows } = diagramOf(await cluster.tracing.trace(txn));
+    return new Set(arrows.filter(({ body }) => body.kind === "ack").map(({ source }) => source)).size === 3;
+  });
   const run = async (id: string | undefined, flags: TraceFlags) => {
     const out = t.capture(process.stdout, "write", () => true);
     const err = t.capture(process.stderr, "write", () => true);

@@ -5,7 +5,7 @@ import { aliasesOf, COMMAND_NAMES, helpText } from "../../../cli/statements/pars
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import { textOf } from "../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { View } from "../../../cli/terminal/view.js";
 import { type Cluster, open } from "../../../runtime/client.js";
@@ -22,6 +22,14 @@ function promptOn(cluster: Cluster): (line: string, view?: View) => Promise<stri
   };
 }
 
+/** Polls the log of n1 until it shows these keys. Any single call may omit the keys, because it waits only 200 ms for them. */
+function logWith(run: (line: string) => Promise<string>, keys: RegExp): Promise<string> {
+  return poll(
+    () => run("log n1"),
+    (log) => keys.test(log),
+  );
+}
+
 t.test("the log names records and keys, and marks what a restart would have to finish", async (t) => {
   // Without traces, the keys of a commit come from the changes.
   await using cluster = await open({ temporary: true, replicas: 2, chaos: true, aborts: "return" });
@@ -33,15 +41,14 @@ t.test("the log names records and keys, and marks what a restart would have to f
   t.match(await run("log c1"), /^second +commit .* UNFINISHED: a restart would send COMMIT to n1 and n2$/m);
   await until("n2 is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
   await cluster.restart("n2");
-  await until("all have acknowledged", async () => (await cluster.status()).inDoubt.length === 0);
+  await until("all have acknowledged", async () => /^second +end /m.test(await run("log c1")));
   await cluster.crash("c1", { at: "after-decision", restart: false });
   const third = cluster.put("stock", 8, { id: "third", deadlineMs: 60_000 });
   await until("n1 has prepared", async () => /third/.test(await run("log n1")));
-  await until("the keys are found", async () => /second +commit +"stock"/.test(await run("log n1")));
-  t.match((await run("log n1")).split("\n"), [
+  t.match((await logWith(run, /second +commit +"stock"/)).split("\n"), [
     /^TRANSACTION +RECORD +KEYS$/,
     /^first +commit +(?=.*"stock")(?=.*\["order",1\])/,
-    /^second +commit /,
+    /^second +commit +"stock"/,
     /^third +prepare +"stock" +UNFINISHED: a restart would keep the locks and ask c1$/,
   ]);
   t.match(JSON.parse(await run("log n1 1", PIPE)), { kind: "prepared", txn: "third", writes: [{ key: "stock" }] });
@@ -53,9 +60,7 @@ t.test("the log names records and keys, and marks what a restart would have to f
 t.test("a long key does not widen every line of the log", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
   await cluster.put("k".repeat(1000), 1, { deadlineMs: 60_000 });
-  const run = promptOn(cluster);
-  await until("the key is listed", async () => /"kkk/.test(await run("log n1")));
-  t.match(await run("log n1"), / "k{39}…( |$)/m);
+  t.match(await logWith(promptOn(cluster), /"kkk/), / "k{39}…( |$)/m);
 });
 
 t.test("steps, and a vote that nobody answers", async (t) => {

@@ -56,8 +56,8 @@ t.test("statements do what they say", async (t) => {
   t.match(await last(session, "status"), { kind: "status", status: { nodes: [{ id: "c1" }, Object, Object] } });
   t.match(await last(session, "keys s1"), { kind: "keys", keys: ["s1"], more: false });
   t.match(await last(session, "put s2 1; keys s --limit 1"), { kind: "keys", keys: ["s1"], more: true });
-  t.match(await last(session, "log n1 1"), { kind: "log", records: [{ kind: "concluded" }] });
   await until("the replicas have released their locks", async () => (await cluster.locks()).length === 0);
+  t.match(await last(session, "log n1 1"), { kind: "log", records: [{ kind: "concluded" }] });
   t.match(await last(session, "locks"), { kind: "locks", locks: [] });
   t.equal(session.txns[0], (await cluster.get("s2")).version);
   t.ok(session.txns.includes("s1-once"));

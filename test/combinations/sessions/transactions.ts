@@ -55,7 +55,7 @@ export async function runThroughAyes(scene: Scene): Promise<Report & { written: 
   const log = (): void => undefined;
   const isCluster = one.path.endsWith("for a cluster");
   await using app: App = await (isCluster ? connect(scene.clusterUrl, { stores, log }) : join(stores, { log }));
-  await app.put(`${name}/text`, "no number");
+  await app.put(`${name}/text`, "no number", { deadlineMs: OPTIONS.deadlineMs });
   const hasJob = async (): Promise<boolean> => (await jobsOf(app, `${name}-mails`, 10)).length > 0;
   if (one.path === "send with { transaction }") {
     // The first use of a queue needs a connection of its own, and the pool has only one.
