@@ -95,12 +95,13 @@ export function recognize<Name extends LibraryName>(
   supported: readonly Name[],
 ): Name {
   const name = libraryNameOf(Object(given));
-  const next = `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T_SEND}`;
+  const next = (): string =>
+    `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T_SEND}`;
   if (name === undefined) {
     // A string may be a URL with a password.
     const what = given instanceof Promise ? "a promise" : typeof given === "string" ? "a string" : undefined;
     const shown = what ?? (Object(given) === given ? "an object of an unknown library" : describe(given));
-    throw refusal(`must be an open transaction, not ${shown}`, next);
+    throw refusal(`must be an open transaction, not ${shown}`, next());
   }
   const found = LIBRARIES[name].kindOf(Object(given));
   if (found !== kind) {
@@ -108,7 +109,7 @@ export function recognize<Name extends LibraryName>(
     throw refusal(detail, "pass a transaction on the database that holds the jobs");
   }
   const known = supported.find((one) => one === name);
-  if (known === undefined) throw refusal(`is an object of ${name}, which Ayes does not support on ${kind}`, next);
+  if (known === undefined) throw refusal(`is an object of ${name}, which Ayes does not support on ${kind}`, next());
   return known;
 }
 

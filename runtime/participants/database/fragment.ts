@@ -66,16 +66,19 @@ function interleave(terms: readonly Term[], textBefore: (index: number) => strin
   const pieces: string[] = [];
   const parameters: string[] = [];
   let open = textBefore(0);
-  for (const [index, term] of terms.entries()) {
+  // Every statement passes here, and iterators would double the time.
+  for (let index = 0; index < terms.length; index += 1) {
+    const term = terms[index];
     if (term instanceof Fragment) {
       open += term.pieces[0];
-      for (const [position, value] of term.parameters.entries()) {
+      for (let position = 0; position < term.parameters.length; position += 1) {
         pieces.push(open);
-        parameters.push(value);
+        parameters.push(term.parameters[position] ?? "");
         open = term.pieces[position + 1] ?? "";
       }
     } else open += term;
     open += textBefore(index + 1);
   }
-  return new Fragment([...pieces, open], parameters);
+  pieces.push(open);
+  return new Fragment(pieces, parameters);
 }

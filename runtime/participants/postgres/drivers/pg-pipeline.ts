@@ -65,11 +65,12 @@ export async function sendAll(
   const Query = statements.some((one) => parametersOf(one).length > 0) && queryClassOf(client);
   if (!Query) return call(client, "query", asOneText(statements));
   return new Promise((resolve, reject) => {
-    const query = new Query(loggedText(statements));
+    const rendered = statements.map(argumentsOf);
+    const query = new Query(rendered.map(([text]) => text).join("; "));
     query.callback = (error, result) => (error ? reject(error) : resolve(result));
     const submit = (connection: PgConnection): void => {
       connection.stream.cork?.();
-      for (const statement of statements) enqueue(connection, statement, prepared);
+      statements.forEach((statement, index) => void enqueue(connection, statement, prepared, rendered[index]));
       connection.sync();
       connection.stream.uncork?.();
     };
@@ -86,8 +87,8 @@ export function enqueue(
   connection: PgConnection,
   statement: Statement,
   prepared: PreparedStatements | undefined,
+  [text, values]: ReturnType<typeof argumentsOf> = argumentsOf(statement),
 ): void {
-  const [text, values] = argumentsOf(statement);
   const name = statement instanceof Reusable ? prepared?.nameOf(connection, text) : undefined;
   if (name === undefined) connection.parse({ text });
   connection.bind({ statement: name, values });

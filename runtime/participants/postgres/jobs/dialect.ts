@@ -1,6 +1,6 @@
 /** The dialect for jobs in PostgreSQL. A list or a set of rows is one parameter, so its length does not change the text of a statement. */
 
-import { type Fragment, listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
+import { Fragment, listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
 import { type Cell, type JobDialect, STANDARD_SQL } from "../../database/jobs/dialect.js";
 import { IS_PRIMARY } from "../connection.js";
 import type { Facts } from "../dialect.js";
@@ -11,7 +11,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
   const among: JobDialect["among"] = (values) => {
     // No id contains a control character.
     const list = parameter(values.map((value) => inputOf(value, facts)).join("\x1f"));
-    return q`= any(string_to_array(${list}, chr(31))::${typeOf(values[0])}[])`;
+    return q`= any(string_to_array(${list}, chr(31))::${trusted(typeOf(values[0]))}[])`;
   };
   return {
     ...STANDARD_SQL,
@@ -21,8 +21,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
     among,
     value: (value = null) => {
       if (value === null) return q`null`;
-      const text = parameter(String(inputOf(value, facts)));
-      return typeof value === "string" ? text : q`${text}::${typeOf(value)}`;
+      return new Fragment(["", typeof value === "string" ? "" : `::${typeOf(value)}`], [String(inputOf(value, facts))]);
     },
     now: q`floor(date_part('epoch', statement_timestamp()) * 1000)::bigint`,
     onPrimary: (query) => [q`select * from (${query}) primary_only where ${trusted(IS_PRIMARY)}`],
@@ -40,7 +39,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
       );
       // PostgreSQL expects one row to pass the condition. Otherwise it would add up the subqueries of all rows, and compile them with JIT.
       return q`select ${columns(first.map((_, index) => q`v."${index}"`))}
-        from jsonb_to_recordset(${records}) v (${listOf(first.map((value, index) => q`"${index}" ${typeOf(value)}`))})
+        from jsonb_to_recordset(${records}) v (${listOf(first.map((value, index) => q`"${index}" ${trusted(typeOf(value))}`))})
         where v."0" = v."0" + 0`;
     },
     updateRows: (table, columns, rows) =>
@@ -49,7 +48,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
   };
 }
 
-function typeOf(value: Cell): Fragment {
-  if (typeof value === "number") return q`bigint`;
-  return value instanceof Uint8Array ? q`bytea` : q`text`;
+function typeOf(value: Cell): string {
+  if (typeof value === "number") return "bigint";
+  return value instanceof Uint8Array ? "bytea" : "text";
 }
