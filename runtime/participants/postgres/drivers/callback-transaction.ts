@@ -69,6 +69,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly facts: PoolFacts = new PoolFacts((text) => this.run(text));
   /** Whether the application has shown that the snapshot matters, although the pool's isolation level is read committed. */
   #avoidsSnapshot = false;
+  /** Whether a transaction without a level has turned out not to be read committed, although the pool's facts say so. */
+  #needsLevel = false;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
@@ -83,17 +85,22 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     const share = (session: Session<Tx> | undefined) => {
       if (this.isSingle) this.#sharing = session;
     };
-    const session = await CallbackSession.begin(this.#library, options, share, (...given) => this.#send(...given));
+    const { isolation, isOwn = false, ...others } = options;
+    // Most libraries set the level in a round trip of its own. The opening query reports the level anyway.
+    const omitsLevel =
+      isolation === "read committed" && !facts.usesSnapshot && !this.#needsLevel && !this.#avoidsSnapshot;
+    const session = await CallbackSession.begin(this.#library, omitsLevel ? others : options, share, (...given) =>
+      this.#send(...given),
+    );
     const begun = { session, settings, role: facts.role, hasStandby: facts.hasStandby, isPristine: false };
-    const { isolation, isOwn = false } = options;
     const usesSnapshot = isolation === undefined ? facts.usesSnapshot : !isolation.startsWith("read ");
     try {
-      if (!isOwn && (usesSnapshot || this.#avoidsSnapshot)) {
+      if (!isOwn && !omitsLevel && (usesSnapshot || this.#avoidsSnapshot)) {
         await openWithoutSnapshot(session, settings, facts);
         return begun;
       }
       const found = await openWithQuery(session, settings, isOwn);
-      if (isOwn || found.snapshot !== "true") {
+      if (found.snapshot !== "true" || (isOwn && !omitsLevel)) {
         session.gate.replace = this.#noteSetTransaction;
         return { ...begun, isPristine: found.role === facts.role && !facts.timeouts.some(Boolean) };
       }
@@ -102,7 +109,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
       return this.#fail(error);
     }
     // The default level of this session has changed since the pool's facts were read.
-    this.#avoidsSnapshot = true;
+    if (omitsLevel) this.#needsLevel = true;
+    else this.#avoidsSnapshot = true;
     await session.rollback();
     return this.begin(settings, options);
   }

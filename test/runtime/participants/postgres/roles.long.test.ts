@@ -81,6 +81,22 @@ t.test("roles", { skip }, async (t) => {
       t.match(await app.transaction(sleepAfter("select 1"), { deadlineMs: 700 }), { outcome: "aborted" });
     });
 
+    await t.test(`${name}: read committed holds after the session's default level has changed`, async (t) => {
+      const client = await clientOf(true);
+      t.teardown(() => client.close());
+      await using app = await join({ shop: client.store() }, { log, aborts: "throw" });
+      const record = (isolation: "read committed" | undefined, statement: string) =>
+        app.transaction(async (t) => {
+          const tx = await t.join("shop", isolation && { isolation });
+          await client.run(tx, statement);
+          await client.run(tx, "insert into seen values (current_setting('transaction_isolation'))");
+        }, OPTIONS);
+      await record("read committed", "set default_transaction_isolation = serializable");
+      await record("read committed", "select 1");
+      await record(undefined, "select 1");
+      t.same(await takeFacts(), ["read committed", "read committed", "serializable"]);
+    });
+
     await t.test(`${name}: statements that run during a read of keys keep the tenant's role`, async (t) => {
       const client = await clientOf(true);
       t.teardown(() => client.close());
