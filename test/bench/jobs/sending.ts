@@ -29,6 +29,8 @@ const SETTLE_MS = 1500;
 /** The long transactions of the two queues overlap, and commit this far apart. */
 const APART_MS = 60;
 
+/** The milliseconds until the handler starts: from the application's request to commit, and from the answer to that request. */
+type Latency = { request: number; answer: number };
 type Work = () => Promise<unknown>;
 /** `run` executes a statement in the transaction that `transaction` stands for. */
 type Open = { transaction: object; run(text: string, ...values: unknown[]): Promise<unknown> };
@@ -110,19 +112,37 @@ async function latencyRows(options: PoolConfig, { name, app, order }: Applicatio
   await sleep(SETTLE_MS);
   const rows: Row[] = [];
   for (const { openMs, samples } of OPEN_TIMES) {
-    const times: number[][] = [];
+    const times: Latency[][] = [];
     while (times.length < samples * rounds) {
       const measuring = senders.map(async ({ fleet, send }, index) => {
         await sleep(index * APART_MS);
-        return fleet.latency(() => order((open) => send(open).then(() => sleep(openMs))));
+        return latencyOf(fleet, order, (open) => send(open).then(() => sleep(openMs)));
       });
       times.push(await Promise.all(measuring));
     }
-    const [ours = 0, theirs = 0] = senders.map((_, index) => median(times.map((pair) => pair[index] ?? 0)));
-    rows.push(atMost(`${name}: start after ${openMs} ms open / Graphile`, ours, theirs, 1.5));
+    for (const from of ["request", "answer"] as const) {
+      const [ours = 0, theirs = 0] = senders.map((_, index) => median(times.map((pair) => pair[index]?.[from] ?? 0)));
+      rows.push(atMost(`${name}: ${openMs} ms open, from ${from} / Graphile`, ours, theirs, 1.5));
+    }
   }
   for (const { fleet } of senders) await fleet.close();
   return rows;
+}
+
+async function latencyOf(
+  fleet: Fleet,
+  order: Application["order"],
+  work: (open: Open) => Promise<unknown>,
+): Promise<Latency> {
+  let [requestedAt, commitMs] = [0, 0];
+  const answer = await fleet.latency(async () => {
+    await order(async (open) => {
+      await work(open);
+      requestedAt = performance.now();
+    });
+    commitMs = performance.now() - requestedAt;
+  });
+  return { request: commitMs + answer, answer };
 }
 
 async function outboxRow({ name, app, order }: Application, rounds: number): Promise<Row> {
