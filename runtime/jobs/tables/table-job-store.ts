@@ -179,7 +179,9 @@ export class TableJobStore implements JobStore, JobWriter {
         this.#noteEnded(change.job.queue, change.kind !== "done" || mayUnblock(change.job));
       }
     }
-    for (const queue of ready) this.#subscriptions.notifications.announce("ready", queue);
+    const { notifications } = this.#subscriptions;
+    notifications.noteSends(changes.filter(({ kind }) => kind === "send").length);
+    for (const queue of ready) notifications.announce("ready", queue);
   }
 
   /** The cancelled job may have blocked its group. */

@@ -6,10 +6,7 @@ import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
 import { applicationTransaction } from "./drivers/application-transactions.js";
-import { listen, notify } from "./notifications.js";
-
-/** All schemas of a database share the channel. */
-const CHANNEL = "ayes_jobs";
+import { JOBS_CHANNEL, listen, notify } from "./notifications.js";
 
 export class PostgresConnections implements Connections {
   readonly #database: Database<unknown>;
@@ -36,10 +33,10 @@ export class PostgresConnections implements Connections {
 
   /** No other process can use a database that has a single connection. */
   async notify(payload: string): Promise<void> {
-    if (!this.#database.isSingle) await notify(this.#database, CHANNEL, payload);
+    if (!this.#database.isSingle) await notify(this.#database, JOBS_CHANNEL, payload);
   }
 
   listen(hear: (payload?: string) => void): Promise<Listening | undefined> {
-    return listen(this.#database, CHANNEL, hear);
+    return listen(this.#database, JOBS_CHANNEL, hear);
   }
 }

@@ -3,14 +3,18 @@
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
 import type { Listening } from "../database/adapter.js";
-import { parameter, q } from "../database/fragment.js";
+import { type Fragment, parameter, q } from "../database/fragment.js";
 import { call, propertyAt } from "../database/library-objects.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { answered, type Database, type SpareConnection } from "./connection.js";
 import { argumentsOf } from "./dialect.js";
+import { ORDER_LOCKS } from "./keys/advisory-locks.js";
 
 /** Gets each payload, and no payload when notifications may have been lost. */
 type Hear = (payload?: string) => void;
+
+/** All schemas of a database share the channel. */
+export const JOBS_CHANNEL = "ayes_jobs";
 
 const BACKEND = "select pg_backend_pid()::text as pid";
 /** How long a test notification may take. */
@@ -27,6 +31,18 @@ export function notify(database: Database<unknown>, channel: string, payload: st
       ? answered(Promise.resolve(call(driverPool, "query", ...argumentsOf(statement))), database)
       : database.run(statement);
   return source ? ReservedConnection.of(source).use<unknown>((spare) => spare.run(statement), withPool) : withPool();
+}
+
+/**
+ * An expression that notifies in a transaction of the application, and is null where that could harm the commit:
+ * - A transaction that has notified cannot be prepared.
+ * - Commits that notify wait for each other on one lock. So only one of ours is open at a time, and none under a `lock_timeout`.
+ * - A commit fails if the server's queue of notifications is full.
+ */
+export function notifyingAtCommit(channel: string, payload: string): Fragment {
+  return q`case when current_setting('max_prepared_transactions') <> '0' or current_setting('lock_timeout') <> '0' then null
+    when pg_notification_queue_usage() > 0.5 then null
+    when pg_try_advisory_xact_lock(${ORDER_LOCKS}, 2) then concat(pg_notify(${parameter(channel)}, ${parameter(payload)})) end`;
 }
 
 /** Resolves with undefined if the library cannot listen, or a pooler in transaction mode is in between. */

@@ -7,15 +7,20 @@ import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
 import type { ApplicationTransaction, EndListener } from "../../../participants/database/connections.js";
+import type { InlineNotification } from "../../../participants/database/jobs/job-tables.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
 const COALESCE_MS = 5;
 /**
- * That wait grows with the commits of the application that the last notification has covered. Above 250 commits a second, the
+ * That wait grows with the sends that the last notification has covered. Above 250 sends a second, the
  * notifications would otherwise take a noticeable share of the throughput.
  */
-const UNDER_LOAD = { msPerCommit: 4, maxMs: 25 };
+const UNDER_LOAD = { msPerSend: 4, maxMs: 25 };
+/** A send that follows this pause is likely to find an idle worker, so its own commit notifies. That saves a round trip. */
+const PAUSE_MS = 10;
+/** The sender of such a notification. No process has this name, so the sending process receives the notification too. */
+const BY_COMMIT = "-";
 /** With names of 64 characters, so many events fit into one payload. */
 const MAX_EVENTS = 90;
 /** How long to do without notifications where the library or a pooler does not pass them on. */
@@ -36,8 +41,9 @@ export class Notifications {
   readonly #outgoing = new Set<string>();
   #sending: Promise<void> | undefined;
   #quietUntil = Number.NEGATIVE_INFINITY;
-  /** The commits of the application since the last notification. */
-  #commits = 0;
+  /** The sends since the last notification. */
+  #sends = 0;
+  #lastSendAt = Number.NEGATIVE_INFINITY;
   /** One for each queue, so that the sends of a transaction share it. */
   readonly #endListeners = new Map<string, EndListener>();
   /** The queues that have got a job whose commit we cannot see, with the time of the latest one. */
@@ -58,7 +64,7 @@ export class Notifications {
     return this.#listener?.listening?.isOver === false;
   }
 
-  /** Reports an event in all processes. No commit of jobs contains the NOTIFY, because PostgreSQL runs such commits one at a time. */
+  /** Reports an event in all processes. It follows the commit, because PostgreSQL runs commits that notify one at a time. */
   announce(event: QueueEvent, queue: string): void {
     this.#hear(event, queue);
     if (!this.#database.home?.adapter.connections.notify) return;
@@ -66,14 +72,30 @@ export class Notifications {
     this.#sending ??= this.#send();
   }
 
+  /** Is called before committed sends are announced. */
+  noteSends(count: number): void {
+    this.#sends += count;
+  }
+
+  /** Is called before each send in a transaction of the application. Returns undefined while such sends are frequent. */
+  inline(queue: string): InlineNotification | undefined {
+    const before = this.#lastSendAt;
+    this.#lastSendAt = performance.now();
+    return this.#lastSendAt - before < PAUSE_MS
+      ? undefined
+      : { payload: `${BY_COMMIT} ready:${queue}`, isQueued: false };
+  }
+
   /** Announces the jobs that were sent in a transaction of the application, when that transaction has committed. */
-  announceAfter(transaction: ApplicationTransaction, queue: string): void {
+  announceAfter(transaction: ApplicationTransaction, queue: string, inline: InlineNotification | undefined): void {
+    // Behind a pooler, the workers of this process receive no notification.
+    if (inline?.isQueued && (this.isListening || !this.#listener)) return;
     const listener: EndListener =
       this.#endListeners.get(queue) ??
       ((end) => {
         if (end === "unknown") this.#announceRepeatedly(queue);
         if (end !== "committed") return;
-        this.#commits += 1;
+        this.noteSends(1);
         this.announce("ready", queue);
       });
     this.#endListeners.set(queue, listener);
@@ -136,9 +158,9 @@ export class Notifications {
       if (restMs > 0) await sleep(restMs);
       const events = [...this.#outgoing].slice(0, MAX_EVENTS);
       for (const event of events) this.#outgoing.delete(event);
-      const [sentAt, { msPerCommit, maxMs }] = [performance.now(), UNDER_LOAD];
-      this.#quietUntil = sentAt + Math.max(COALESCE_MS, Math.min(maxMs, msPerCommit * this.#commits));
-      this.#commits = 0;
+      const [sentAt, { msPerSend, maxMs }] = [performance.now(), UNDER_LOAD];
+      this.#quietUntil = sentAt + Math.max(COALESCE_MS, Math.min(maxMs, msPerSend * this.#sends));
+      this.#sends = 0;
       try {
         await this.#database.home?.adapter.connections.notify?.([this.#sender, ...events].join(" "));
         this.#health.reset();

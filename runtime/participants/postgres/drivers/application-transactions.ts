@@ -16,7 +16,7 @@ import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
-import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
+import { askAsRole, borrowing, GIVE_BACK, GivingBack, hasOtherRole, helpsToSend } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
@@ -77,16 +77,22 @@ function together(ask: Ask, pgClient?: object): AskAs {
   return (statements, pool) => {
     if (!pool) return ask(statements);
     const condition = helpsToSend(pool.role, propertyAt(pgClient, "user") === pool.login);
-    return ask([borrowing(pool.role, condition), ...statements, GIVE_BACK]);
+    const ending = statements.at(-1) instanceof GivingBack ? [] : [GIVE_BACK];
+    return ask([borrowing(pool.role, condition), ...statements, ...ending]);
   };
 }
 
 /** For a library that sends one statement at a time. */
 function apart(transaction: object, run: Run): AskAs {
   return async (statements, pool) => {
-    if (!pool || !(await hasOtherRole(rowsBy(run), pool.role, helpsToSend(pool.role, false))))
-      return oneByOne(run)(statements);
-    return (await askAsRole(transaction, rowsBy(run), pool.role, statements)).map((row) => Object.values(row));
+    const ask = rowsBy(run);
+    // The first question is cheap, and settles the usual case.
+    const switches =
+      pool &&
+      (await hasOtherRole(ask, pool.role)) &&
+      (await hasOtherRole(ask, pool.role, helpsToSend(pool.role, false)));
+    if (!switches) return runEach(statements, ask);
+    return (await askAsRole(transaction, ask, pool.role, statements)).map((row) => Object.values(row));
   };
 }
 

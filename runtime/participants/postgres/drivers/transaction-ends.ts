@@ -1,7 +1,4 @@
-/**
- * Learns from the library when a transaction of the application ends, without sending anything. A NOTIFY inside the transaction would
- * make PostgreSQL run such commits one at a time, and would keep the application from preparing the transaction.
- */
+/** Learns from the library when a transaction of the application ends, without sending anything. Most transactions cannot notify by themselves. */
 
 import type { EndListener, TransactionEnd } from "../../database/connections.js";
 import { executeQueryOf } from "../../database/kysely-transaction.js";

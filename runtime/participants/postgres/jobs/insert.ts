@@ -3,12 +3,14 @@
 import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
 import { type Fragment, parameter, q, reusable } from "../../database/fragment.js";
-import type { Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
+import type { InlineNotification, Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
 import { JOBS_TABLE, OWNER, REPLACED, STAGE, TURN } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
 import { cellsOf } from "../../database/jobs/sql.js";
 import { type Facts, NOW } from "../dialect.js";
 import { repairOf } from "../keys/change-numbers.js";
+import { JOBS_CHANNEL, notifyingAtCommit } from "../notifications.js";
+import { GIVE_BACK_IN_FUNCTION, GivingBack } from "../session/role.js";
 import { catchingUpIn, jobNumberingIn, NUMBER_TAKEN } from "./job-numbers.js";
 import { recordsOf } from "./records.js";
 import { dollarQuoted, internalFunction, type StoredFunction } from "./stored-function.js";
@@ -22,7 +24,7 @@ const ATTEMPTS = 4;
 /**
  * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the ordinals of the
  * duplicates, a semicolon, and the `server` to pass next time. That is the name of a running server and a database that are known to have
- * this scope, which saves reading the scope.
+ * this scope, which saves reading the scope. Only a transaction of the application passes `own_scope`, and it gets its role back.
  */
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
@@ -39,11 +41,15 @@ begin
   if own_scope is not null and server <> ${server} then
     select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
     if scope <> own_scope then
+      ${GIVE_BACK_IN_FUNCTION}
       return null;
     end if;
     server := case when scope is null then '' else ${server} end;
   end if;
 ${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts", true)}
+  if own_scope is not null then
+    ${GIVE_BACK_IN_FUNCTION}
+  end if;
   if has_ids and cardinality(added) < jsonb_array_length(jobs) then
     return (select string_agg(ordinal::text, ',') from
       (select ordinal, queue || ' ' || id as name, row_number() over (partition by queue, id order by ordinal) as nth from ${source}) given
@@ -76,12 +82,14 @@ export class PostgresInserts implements StoredInsert {
     };
   }
 
-  *inScope(jobs: readonly Insertion[], scope: string): Script<boolean> {
-    const [[server] = []] = yield [
-      q`select ${this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}`)} as server`,
-    ];
+  *inScope(jobs: readonly Insertion[], scope: string, notification?: InlineNotification): Script<boolean> {
+    const call = this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}`);
+    const notifying = notification ? q`, ${notifyingAtCommit(JOBS_CHANNEL, notification.payload)} as notified` : q``;
+    const { pieces, parameters } = q`select ${call} as server${notifying}`;
+    const [[server, notified] = []] = yield [new GivingBack(pieces, parameters)];
     if (server === null) return false;
     this.#server = readAnswer(jobs, String(server));
+    if (notification) notification.isQueued = notified !== null;
     return true;
   }
 

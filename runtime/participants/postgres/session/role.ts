@@ -1,6 +1,6 @@
 /** Runs our statements as the pool's role in a transaction whose session may have another role. See own-statements.ts for the rule. */
 
-import { parameter, q, reusable, type Statement, trusted } from "../../database/fragment.js";
+import { Fragment, parameter, q, reusable, type Statement, trusted } from "../../database/fragment.js";
 import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import { ANSWER_MS, type Answer, type Database, inTransaction } from "../connection.js";
 import { asOneText, literalOf } from "../dialect.js";
@@ -24,6 +24,7 @@ function differsFrom(role: string): string {
  * With the pool's own login, the privileges need no check. Planning that check takes three times as long as the rest.
  */
 export function helpsToSend(role: string, isPoolLogin: boolean): string {
+  if (isPoolLogin && role === "none") return differsFrom(role);
   const target = role === "none" ? "session_user" : `to_regrole(quote_ident(${literalOf(role)}))::oid`;
   const maySwitch = `${differsFrom(role)} and pg_has_role(session_user, ${target}, 'member')`;
   if (isPoolLogin) return maySwitch;
@@ -39,13 +40,20 @@ export function borrows(role: string, condition: string = differsFrom(role)): st
 
 /** The same as a statement, which selects no row. It must share a message with `GIVE_BACK`, or else the application could use the role. */
 export function borrowing(role: string, condition?: string): Statement {
-  return reusable(trusted(`select 1 as one where concat(${borrows(role, condition)}) is null`));
+  return reusable(trusted(`select where ${borrows(role, condition)} = ''`));
 }
 
+const RESTORES = "set_config('role', current_setting('ayes.role'), true) || set_config('ayes.role', '', true)";
+
 export const GIVE_BACK: Statement = reusable(
-  trusted(`select 1 as one where concat(case when ${IS_BORROWED}
-    then set_config('role', current_setting('ayes.role'), true) || set_config('ayes.role', '', true) end) is null`),
+  trusted(`select 1 as one where concat(case when ${IS_BORROWED} then ${RESTORES} end) is null`),
 );
+
+/** The same in PL/pgSQL, where it needs no planning. A statement of its own would cost an order with a send 7% of its throughput. */
+export const GIVE_BACK_IN_FUNCTION = `if ${IS_BORROWED} then perform ${RESTORES}; end if;`;
+
+/** A statement whose function always ends with `GIVE_BACK_IN_FUNCTION`. */
+export class GivingBack extends Fragment {}
 
 /** PREPARE TRANSACTION would run deferred triggers as the pool's role, to which the application's policies may not apply. */
 export const RUN_DEFERRED = `do $$declare ours text := current_setting('role'); begin if ${IS_BORROWED} then
