@@ -200,7 +200,13 @@ function newJournal(folder: string, epoch: number): Journal {
   const file = openSync(pathOf(folder, epoch), "w+", 0o600);
   const journal = new Journal({
     write: (bytes, length, at) => {
-      if (writeSync(file, bytes, 0, length, at) < length) throw new Error("a write to the journal was incomplete");
+      // The first write fills the file. In one piece, Linux would cache it in large units, which make each flush a fifth slower.
+      const piece = at === 0 ? BLOCK : length;
+      for (let done = 0; done < length; done += piece) {
+        const size = Math.min(piece, length - done);
+        if (writeSync(file, bytes, done, size, at + done) < size)
+          throw new Error("a write to the journal was incomplete");
+      }
     },
     flush: () => fdatasyncSync(file),
     close: () => closeSync(file),
