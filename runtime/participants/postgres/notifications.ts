@@ -3,7 +3,7 @@
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
 import type { Listening } from "../database/adapter.js";
-import { type Fragment, parameter, q } from "../database/fragment.js";
+import { parameter, q } from "../database/fragment.js";
 import { call, propertyAt } from "../database/library-objects.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { answered, type Database, type SpareConnection } from "./connection.js";
@@ -34,15 +34,21 @@ export function notify(database: Database<unknown>, channel: string, payload: st
 }
 
 /**
- * An expression that notifies in a transaction of the application, and is null where that could harm the commit:
+ * A PL/pgSQL block that notifies in a transaction of the application, and then sets the variable `result` to true. `payload` is a
+ * variable too. The block does nothing where a notification could harm the transaction:
  * - A transaction that has notified cannot be prepared.
  * - Commits that notify wait for each other on one lock. So only one of ours is open at a time, and none under a `lock_timeout`.
  * - A commit fails if the server's queue of notifications is full.
+ * - The role may lack EXECUTE on one of these functions. A plain query would fail then, even in a branch that it does not take.
  */
-export function notifyingAtCommit(channel: string, payload: string): Fragment {
-  return q`case when current_setting('max_prepared_transactions') <> '0' or current_setting('lock_timeout') <> '0' then null
-    when pg_notification_queue_usage() > 0.5 then null
-    when pg_try_advisory_xact_lock(${ORDER_LOCKS}, 2) then concat(pg_notify(${parameter(channel)}, ${parameter(payload)})) end`;
+export function notifyingAtCommit(payload: string, result: string): string {
+  return `if current_setting('max_prepared_transactions') = '0' and current_setting('lock_timeout') = '0' then
+      begin
+        ${result} := case when pg_notification_queue_usage() > 0.5 then false
+          when pg_try_advisory_xact_lock(${ORDER_LOCKS}, 2) then pg_notify('${JOBS_CHANNEL}', ${payload}) is not null else false end;
+      exception when insufficient_privilege then null;
+      end;
+    end if;`;
 }
 
 /** Resolves with undefined if the library cannot listen, or a pooler in transaction mode is in between. */

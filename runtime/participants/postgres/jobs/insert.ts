@@ -9,7 +9,7 @@ import type { Script } from "../../database/jobs/script.js";
 import { cellsOf } from "../../database/jobs/sql.js";
 import { type Facts, NOW } from "../dialect.js";
 import { repairOf } from "../keys/change-numbers.js";
-import { JOBS_CHANNEL, notifyingAtCommit } from "../notifications.js";
+import { notifyingAtCommit } from "../notifications.js";
 import { GIVE_BACK_IN_FUNCTION, GivingBack } from "../session/role.js";
 import { catchingUpIn, jobNumberingIn, NUMBER_TAKEN } from "./job-numbers.js";
 import { recordsOf } from "./records.js";
@@ -20,23 +20,26 @@ import { CACHED_PLANS } from "./stored-query.js";
 export const INSERT_FUNCTION = "ayes_insert_";
 
 const ATTEMPTS = 4;
+const NOTIFIED = "!";
 
 /**
  * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the ordinals of the
  * duplicates, a semicolon, and the `server` to pass next time. That is the name of a running server and a database that are known to have
  * this scope, which saves reading the scope. Only a transaction of the application passes `own_scope`, and it gets its role back.
+ * It can also pass the `payload` of a notification. The answer begins with `NOTIFIED` if its commit will deliver that notification.
  */
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
   const source = `jsonb_to_recordset(jobs) job (ordinal integer, queue text, id text, data text, data_bytes bytea, priority integer,
         group_name text, delay_ms bigint, at_ms bigint, deduplicate_ms bigint, traceparent text, max_attempts integer)`;
   return internalFunction(place + INSERT_FUNCTION, {
-    parameters: ["jobs jsonb", "has_ids boolean", "own_scope text", "server text"],
+    parameters: ["jobs jsonb", "has_ids boolean", "own_scope text", "server text", "payload text"],
     returns: "text",
     settings: CACHED_PLANS,
     body: `
 declare
   sent bigint := ${NOW}; missing integer := jsonb_array_length(jobs); scope text; added text[] := '{}';
+  has_notified boolean := false; duplicates text;
 begin
   if own_scope is not null and server <> ${server} then
     select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
@@ -47,15 +50,18 @@ begin
     server := case when scope is null then '' else ${server} end;
   end if;
 ${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts", true)}
+  if payload <> '' then
+    ${notifyingAtCommit("payload", "has_notified")}
+  end if;
   if own_scope is not null then
     ${GIVE_BACK_IN_FUNCTION}
   end if;
   if has_ids and cardinality(added) < jsonb_array_length(jobs) then
-    return (select string_agg(ordinal::text, ',') from
+    select string_agg(ordinal::text, ',') into duplicates from
       (select ordinal, queue || ' ' || id as name, row_number() over (partition by queue, id order by ordinal) as nth from ${source}) given
-      where nth > 1 or name <> all (added)) || ';' || server;
+      where nth > 1 or name <> all (added);
   end if;
-  return ';' || server;
+  return concat(case when has_notified then '${NOTIFIED}' end, duplicates, ';', server);
 end`,
   });
 }
@@ -72,28 +78,29 @@ export class PostgresInserts implements StoredInsert {
   }
 
   inCommit(jobs: readonly Insertion[]): Fragment {
-    return reusable(q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`);
+    return reusable(q`select 1 as one where ${this.#call(jobs, q`null, '', ''`)} is null`);
   }
 
   reporting(jobs: readonly Insertion[]): ReturnType<StoredInsert["reporting"]> {
     return {
-      statement: reusable(q`select answer from ${this.#call(jobs, q`null, ''`)} answer where answer <> ';'`),
+      statement: reusable(q`select answer from ${this.#call(jobs, q`null, '', ''`)} answer where answer <> ';'`),
       take: ([[answer = ";"] = []]) => void readAnswer(jobs, String(answer)),
     };
   }
 
   *inScope(jobs: readonly Insertion[], scope: string, notification?: InlineNotification): Script<boolean> {
-    const call = this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}`);
-    const notifying = notification ? q`, ${notifyingAtCommit(JOBS_CHANNEL, notification.payload)} as notified` : q``;
-    const { pieces, parameters } = q`select ${call} as server${notifying}`;
-    const [[server, notified] = []] = yield [new GivingBack(pieces, parameters)];
-    if (server === null) return false;
-    this.#server = readAnswer(jobs, String(server));
-    if (notification) notification.isQueued = notified !== null;
+    const payload = parameter(notification?.payload ?? "");
+    const call = this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}, ${payload}`);
+    const { pieces, parameters } = q`select ${call} as server`;
+    const [[answer] = []] = yield [new GivingBack(pieces, parameters)];
+    if (answer === null) return false;
+    const hasNotified = String(answer).startsWith(NOTIFIED);
+    this.#server = readAnswer(jobs, String(answer).slice(hasNotified ? NOTIFIED.length : 0));
+    if (notification) notification.isQueued = hasNotified;
     return true;
   }
 
-  #call(jobs: readonly Insertion[], scope: Fragment): Fragment {
+  #call(jobs: readonly Insertion[], rest: Fragment): Fragment {
     const records = jobs.map((job, index) => {
       const [data, data_bytes] = cellsOf(job.data);
       return {
@@ -112,7 +119,7 @@ export class PostgresInserts implements StoredInsert {
       };
     });
     const hasIds = jobs.some(({ isNamed }) => isNamed) ? q`true` : q`false`;
-    return q`${this.#name}(${recordsOf(records, this.#facts)}, ${hasIds}, ${scope})`;
+    return q`${this.#name}(${recordsOf(records, this.#facts)}, ${hasIds}, ${rest})`;
   }
 }
 

@@ -19,11 +19,16 @@ const LIBRARIES: Record<string, Library> = {
   Knex: clients.knexClient,
   TypeORM: clients.typeormClient,
 };
+const NEEDED_FUNCTIONS = {
+  usage: "pg_notification_queue_usage()",
+  lock: "pg_try_advisory_xact_lock(integer, integer)",
+  notify: "pg_notify(text, text)",
+};
 const UNDO = new Error("roll back");
 const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 
 /** Collects the announced queues, by whether the commit itself or a later statement has notified. */
-async function listen(t: Test, { options }: PostgresServer) {
+async function listen(t: Test, { options }: Pick<PostgresServer, "options">) {
   const listener = new Client(options);
   const heard = { byCommit: [] as string[], afterwards: [] as string[] };
   listener.on("notification", ({ payload = "" }) => {
@@ -92,6 +97,29 @@ t.test("a default PostgreSQL", { skip }, async (t) => {
       );
     });
   }
+
+  await t.test("a role that may not call a function for the notification still sends", async (t) => {
+    const admin = new Pool(server.options);
+    for (const text of ["role limited login", "database hardened owner limited"]) await admin.query(`create ${text}`);
+    const options = { ...server.options, database: "hardened" };
+    const [owner, pool] = [new Pool(options), new Pool({ ...options, user: "limited" })];
+    t.teardown(() => Promise.all([admin.end(), owner.end(), pool.end()]));
+    await using app = await join({ db: postgres(pool) }, { aborts: "throw", log: () => undefined });
+    const { afterwards } = await listen(t, { options });
+    await app.send("creates-the-tables", 0);
+    const transaction = await pool.connect();
+    t.teardown(() => transaction.release());
+    for (const [queue, name] of Object.entries(NEEDED_FUNCTIONS)) {
+      await owner.query(`revoke execute on function ${name} from public`);
+      await sleep(30);
+      await transaction.query("begin");
+      await app.send(queue, 0, { transaction });
+      await transaction.query("commit");
+      t.match(await app.queue(queue).counts(), { ready: 1 }, name);
+      if (queue !== "notify") await until(`${queue} is announced after its commit`, () => afterwards.includes(queue));
+      await owner.query(`grant execute on function ${name} to public`);
+    }
+  });
 
   await t.test("the tenant has its role again after a send, also after a refused one", async (t) => {
     const poolOf = (database?: string): Pool => {
