@@ -11,6 +11,7 @@ import { hasPeers, onNewServer } from "./jobs.js";
 import { INSERT_ORDER, inTransaction, LIBRARIES, QUEUE, requirePeer } from "./libraries.js";
 import { EMPTY } from "./workloads.js";
 
+const OWN_SCHEMA = { schema: "ayes" };
 const ORDER = { order: 7 };
 const INSERT_OUTBOX = "insert into outbox (queue, data) values ($1, $2::jsonb)";
 const ADD_JOB = "select (graphile_worker.add_job($1::text, $2::json)).id";
@@ -44,11 +45,18 @@ type Application = {
 
 export async function sendingRows(rounds: number): Promise<Row[]> {
   if (NO_POSTGRES || !hasPeers()) return [];
+  // Every role may use the default schema, so a send there needs no statement that switches the role.
+  const rows = await onNewServer(async ({ options }) => {
+    const applications = [await withPg(options, {}), await withPrisma(options, {})];
+    const found: Row[] = [];
+    for (const application of applications) found.push(await outboxRow(application, "default", rounds));
+    for (const { close } of applications) await close();
+    return found;
+  });
   return onNewServer(async ({ options }) => {
-    const applications = [await withPg(options), await withPrisma(options)];
-    const rows: Row[] = [];
+    const applications = [await withPg(options, OWN_SCHEMA), await withPrisma(options, OWN_SCHEMA)];
     for (const application of applications) rows.push(...(await latencyRows(options, application, rounds)));
-    for (const application of applications) rows.push(await outboxRow(application, rounds));
+    for (const application of applications) rows.push(await outboxRow(application, "own", rounds));
     rows.push(...(await singleRows(options, applications, rounds)));
     for (const application of applications) rows.push(await burstRow(application, rounds));
     for (const { close } of applications) await close();
@@ -56,12 +64,12 @@ export async function sendingRows(rounds: number): Promise<Row[]> {
   });
 }
 
-async function withPg(options: PoolConfig): Promise<Application> {
+async function withPg(options: PoolConfig, place: { schema?: string }): Promise<Application> {
   const pool = new Pool(options);
   await pool.query(
     "create table outbox (id bigserial primary key, queue text, data jsonb, sent_at timestamptz default now())",
   );
-  const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
+  const app = await join({ db: postgres(pool, place) }, { aborts: "throw" });
   return {
     name: "pg",
     app,
@@ -73,10 +81,10 @@ async function withPg(options: PoolConfig): Promise<Application> {
   };
 }
 
-async function withPrisma(options: PoolConfig): Promise<Application> {
+async function withPrisma(options: PoolConfig, place: { schema?: string }): Promise<Application> {
   const adapter = new (requirePeer("@prisma/adapter-pg").PrismaPg)(options);
   const prisma = new (requirePeer("@prisma/client").PrismaClient)({ adapter });
-  const app = await join({ db: postgres(prisma as Pool, { schema: "ayes" }) }, { aborts: "throw" });
+  const app = await join({ db: postgres(prisma as Pool, place) }, { aborts: "throw" });
   return {
     name: "Prisma",
     app,
@@ -145,12 +153,12 @@ async function latencyOf(
   return { request: commitMs + answer, answer };
 }
 
-async function outboxRow({ name, app, order }: Application, rounds: number): Promise<Row> {
+async function outboxRow({ name, app, order }: Application, schema: string, rounds: number): Promise<Row> {
   const [ours = 0, byHand = 0] = await ratesOf(8, rounds, [
     () => order(({ transaction }) => app.send("receipts", ORDER, { transaction })),
     () => order(({ run }) => run(INSERT_OUTBOX, "receipts", JSON.stringify(ORDER))),
   ]);
-  return ratio(`${name}: order with { transaction } / outbox`, ours, byHand, 0.64);
+  return ratio(`${name}: order / outbox, ${schema} schema`, ours, byHand, 0.64);
 }
 
 async function singleRows(options: PoolConfig, applications: readonly Application[], rounds: number): Promise<Row[]> {

@@ -146,8 +146,8 @@ function* isElsewhere({ sql, place, adapter }: JobHome, scope: string, creation?
 
 function refuse({ member, adapter }: JobHome, error: unknown): never {
   if (adapter.jobs.isTooNew?.(error)) throw tooNew(member.label);
+  adapter.jobs.noteFailure?.(error);
   if (!adapter.jobs.isMissing(error)) throw error;
-  adapter.jobs.noteMissing?.();
   throw elsewhere(member.label, error);
 }
 

@@ -41,8 +41,8 @@ export interface JobTables {
   isElsewhere(place: string, scope: string): Fragment;
   /** Whether an error says that one of our tables or functions does not exist. */
   isMissing(error: unknown): boolean;
-  /** Does without the stored functions until they are found again. */
-  noteMissing?(): void;
+  /** If a send has failed for lack of an object or a privilege, later sends do without the stored functions until those are found again. */
+  noteFailure?(error: unknown): void;
   /** Whether an error says that a transaction cannot use the tables, because they are newer than its snapshot. */
   isTooNew?(error: unknown): boolean;
   /** Runs a script in a transaction in read committed, on the primary. It may start over after a lost connection. */

@@ -16,13 +16,13 @@ import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
-import { askAsRole, borrowing, GIVE_BACK, GivingBack, hasOtherRole, helpsToSend } from "../session/role.js";
+import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend, RoleAwareCall } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
-/** Runs the statements as the pool's role. The facts are undefined until the pool has provided a connection. */
+/** Runs the statements as the pool's role. Without the pool's facts, it leaves the role alone. */
 type AskAs = (statements: readonly Statement[], pool: SessionFacts | undefined) => ReturnType<Ask>;
 /** Where a library shows the end of its transaction. Some libraries provide their connection only with the first statement. */
 type End = { listeners?: EndListeners | undefined };
@@ -63,8 +63,9 @@ export function applicationTransaction(given: unknown, facts: PoolFacts): Applic
   const end: End = {};
   const askAs = LIBRARIES[name](Object(given), end);
   const ask: Ask = async (statements) => {
+    const needsNoSwitch = statements.every((one) => one instanceof RoleAwareCall && one.borrowsRole);
     try {
-      return await askAs(statements, facts.known);
+      return await askAs(statements, needsNoSwitch ? undefined : facts.known);
     } catch (error) {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
@@ -77,7 +78,7 @@ function together(ask: Ask, pgClient?: object): AskAs {
   return (statements, pool) => {
     if (!pool) return ask(statements);
     const condition = helpsToSend(pool.role, propertyAt(pgClient, "user") === pool.login);
-    const ending = statements.at(-1) instanceof GivingBack ? [] : [GIVE_BACK];
+    const ending = statements.at(-1) instanceof RoleAwareCall ? [] : [GIVE_BACK];
     return ask([borrowing(pool.role, condition), ...statements, ...ending]);
   };
 }

@@ -21,7 +21,7 @@ import type { Sql } from "../../database/jobs/sql.js";
 import { isPglite } from "../check.js";
 import { answered, beginIn, type Database, inTransaction, onPrimary, rowsOf } from "../connection.js";
 import { type Facts, literalOf } from "../dialect.js";
-import { messageOf, stateOf } from "../errors.js";
+import { messageOf, NOT_ALLOWED, stateOf } from "../errors.js";
 import { locking, ORDER_LOCKS } from "../keys/advisory-locks.js";
 import { PostgresClaims } from "./claim.js";
 import { blindEndingsOf } from "./complete.js";
@@ -88,7 +88,7 @@ export class PostgresJobs implements JobTables {
   /** Explains the error of a function that is missing. The retry sends plain statements. */
   explain(error: unknown): Why | undefined {
     if (!UNCALLABLE.includes(stateOf(error)) || !new RegExp(JOB_FUNCTIONS).test(messageOf(error))) return undefined;
-    this.noteMissing();
+    this.#forgetFunctions();
     return {
       code: "conflict",
       detail: "an SQL function for jobs was dropped, or the privilege to execute it was revoked",
@@ -105,7 +105,11 @@ export class PostgresJobs implements JobTables {
     return this.#found;
   }
 
-  noteMissing(): void {
+  noteFailure(error: unknown): void {
+    if (this.isMissing(error) || stateOf(error) === NOT_ALLOWED) this.#forgetFunctions();
+  }
+
+  #forgetFunctions(): void {
     this.#found = undefined;
     this.#searchAt = Math.min(this.#searchAt, performance.now() + SEARCH_MS);
   }
@@ -202,9 +206,15 @@ export class PostgresJobs implements JobTables {
       await this.#createMissing(jobFunctionsIn(place)).catch(() => undefined);
       if (!(await this.#holds(mayCall))) return;
     }
+    const isPublic = await this.#holds([
+      `exists (select from pg_proc where oid = to_regprocedure(${literalOf(insert.signature)})
+        and has_function_privilege('public', oid, 'execute') and has_schema_privilege('public', pronamespace, 'usage'))`,
+    ]);
+    const roleToBorrow = (): string | undefined => (isPublic ? this.#database.facts.known?.role : undefined);
     this.#found = {
       queries: new Map(queries.map(({ query, name }) => [query, trusted(name)])),
-      insert: this.#decisions === place ? new PostgresInserts(trusted(insert.name), this.#facts) : undefined,
+      insert:
+        this.#decisions === place ? new PostgresInserts(trusted(insert.name), this.#facts, roleToBorrow) : undefined,
       isReadCommitted: await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]),
     };
   }

@@ -7,6 +7,11 @@ import { escapeForeign, type Facts } from "../dialect.js";
 
 /** One parameter with all records, for `jsonb_to_recordset`. */
 export function recordsOf(records: readonly Readonly<Record<string, Cell>>[], facts: Facts): Fragment {
+  return q`${recordsAsText(records, facts)}::jsonb`;
+}
+
+/** The same without the cast, which costs less inside a function than in the plan of its call. */
+export function recordsAsText(records: readonly Readonly<Record<string, Cell>>[], facts: Facts): Fragment {
   const needsCopy = (record: object): boolean =>
     facts.foreign !== undefined || Object.values(record).some(ArrayBuffer.isView);
   const inputs = records.map((record) =>
@@ -14,7 +19,7 @@ export function recordsOf(records: readonly Readonly<Record<string, Cell>>[], fa
       ? Object.fromEntries(Object.entries(record).map(([name, value]) => [name, inputOf(value, facts)]))
       : record,
   );
-  return q`${parameter(JSON.stringify(inputs))}::jsonb`;
+  return parameter(JSON.stringify(inputs));
 }
 
 export function inputOf(value: Cell, facts: Facts): Exclude<Cell, Uint8Array> {

@@ -26,16 +26,25 @@ function differsFrom(role: string): string {
 export function helpsToSend(role: string, isPoolLogin: boolean): string {
   if (isPoolLogin && role === "none") return differsFrom(role);
   const target = role === "none" ? "session_user" : `to_regrole(quote_ident(${literalOf(role)}))::oid`;
-  const maySwitch = `${differsFrom(role)} and pg_has_role(session_user, ${target}, 'member')`;
-  if (isPoolLogin) return maySwitch;
-  return `${maySwitch} and not exists (select from pg_catalog.pg_class
+  return `${differsFrom(role)} and ${isPoolLogin ? maySwitchTo(target) : maySendAs(target)}`;
+}
+
+function maySwitchTo(target: string): string {
+  return `pg_has_role(session_user, ${target}, 'member')`;
+}
+
+function maySendAs(target: string): string {
+  return `${maySwitchTo(target)} and not exists (select from pg_catalog.pg_class
     where relname = '${JOBS_TABLE}' and has_table_privilege(oid, 'insert') and not has_table_privilege(${target}, oid, 'insert'))`;
+}
+
+function switchesTo(name: string): string {
+  return `set_config('ayes.role', current_setting('role'), true) || set_config('role', ${name}, true)`;
 }
 
 /** An expression that switches to the role until `GIVE_BACK` or the end of the transaction. */
 export function borrows(role: string, condition: string = differsFrom(role)): string {
-  return `case when ${condition}
-    then set_config('ayes.role', current_setting('role'), true) || set_config('role', ${literalOf(role)}, true) end`;
+  return `case when ${condition} then ${switchesTo(literalOf(role))} end`;
 }
 
 /** The same as a statement, which selects no row. It must share a message with `GIVE_BACK`, or else the application could use the role. */
@@ -49,11 +58,28 @@ export const GIVE_BACK: Statement = reusable(
   trusted(`select 1 as one where concat(case when ${IS_BORROWED} then ${RESTORES} end) is null`),
 );
 
-/** The same in PL/pgSQL, where it needs no planning. A statement of its own would cost an order with a send 7% of its throughput. */
-export const GIVE_BACK_IN_FUNCTION = `if ${IS_BORROWED} then perform ${RESTORES}; end if;`;
+/** The same in PL/pgSQL, under a condition. Each statement of its own would cost an order with a send 7% of its throughput. */
+export function givingBackInFunction(condition: string): string {
+  return `if ${condition} and ${IS_BORROWED} then perform ${RESTORES}; end if;`;
+}
 
-/** A statement whose function always ends with `GIVE_BACK_IN_FUNCTION`. */
-export class GivingBack extends Fragment {}
+/** Switches in PL/pgSQL under the condition of `helpsToSend`. `variable` holds the role, or is null. */
+export function borrowingInFunction(variable: string): string {
+  const target = `to_regrole(quote_ident(case ${variable} when 'none' then session_user::text else ${variable} end))::oid`;
+  return `if ${variable} <> current_setting('role') then
+    perform ${switchesTo(variable)} where ${maySendAs(target)};
+  end if;`;
+}
+
+/** The call of a function that always gives the role back. It can borrow the role itself only if every role may call it. */
+export class RoleAwareCall extends Fragment {
+  readonly borrowsRole: boolean;
+
+  constructor({ pieces, parameters }: Fragment, borrowsRole: boolean) {
+    super(pieces, parameters);
+    this.borrowsRole = borrowsRole;
+  }
+}
 
 /** PREPARE TRANSACTION would run deferred triggers as the pool's role, to which the application's policies may not apply. */
 export const RUN_DEFERRED = `do $$declare ours text := current_setting('role'); begin if ${IS_BORROWED} then

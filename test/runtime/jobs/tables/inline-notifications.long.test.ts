@@ -120,31 +120,4 @@ t.test("a default PostgreSQL", { skip }, async (t) => {
       await owner.query(`grant execute on function ${name} to public`);
     }
   });
-
-  await t.test("the tenant has its role again after a send, also after a refused one", async (t) => {
-    const poolOf = (database?: string): Pool => {
-      const made = new Pool({ ...server.options, ...(database && { database }) });
-      t.teardown(() => made.end());
-      return made;
-    };
-    const admin = poolOf();
-    for (const text of ["role tenant", "database shop", "database other"]) await admin.query(`create ${text}`);
-    const [pool, otherPool] = [poolOf("shop"), poolOf("other")];
-    await using app = await join({ db: postgres(pool, { schema: "private" }) }, { aborts: "throw" });
-    await using other = await join({ db: postgres(otherPool, { schema: "private" }) }, { aborts: "throw" });
-    for (const one of [app, other]) await one.send("mails", 0);
-    const transaction = await pool.connect();
-    t.teardown(() => transaction.release());
-    const role = async () => (await transaction.query("select current_user::text as role")).rows[0].role;
-    await transaction.query("begin; set local role tenant");
-    for (const options of [{}, { id: "once" }, { id: "once" }]) {
-      await app.send("mails", 1, { ...options, transaction });
-      t.equal(await role(), "tenant");
-    }
-    await t.rejects(other.send("mails", 2, { transaction }), { code: "invalid", message: /another database/ });
-    t.equal(await role(), "tenant");
-    await transaction.query("commit");
-    t.equal(await role(), server.options.user);
-    t.match(await app.queue("mails").counts(), { ready: 3 });
-  });
 });

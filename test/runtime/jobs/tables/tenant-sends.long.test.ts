@@ -1,0 +1,79 @@
+/** A send in the transaction of a role without privileges on the job tables: the job is written, and the transaction keeps its role. */
+
+import { Pool } from "pg";
+import { join, postgres } from "../../../../runtime/client.js";
+import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
+import * as clients from "../../../combinations/postgres-clients.js";
+import { skipWithout } from "../../../requirements.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
+
+const LIBRARIES: Record<string, Library> = {
+  pg: clients.pgClient,
+  "postgres.js": clients.postgresJsClient,
+  Prisma: clients.prismaClient,
+  Kysely: clients.kyselyClient,
+};
+const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
+
+t.test("PostgreSQL", { skip }, async (t) => {
+  const server = await PostgresServer.start();
+  t.teardown(() => server.stop());
+  const admin = new Pool(server.options);
+  t.teardown(() => admin.end());
+  await admin.query("create role tenant");
+  let databases = 0;
+
+  const install = async (t: Test, options: { schema?: string }) => {
+    databases += 1;
+    const address = { ...server.options, database: `shop${databases}` };
+    await admin.query(`create database ${address.database}`);
+    const pool = new Pool(address);
+    const app = await join({ db: postgres(pool, { ...options, decides: true }) }, { aborts: "throw" });
+    t.teardown(() => app.close().then(() => pool.end()));
+    await pool.query("create schema notes; grant usage on schema notes to tenant");
+    await pool.query("create table notes.seen (role text); grant insert on notes.seen to tenant");
+    await app.transaction((tx) => tx.send("first", 0), { deadlineMs: 60_000 });
+    return { address, pool, app };
+  };
+
+  // Every role may call a function in the default schema, but none may call one in a new schema.
+  for (const options of [{}, { schema: "private" }]) {
+    await t.test(`in the schema ${options.schema ?? "public"}`, async (t) => {
+      const { address, pool, app } = await install(t, options);
+      const { app: other } = await install(t, options);
+      for (const [name, library] of Object.entries(LIBRARIES)) {
+        const client = (await library({ address, decides: true, connections: 1 })) as Application;
+        t.teardown(() => client.close());
+        await client.begin?.(async (transaction) => {
+          const noteRole = () => client.run(transaction, "insert into notes.seen values (current_user)");
+          await client.run(transaction, "set local role tenant");
+          for (const how of [{}, { id: "once" }, { id: "once" }]) {
+            await app.send(name, 1, { ...how, transaction });
+            await noteRole();
+          }
+          await t.rejects(other.send(name, 2, { transaction }), { code: "invalid", message: /another database/ });
+          await noteRole();
+        });
+        const { rows } = await pool.query("delete from notes.seen returning role");
+        t.same(rows, Array(4).fill({ role: "tenant" }), `${name} keeps its role`);
+        t.match(await app.queue(name).counts(), { ready: 2 });
+      }
+    });
+  }
+
+  await t.test("a send works again after the default schema has been closed to other roles", async (t) => {
+    const { pool, app } = await install(t, {});
+    const transaction = await pool.connect();
+    t.teardown(() => transaction.release());
+    const send = async (): Promise<void> => {
+      await transaction.query("begin; set local role tenant");
+      await app.send("mails", 0, { transaction }).finally(() => transaction.query("commit"));
+    };
+    await send();
+    await pool.query("revoke usage on schema public from public");
+    await t.rejects(send(), { code: "42501" });
+    await send();
+    t.match(await app.queue("mails").counts(), { ready: 2 });
+  });
+});
