@@ -9,6 +9,7 @@ import * as clients from "../../../combinations/postgres-clients.js";
 import { skipWithout } from "../../../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
+import { takeWarning } from "../warnings.js";
 
 const LIBRARIES: Record<string, Library> = {
   pg: clients.pgClient,
@@ -116,7 +117,8 @@ t.test("a default PostgreSQL", { skip }, async (t) => {
       await app.send(queue, 0, { transaction });
       await transaction.query("commit");
       t.match(await app.queue(queue).counts(), { ready: 1 }, name);
-      if (queue !== "notify") await until(`${queue} is announced after its commit`, () => afterwards.includes(queue));
+      if (queue === "notify") await takeWarning("other processes cannot be notified of new jobs");
+      else await until(`${queue} is announced after its commit`, () => afterwards.includes(queue));
       await owner.query(`grant execute on function ${name} to public`);
     }
   });
