@@ -110,9 +110,10 @@ export class MysqlDecider implements DecidingAdapter<object> {
       const keys = [...txns, ...old.map(([txn]) => String(txn))].map(quotedId);
       for (let from = 0; from < keys.length; from += MANY) {
         const some = keys.slice(from, from + MANY);
-        // Without the order and the limit, MariaDB scans a small table. The scan would wait for the row of the scope, which a send in an
-        // open transaction locks, and would block all commits meanwhile.
-        const deletion = `delete from ${table} where txn in (${some}) order by txn limit ${some.length}`;
+        // The join looks up each id. With a list of ids, the server scans a small table. The scan would wait for the row of the scope,
+        // which a send in an open transaction locks, and would block all commits meanwhile.
+        const deletion = `delete ${table} from (select ${some.join(" as txn union all select ")} as txn) forgotten
+          straight_join ${table} force index (primary) on ${table}.txn = convert(forgotten.txn using ascii) collate ascii_bin`;
         await connection.send([deletion, "commit"]);
       }
     });

@@ -87,7 +87,8 @@ for (const kind of KINDS) {
         const transaction = await begin(t, small);
         await sender.send("q", 0, { transaction });
         const decider = small.store({}, true) as Participant<Handle> & Pick<DecidingAdapter<Handle>, "forget">;
-        await decider.forget(txns);
+        // The plan of a DELETE depends on how many of its rows are left, and another process may have removed some.
+        for (const count of [3, 7, 8, 8]) await decider.forget(txns.slice(0, count));
         t.same(await small.query(`select txn from ayes_decisions where txn in ('${txns.join("', '")}')`), []);
         await transaction.query("commit");
       },
