@@ -66,7 +66,7 @@ function interleave(terms: readonly Term[], textBefore: (index: number) => strin
   const pieces: string[] = [];
   const parameters: string[] = [];
   let open = textBefore(0);
-  // Every statement passes here, and iterators would double the time.
+  // Every statement passes here, so these loops avoid the allocations of iterators.
   for (let index = 0; index < terms.length; index += 1) {
     const term = terms[index];
     if (term instanceof Fragment) {

@@ -88,7 +88,7 @@ export class Notifications {
 
   /** Announces the jobs that were sent in a transaction of the application, when that transaction has committed. */
   announceAfter(transaction: ApplicationTransaction, queue: string, inline: InlineNotification | undefined): void {
-    // Behind a pooler, the workers of this process receive no notification.
+    // The commit notifies by itself. That is enough unless this process has workers that cannot listen, as behind a pooler.
     if (inline?.isQueued && (this.isListening || !this.#listener)) return;
     const listener: EndListener =
       this.#endListeners.get(queue) ??

@@ -26,7 +26,8 @@ const NOTIFIED = "!";
  * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the ordinals of the
  * duplicates, a semicolon, and the `server` to pass next time. That is the name of a running server and a database that are known to have
  * this scope, which saves reading the scope. Only a transaction of the application passes `own_scope`, and it gets its role back.
- * It can also pass the role to borrow, and the `payload` of a notification. The answer begins with `NOTIFIED` if its commit will deliver that notification.
+ * That transaction can also pass the role to borrow, and the `payload` of a notification. The answer begins with `NOTIFIED` if the
+ * commit will deliver the notification.
  */
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
