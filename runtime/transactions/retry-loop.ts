@@ -140,7 +140,9 @@ class Run {
     const ending = this.#enlisted.branches?.end();
     if (ending) await ending;
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
-    const why = isFinal ? await this.#changed() : undefined;
+    // A cancellation does not depend on what the function has read, and leaves no time to check it.
+    const isCancelled = "why" in ended && ended.why.code === CANCELLED.code;
+    const why = isFinal && !isCancelled ? await this.#changed() : undefined;
     if (why) ended = { outcome: "aborted", why };
     else if (isFinal || ("outcome" in ended && ended.outcome !== "aborted")) this.#scope.onFinal?.();
     if ("thrown" in ended) throw ended.thrown;

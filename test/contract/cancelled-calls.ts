@@ -46,11 +46,32 @@ export async function cancelledCalls(t: Test, store: Store): Promise<void> {
     t.equal((await store.get("half")).value, undefined);
   });
 
-  await t.test("a wait for changes", async (t) => {
-    const { position } = await store.changes();
-    const waiting = new AbortController();
-    const changes = store.changes({ since: position, deadlineMs: 60_000, signal: waiting.signal });
-    setTimeout(() => waiting.abort(), 10);
-    await t.rejects(changes, cancelled);
-  });
+  await t.test("a function is cancelled, also if its reads have changed", (t) => cancelledAfterRead(t, store));
+
+  await t.test("a wait for changes", (t) => cancelledWait(t, store));
+}
+
+async function cancelledAfterRead(t: Test, store: Store): Promise<void> {
+  const running = new AbortController();
+  let hasRead = false;
+  const work = store.transaction(
+    async (t) => {
+      await t.get("stale");
+      hasRead = true;
+      await new Promise(() => undefined);
+    },
+    { signal: running.signal, deadlineMs: 120_000 },
+  );
+  await until("the function has read", () => hasRead);
+  t.match(await store.put("stale", 1), { outcome: "committed" });
+  running.abort();
+  t.match(await work, { outcome: "aborted", why: { code: "cancelled" }, attempts: 1 });
+}
+
+async function cancelledWait(t: Test, store: Store): Promise<void> {
+  const { position } = await store.changes();
+  const waiting = new AbortController();
+  const changes = store.changes({ since: position, deadlineMs: 60_000, signal: waiting.signal });
+  setTimeout(() => waiting.abort(), 10);
+  await t.rejects(changes, { code: "cancelled" });
 }

@@ -106,6 +106,8 @@ export class LinkCalls {
   #onDeadline(id: number, deadlineMs: number): void {
     const waiting = this.#waiting.get(id);
     if (!waiting) return;
+    // After a stall of the event loop, this timer runs before the scheduled flush.
+    if (!waiting.sent) this.#flush();
     if (waiting.sent) {
       waiting.timer = setTimeout(() => this.#onSilence(waiting, deadlineMs), SLACK_MS);
       return;

@@ -1,4 +1,4 @@
-/** A write that has ended while the client had no connection is not sent when the connection is back. */
+/** A client sends a call if it has a connection, and never sends a write that has ended while it had none. */
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
@@ -51,4 +51,12 @@ t.test("a write that is cancelled during an outage is not sent afterwards", asyn
   proxy.rule = () => ({});
   t.match(await kept, { outcome: "committed" }, "a write that is not cancelled is sent");
   t.equal(await valueAfterLaterWrite(client, "cancelled"), undefined);
+});
+
+t.test("a client whose event loop is blocked beyond a deadline does not report a lost connection", async (t) => {
+  const client = await connected(t, serving.url);
+  // The client sends in the next turn of the event loop, and the timers of that turn run first.
+  const writing = new Promise((resolve) => setImmediate(() => resolve(client.put("late", 1, { deadlineMs: 50 }))));
+  setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100));
+  t.match(await writing, { txn: String }, "the server answers");
 });
