@@ -182,7 +182,9 @@ export class Loop {
     if ((core.deadline() ?? Number.POSITIVE_INFINITY) <= now) events.push({ kind: "alarm" });
     const { validator } = core;
     const found: WorldAnswers = {};
-    const world = worldOf(now, storage, contents, { lagMs: diskLag?.lagMs, stepMs: clock.stepMs });
+    // During stepping the clock stands still, so a slow flush takes no time.
+    const lagMs = gate?.closed ? 0 : diskLag?.lagMs;
+    const world = worldOf(now, storage, contents, { lagMs, stepMs: clock.stepMs });
     const output = core.turn(events, journal.whole ? noteAnswers(world, found) : world);
     const turn = { now, events, output, validator, found };
     if (gate?.detain(output)) this.#held = turn;

@@ -246,3 +246,17 @@ t.test("the journal has one line for each turn, with what came in, was recorded 
     flushed: true,
   });
 });
+
+t.test("a slow disk extends a timeout, except during stepping, where a flush takes no time", async (t) => {
+  const inquiresAfterMs = (isStepping: boolean) => {
+    const participant = new Stage("n1");
+    participant.diskLag.lagMs = 2000;
+    if (isStepping) participant.gate.follow({ txn: "another" });
+    participant.hear("c1", prepare("t1"));
+    let waitedMs = 0;
+    for (; !participant.story().includes("send c1 inquire") && waitedMs < 60_000; waitedMs += 100)
+      participant.clock.advance(100);
+    return waitedMs;
+  };
+  t.equal(inquiresAfterMs(false) - inquiresAfterMs(true), 2000);
+});

@@ -20,6 +20,7 @@ import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Clock } from "../../../runtime/nodes/clock.js";
 import { FaultPlan } from "../../../runtime/nodes/instrumentation/fault-plan.js";
 import { Journal } from "../../../runtime/nodes/instrumentation/journal.js";
+import { SteppingGate } from "../../../runtime/nodes/instrumentation/stepping-gate.js";
 import { Loop } from "../../../runtime/nodes/loop.js";
 import type { Transport } from "../../../runtime/nodes/transport/transport.js";
 import { MemoryStorage } from "../../../storage/memory.js";
@@ -163,6 +164,8 @@ export class Stage {
   readonly lines: JournalLine[] = [];
   readonly clock = new HandClock();
   readonly faults = new FaultPlan();
+  readonly gate = new SteppingGate();
+  readonly diskLag = { lagMs: 0 };
   readonly storage: WatchedStorage;
   readonly loop: Loop;
   #seq = 0;
@@ -190,6 +193,8 @@ export class Stage {
       transport,
       clock: this.clock,
       faults: this.faults,
+      gate: this.gate,
+      diskLag: this.diskLag,
       journal,
       exact: false,
       crash: (moment) => this.deeds.push({ did: "crash", moment }),
