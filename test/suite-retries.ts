@@ -10,6 +10,7 @@ export const RETRIED: readonly string[] = [
   "test/browser/hand.long.test.ts",
   "test/browser/honest.long.test.ts",
   "test/browser/lab.long.test.ts",
+  "test/browser/living.long.test.ts",
   "test/browser/mounted.long.test.ts",
   "test/browser/room.long.test.ts",
   "test/browser/sagas.long.test.ts",

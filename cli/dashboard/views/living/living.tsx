@@ -46,10 +46,9 @@ export function LivingCluster({ status }: { status: Status }) {
   useEffect(() => () => reel.close(), []);
   const [clip, latest, traffic] = [reel.clip.value, reel.latest.value, mayReplay ? undefined : recent];
   const shown = { status, clip, latest, traffic };
-  const caption = useMemo(
-    () => captionFor(shown),
-    [status, latest, traffic, clip?.kind === "frame" ? clip.number : clip],
-  );
+  // A frame is a new clip in every repaint, but keeps its caption.
+  const [subject, number] = clip?.kind === "frame" ? [clip.film, clip.number] : [clip];
+  const caption = useMemo(() => captionFor(shown), [status, latest, traffic, subject, number]);
   return (
     <section
       class="player living"
