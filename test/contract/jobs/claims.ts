@@ -150,6 +150,7 @@ export const CLAIM_RULES: Rules = {
     t.strictSame([...new Set(results.map(({ outcome }) => outcome))], ["committed"]);
     t.strictSame(await s.counts(), { waiting: 600, ready: 600 });
     t.strictSame(dataOf(await s.claim()), [0]);
+    s.forgetFullPools();
   },
 
   "overlapping transactions of two processes take their places in a group as they commit": async (t, s) => {

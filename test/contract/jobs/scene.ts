@@ -27,6 +27,7 @@ export const KEEP_MS = 60_000;
 export const HOUR_MS = 3_600_000;
 /** How long a rule waits for something that must happen. */
 export const PATIENCE_MS = 15_000;
+export const FULL_POOL = "had no free connection in its pool";
 
 export type Rules = Record<string, (t: Test, scene: Scene) => Promise<void>>;
 type Process = { keys: EngineStore; store: FlatStore; open(): FlatStore };
@@ -72,13 +73,21 @@ export class Scene {
   readonly other: FlatStore;
   readonly keys: EngineStore;
   readonly #processes: readonly [Process, Process];
+  readonly #warnings: string[];
 
-  constructor({ all }: Processes) {
+  constructor({ all, warnings }: Processes) {
+    this.#warnings = warnings;
     this.#processes = all as [Process, Process];
     const [first, second] = this.#processes;
     this.store = first.store;
     this.other = second.store;
     this.keys = first.keys;
+  }
+
+  /** Ends a rule that has filled the pools on purpose. Background work that has waited ten seconds for a connection is right to warn. */
+  forgetFullPools(): void {
+    const others = this.#warnings.filter((warning) => !warning.includes(FULL_POOL));
+    this.#warnings.splice(0, this.#warnings.length, ...others);
   }
 
   /** The store of a process that has just started. */

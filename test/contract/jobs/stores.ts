@@ -13,7 +13,7 @@ import { type Test, t } from "../../tap.js";
 import { CHANGE_RULES } from "./changes.js";
 import { CLAIM_RULES } from "./claims.js";
 import { LEASE_RULES } from "./leases.js";
-import { Processes, Scene } from "./scene.js";
+import { FULL_POOL, Processes, Scene } from "./scene.js";
 import { SEQUENCE_RULES } from "./sequences.js";
 
 /** `start` resolves with a function that opens the engine for one more process. */
@@ -57,6 +57,12 @@ const KINDS: Record<string, Kind> = {
     },
   },
 };
+
+// A printed warning fails the file. The warning of a full pool is also in `Processes.warnings`, where one rule may expect it.
+const printers = process.listeners("warning");
+process.removeAllListeners("warning").on("warning", (warning) => {
+  if (!warning.message.includes(FULL_POOL)) for (const print of printers) print(warning);
+});
 
 /** Limits a run to the kinds whose name matches. */
 const CHOSEN = new RegExp(process.env.AYES_JOB_STORES ?? "");

@@ -5,6 +5,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cli/terminal/polling.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { t } from "../../tap.js";
@@ -28,6 +29,8 @@ t.test("no call that is dropped ends the program, whatever happens meanwhile", a
   const link = await connect(serving.url);
   await cluster.files.write("f", "old");
   for (const call of [...callsOf(cluster, dir), ...callsOf(link, dir)]) call();
+  // Whether one of those commits fails before its client is closed depends on timing.
+  for (const client of [cluster, link]) await client.transaction((t) => t.abort("nobody reads this reason"));
   await sleep(100);
   for (const call of [...callsOf(cluster, dir), ...callsOf(link, dir)]) call();
   await Promise.all([serving.close(), cluster.close()]);
@@ -36,6 +39,7 @@ t.test("no call that is dropped ends the program, whatever happens meanwhile", a
   for (const call of callsOf(link, dir)) call();
   open({ data: join(dir, "index.html") });
   connect(serving.url);
+  await until("both clients have warned", () => overlooked >= 2);
   await sleep(200);
   t.same(heard, []);
   t.equal(overlooked, 2);
