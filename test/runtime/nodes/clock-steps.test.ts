@@ -1,6 +1,6 @@
 /** The time of the day jumps: what is waited for goes on, and what is kept or shown goes by the new time. */
 
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { dateBy, PausableClock, SystemClock } from "../../../runtime/nodes/clock.js";
 import { type Test, t } from "../../tap.js";
@@ -42,6 +42,8 @@ for (const [name, byMs] of Object.entries({ "a day forward": 24 * HOUR, "an hour
     if (byMs > 0) await until("what was to end by now has ended", isOver);
     else t.notOk(await isOver());
     await cluster.transaction(async (tx) => tx.put("sum", (await tx.get<number>("sum")).value ?? 1));
-    t.same((await cluster.status()).inDoubt, []);
+    // The removal of the expired key is a transaction too, and can be under way.
+    const { inDoubt } = await poll(cluster.status, (status) => status.inDoubt.length === 0);
+    t.same(inDoubt, []);
   });
 }

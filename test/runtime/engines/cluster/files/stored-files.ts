@@ -52,7 +52,13 @@ export function contentPath(data: string, node: string, bytes: Uint8Array): stri
 export function isWhole(data: string, node: string, bytes: Buffer): boolean {
   const path = contentPath(data, node, bytes);
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() === true;
-  return isFile && readFileSync(path).equals(bytes);
+  try {
+    return isFile && readFileSync(path).equals(bytes);
+  } catch (error) {
+    // The replica can remove a damaged content at any moment.
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    throw error;
+  }
 }
 
 export async function untilWhole(data: string, bytes: Buffer, nodes: readonly string[] = REPLICAS): Promise<void> {
