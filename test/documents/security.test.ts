@@ -26,6 +26,10 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "a client that reads nothing",
     "response to one read",
   ],
+  "test/runtime/server/pipelining.test.ts": [
+    "pipelined requests that run behind another one, in all connections",
+    "pipelined requests that wait",
+  ],
   "test/runtime/server/http/http-input.test.ts": ["body"],
   "test/runtime/server/http/costly-json.test.ts": ["JSON in a body"],
   "test/runtime/server/http/memory.test.ts": ["memory for requests and unread responses"],

@@ -14,6 +14,7 @@ import { type Answer, answerToError, HttpError, refusal } from "./protocol/answe
 import { checkLimits, type Limits, PATIENCE_MS, toldMost } from "./protocol/connection-limits.js";
 import { hasBody } from "./protocol/guard.js";
 import { countUnread } from "./protocol/memory.js";
+import { PIPELINED, Pipelining } from "./protocol/pipelining.js";
 import { answerRaw } from "./protocol/raw-answer.js";
 
 /** A connection beyond a limit gets an answer if it sends a request within this time. */
@@ -59,6 +60,7 @@ export class Capacity {
   readonly #unfinished = new Sources();
   /** The answers under way on each connection, in their order. */
   readonly #answers = new WeakMap<Socket, Set<ServerResponse>>();
+  readonly #pipelining = new Pipelining();
   #connections = 0;
   #streams = 0;
   #toldAt = Number.NEGATIVE_INFINITY;
@@ -127,6 +129,12 @@ export class Capacity {
     this.#attend(socket, outgoing);
     countUnread(outgoing);
     outgoing.setTimeout(this.patienceMs, () => endStuck(socket));
+    if (this.#pipelining.admit(outgoing, () => this.#start(incoming, outgoing, listener))) return;
+    const detail = `the server has reached its limit of ${PIPELINED.waiting} pipelined requests that wait for their turn`;
+    refuse(incoming, outgoing, answerToError(new AyesError("overloaded", detail)));
+  }
+
+  #start(incoming: IncomingMessage, outgoing: ServerResponse, listener: RequestListener): void {
     const refused =
       refusalOfHead(incoming) ?? this.#refusalOfStream(incoming, outgoing) ?? this.#refusalOfBody(incoming);
     if (refused) refuse(incoming, outgoing, refused);
