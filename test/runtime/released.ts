@@ -1,4 +1,4 @@
-/** The library of 0.1.0, build 3, which stores jobs as keys, for tests of upgrades. */
+/** The libraries of released commits, for tests of upgrades. They can join a database or connect to a server, but not open a cluster. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -6,19 +6,22 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import type * as current from "../../runtime/client.js";
 
-const RELEASE = "e813e223";
+/** `keyJobs` is the last build of 0.1.0 that stores jobs as keys. */
+const RELEASES = { keyJobs: "e813e223", "0.2.0": "6009fcd2", "0.3.0": "a497c103" } as const;
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
+/** The other commits are descendants of this one. */
 export const NO_HISTORY =
-  spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { cwd: ROOT }).status !== 0 &&
-  `this clone does not have the commit ${RELEASE}`;
+  spawnSync("git", ["cat-file", "-e", `${RELEASES.keyJobs}^{commit}`], { cwd: ROOT }).status !== 0 &&
+  `this clone does not have the commit ${RELEASES.keyJobs}`;
 
 /** Builds the released library within `dist`, where it finds the packages of this checkout. Test files run in parallel, so each has its own folder. */
-export async function released(): Promise<typeof current> {
-  const folder = mkdtempSync(`${ROOT}dist/.release-${RELEASE}-`);
+export async function released(release: keyof typeof RELEASES = "keyJobs"): Promise<typeof current> {
+  const commit = RELEASES[release];
+  const folder = mkdtempSync(`${ROOT}dist/.release-${commit}-`);
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   const paths = ["actors", "storage", "runtime", "tsconfig.json"];
-  const input = execFileSync("git", ["archive", RELEASE, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  const input = execFileSync("git", ["archive", commit, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
   execFileSync("tar", ["-x", "-C", folder], { input });
   const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
   await build({
