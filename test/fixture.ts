@@ -1,0 +1,106 @@
+/**
+ * Gives a test its cluster, server or joined database. Calls get a generous deadline unless they name their own, because the
+ * product's default of five seconds can expire on a busy machine.
+ */
+
+import { PATIENCE_MS, poll, until } from "../cli/terminal/polling.js";
+import type { Method } from "../runtime/async/handled-promises.js";
+import * as product from "../runtime/client.js";
+import type { ServeOptions, Serving } from "../runtime/server/http/server.js";
+
+/** The options that the fixture adds. It is longer than the limit of `until`, so that a hanging test says what it waited for. */
+export const GENEROUS = { deadlineMs: 2 * PATIENCE_MS };
+/** Settings for a test that counts messages or aborts: no node repeats a message or inquires because another node is slow. */
+export const NO_RESENDS = { resendAfterMs: PATIENCE_MS, inquireAfterMs: PATIENCE_MS };
+
+/** For each method that has a deadline, the position of its options among the arguments. */
+type Positions = Readonly<Record<string, number>>;
+type Observed = Pick<product.Cluster, "status">;
+
+const OF_COLLECTION: Positions = { get: 1, scan: 1, put: 2, update: 2, del: 1, clear: 1 };
+const OF_READS: Positions = { read: 1, snapshot: 1, keys: 1, scanAll: 1, count: 1 };
+const OF_STORE: Positions = {
+  ...OF_COLLECTION,
+  ...OF_READS,
+  transact: 1,
+  transaction: 1,
+  constrain: 2,
+  unconstrain: 2,
+};
+const OF_FILES: Positions = { read: 1, stat: 1, list: 1, listAll: 1, write: 2, delete: 1, copy: 2, rename: 2 };
+const STARTING: readonly product.NodeState[] = ["starting", "catching-up", "down"];
+
+/** Tests of timeouts, and tests that need a call to give up during a fault, use these functions, which keep the product's deadlines. */
+export const defaultDeadlines = { open: product.open, connect: product.connect, join: product.join };
+
+export const open = generous(product.open);
+export const connect = generous(product.connect);
+export const join = generous(product.join);
+
+/** Serves the cluster on a free port of the loopback interface. The server's calls have the deadlines of `cluster`. */
+export async function serve(cluster: product.Cluster, options: Partial<ServeOptions> = {}): Promise<Serving> {
+  const server = await import("../runtime/server/http/server.js");
+  return server.serve(cluster, { port: 0, chaos: false, ...options });
+}
+
+/** Asks until every running node has answered. A node that stalls for two seconds is shown without details, or as `silent`. */
+export function answeredStatus(cluster: Observed): Promise<product.Status> {
+  return poll(() => cluster.status(), hasAllAnswers);
+}
+
+/**
+ * Resolves when every replica has answered, and has applied or discarded every write for which it has voted. A commit resolves before
+ * that. Nodes that will not start again by themselves do not count.
+ */
+export function settled(cluster: Observed): Promise<void> {
+  return until("every replica has answered and applied its writes", async () => {
+    const status = await cluster.status();
+    const isBusy = status.nodes.some(({ state, details }) => STARTING.includes(state) || details?.locks);
+    return hasAllAnswers(status) && !isBusy && status.inDoubt.length === 0;
+  });
+}
+
+function hasAllAnswers({ nodes }: product.Status): boolean {
+  return nodes.every(({ state, details }) => state !== "silent" && (state !== "up" || details !== undefined));
+}
+
+/** Wraps `open`, `connect` or `join`. Tests of upgrades also pass the functions of a released library. */
+export function generous<Opening extends (...args: never[]) => Promise<object>>(opening: Opening): Opening {
+  return (async (...args) => {
+    const store = (await opening(...args)) as product.Cluster;
+    extendDeadlines(store, OF_STORE);
+    extendDeadlines(store.files, OF_FILES);
+    wrap(store, "collection", (call, args) => extendDeadlines(call(...args) as object, OF_COLLECTION));
+    wrap(store, "work", (call, [queue, handler, ...rest]) => call(queue, generousHandler(handler), ...rest));
+    wrap(store, "queue", (call, args) => generousQueue(call(...args) as object));
+    return store;
+  }) as Opening;
+}
+
+function generousQueue(queue: object): object {
+  for (const name of ["work", "drain"])
+    wrap(queue, name, (call, [handler, ...rest]) => call(generousHandler(handler), ...rest));
+  return extendDeadlines(queue, { result: 1 });
+}
+
+function generousHandler(handler: unknown): unknown {
+  return typeof handler === "function" ? (job: object) => handler(extendDeadlines(job, { transaction: 1 })) : handler;
+}
+
+function extendDeadlines(owner: object, positions: Positions): object {
+  for (const [name, position] of Object.entries(positions)) {
+    wrap(owner, name, (call, args) => {
+      const options = args[position] === undefined ? {} : (args[position] as { deadlineMs?: unknown } | null);
+      // Invalid options reach the product unchanged, so that it refuses them.
+      if (options?.constructor === Object && options.deadlineMs === undefined)
+        args[position] = { ...options, ...GENEROUS };
+      return call(...args);
+    });
+  }
+  return owner;
+}
+
+function wrap(owner: object, name: string, around: (call: Method, args: unknown[]) => unknown): void {
+  const method = (owner as Record<string, Method | undefined>)[name];
+  if (method) Object.assign(owner, { [name]: (...args: unknown[]) => around(method.bind(owner), args) });
+}
