@@ -76,5 +76,7 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
     if (isPool(db)) return new PoolDatabase(db);
   }
   // A string may be a URL with a password.
-  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`);
+  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`, {
+    next: "with Prisma 8 or another library, pass the pg Pool that it uses",
+  });
 }

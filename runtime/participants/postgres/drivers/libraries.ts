@@ -13,6 +13,7 @@ import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
 import { beginPrisma, guardPrisma, watchPrisma } from "./prisma.js";
+import { runPrisma } from "./prisma-extensions.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Work = (tx: object) => Promise<void>;
@@ -36,7 +37,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     shape: ["$transaction", "$queryRawUnsafe"],
     schemaTool: "Prisma",
     begin: beginPrisma,
-    run: (at, text, parameters = []) => call(at, "$queryRawUnsafe", text, ...parameters),
+    run: runPrisma,
     guard: guardPrisma,
     isShared: (db) => !hasAll(db, ["$extends"]),
   },

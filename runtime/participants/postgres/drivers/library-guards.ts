@@ -5,7 +5,7 @@
 
 import { readFile } from "node:fs/promises";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
-import { call } from "../../database/library-objects.js";
+import { call, propertyAt } from "../../database/library-objects.js";
 import { type Gate, refused, refusing } from "../../database/statement-gate.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
@@ -21,12 +21,14 @@ export function passPieces<Pieces extends readonly string[]>(pieces: Pieces, gat
   return Object.assign(rewritten, { raw: rewritten });
 }
 
-/** Drizzle has a session over the object of a driver. */
+/** Drizzle has a session over the object of a driver. In version 1, the constructor takes the relations instead of the schema. */
 export const guardDrizzle: Guard = (tx, gate) => {
   const { session, dialect, schema, nestedIndex } = tx as Record<string, object> & { session: object };
   const client = guardDriver(Reflect.get(session, "client"), gate);
   const guarded = Object.assign(Object.create(Reflect.getPrototypeOf(session)), session, { client });
-  return Reflect.construct(tx.constructor, [dialect, guarded, schema, nestedIndex]);
+  const relations = propertyAt(tx, "_", "relations");
+  const models = [...(relations ? [relations] : []), ...(relations && !("schema" in tx) ? [] : [schema])];
+  return Reflect.construct(tx.constructor, [dialect, guarded, ...models, nestedIndex]);
 };
 
 function guardDriver(client: object, gate: Gate): object {

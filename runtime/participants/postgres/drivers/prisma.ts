@@ -5,8 +5,7 @@ import { call, objectAt, propertyAt } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { LONGEST_MS } from "../connection.js";
 import { passPieces } from "./library-guards.js";
-
-type Operation = { args: unknown; query(args: unknown): Promise<unknown> };
+import { extendLast } from "./prisma-extensions.js";
 
 /** By the factory of `@prisma/adapter-pg`. The value is undefined until Prisma connects. */
 const pools = new WeakMap<object, object | undefined>();
@@ -39,8 +38,8 @@ export function beginPrisma(
   const isolationLevel = isolation?.replaceAll(/(?:^| )(\w)/g, (_, letter: string) => letter.toUpperCase());
   // Prisma would end a transaction by itself after 5 s. Our deadline ends it instead, and does not count the transfers of files.
   const limits = { timeout: LONGEST_MS, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
-  const $allOperations = async ({ args, query }: Operation) => gate.note(query(passed(args, gate)));
-  return call(call(db, "$extends", { query: { $allOperations } }) as object, "$transaction", work, limits);
+  const client = extendLast(db, async ({ args, query }) => gate.note(query(passed(args, gate))));
+  return call(client, "$transaction", work, limits);
 }
 
 /** Prisma sends the savepoints of a nested `$transaction` without an operation. */

@@ -1,0 +1,92 @@
+/**
+ * A query extension of Prisma can move a query into a batch, or repeat it on the root client. Either takes the query out of its
+ * transaction, so Ayes refuses such a query of a transaction function before it is sent. Our own statements skip the extensions.
+ */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { AyesError } from "../../../api/errors.js";
+import { call, objectAt, propertyAt } from "../../database/library-objects.js";
+
+/** The argument of an extension's callback. */
+export type Operation = {
+  model?: string;
+  operation: string;
+  args: unknown;
+  query(args: unknown): Promise<unknown>;
+  __internalParams?: { action?: string };
+};
+type Callback = (operation: Operation) => Promise<unknown>;
+/** An operation of a transaction function. It is over once the application's extensions have passed it on or answered it. */
+type Pending = { operation: Operation; transactionId: unknown; isOver: boolean };
+type Request = { modelName?: string; action: string; transaction?: { id?: unknown } };
+
+const WRITES = /^(?:create|update|upsert|delete)/;
+
+const pending = new AsyncLocalStorage<Pending>();
+const watchedHandlers = new WeakSet<object>();
+
+/** Runs a statement of Ayes on a client or in a transaction. */
+export function runPrisma(at: object, text: string, parameters: readonly string[] = []): unknown {
+  const none = propertyAt(at, "_originalClient", "_extensions");
+  const plain: object = none ? Object.create(at, { _extensions: { value: none } }) : at;
+  return call(plain, "$queryRawUnsafe", text, ...parameters);
+}
+
+/** Extends the client with a callback that runs after those of the application. */
+export function extendLast(db: object, last: Callback): object {
+  const $allOperations: Callback = async (operation) => {
+    const current = pending.getStore();
+    if (current) current.isOver = true;
+    if (current && propertyAt(operation.__internalParams, "transaction", "kind") === "batch") throw moved(operation);
+    return last(operation);
+  };
+  const client = call(db, "$extends", { query: { $allOperations } }) as object;
+  const extensions = objectAt(client, "_extensions");
+  const callbacksOf: (...given: unknown[]) => Callback[] = Reflect.get(extensions, "getAllQueryCallbacks");
+  const getAllQueryCallbacks = (...given: unknown[]): Callback[] => {
+    const callbacks = callbacksOf.apply(extensions, given);
+    if (callbacks.length < 2) return callbacks;
+    watchRequests(objectAt(client, "_requestHandler"));
+    return [first, ...callbacks];
+  };
+  Object.assign(extensions, { getAllQueryCallbacks });
+  return client;
+}
+
+/** Prisma's promises are lazy, so the extensions run only when the query is awaited. */
+async function first(operation: Operation): Promise<unknown> {
+  const transactionId = propertyAt(operation.__internalParams, "transaction", "id");
+  const current: Pending = { operation, transactionId, isOver: false };
+  try {
+    return await pending.run(current, async () => await operation.query(operation.args));
+  } finally {
+    current.isOver = true;
+  }
+}
+
+/** All clients that extend one root client share its handler of requests. */
+function watchRequests(handler: object): void {
+  if (watchedHandlers.has(handler)) return;
+  watchedHandlers.add(handler);
+  const send: (request: Request) => Promise<unknown> = Reflect.get(handler, "request");
+  const request = (given: Request): Promise<unknown> => {
+    const current = pending.getStore();
+    return current && replaces(given, current) ? Promise.reject(moved(current.operation)) : send.call(handler, given);
+  };
+  Object.assign(handler, { request });
+}
+
+/** An extension may use the root client for other work, such as a check of permissions or an audit log. */
+function replaces(request: Request, { operation, transactionId, isOver }: Pending): boolean {
+  if (isOver || request.modelName !== operation.model || request.transaction?.id === transactionId) return false;
+  const action = operation.__internalParams?.action ?? "";
+  return request.action === action || (WRITES.test(request.action) && WRITES.test(action));
+}
+
+function moved({ model, operation }: Operation): AyesError {
+  const name = model === undefined ? operation : `${model}.${operation}`;
+  const detail = `a query extension of Prisma tried to run ${name} outside of the transaction of t.join. The query was not sent`;
+  return new AyesError("invalid", detail, {
+    next: "pass a client without that extension to postgres(), and do the extension's work, such as set_config, in the transaction function",
+  });
+}

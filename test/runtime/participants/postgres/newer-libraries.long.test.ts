@@ -1,0 +1,125 @@
+/** Query extensions of Prisma, and version 1 of Drizzle: a query or a send stays in its transaction, or is refused. */
+
+import { Pool } from "pg";
+import { postgres } from "../../../../runtime/client.js";
+import { HAS_LIBRARIES, load, storeOf } from "../../../combinations/client.js";
+import { join } from "../../../fixture.js";
+import { skipWithout } from "../../../requirements.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
+
+/** The compiler must not need the libraries, so their objects have this type. */
+type Untyped = ReturnType<typeof JSON.parse>;
+
+const UNDO = new Error("roll back");
+const TEA = { id: "1", item: "tea" };
+const SET_TENANT = "select set_config('app.tenant', 'acme', true)";
+const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
+
+const REROUTING: Record<string, (root: Untyped) => (operation: Untyped) => Promise<unknown>> = {
+  "into a batch":
+    (root) =>
+    async ({ args, query }) =>
+      (await root.$transaction([root.$executeRawUnsafe(SET_TENANT), query(args)]))[1],
+  "into another transaction":
+    (root) =>
+    ({ model, operation, args }) =>
+      root.$transaction((tx: Untyped) => (model ? tx[model][operation](args) : tx[operation](...args))),
+  "to the root client":
+    (root) =>
+    ({ model, operation, args }) =>
+      model ? root[model][operation.replace(/^delete$/, "deleteMany")](args) : root[operation](...args),
+};
+
+t.test("PostgreSQL", { skip }, async (t) => {
+  const server = await PostgresServer.start();
+  const admin = new Pool(server.options);
+  t.teardown(() => admin.end().then(() => server.stop()));
+  await admin.query("create table orders (id text primary key, item text not null); create table audit (line text)");
+  const takeOrders = async () => (await admin.query("delete from orders returning *")).rows;
+  const appOf = async (t: Test, db: object) => {
+    const app = await join({ db: storeOf(postgres, db, true) }, { aborts: "throw", log: () => undefined });
+    t.teardown(() => app.close());
+    const inFunction = (work: (tx: Untyped) => unknown) => app.transaction(async (t) => work(await t.join("db")));
+    return { app, inFunction };
+  };
+  const prismaOf = (t: Test): Untyped => {
+    const adapter = new (load<Untyped>("@prisma/adapter-pg").PrismaPg)(server.options);
+    const root = new (load<Untyped>("@prisma/client").PrismaClient)({
+      adapter,
+      transactionOptions: { maxWait: 60_000, timeout: 60_000 },
+    });
+    t.teardown(() => root.$disconnect());
+    return root;
+  };
+  const checkSends = async (t: Test, app: Untyped, begin: (work: (tx: object) => unknown) => Promise<unknown>) => {
+    const queue = app.queue(t.name.replaceAll(/\W+/g, "-").slice(-60));
+    await begin((transaction) => queue.send("kept", { transaction }));
+    await t.rejects(
+      begin((transaction) => queue.send("undone", { transaction }).then(() => Promise.reject(UNDO))),
+      UNDO,
+    );
+    t.match(await queue.counts(), { ready: 1 }, "a send ends with its transaction");
+  };
+
+  for (const [name, rerouting] of Object.entries(REROUTING)) {
+    await t.test(`an extension of Prisma moves queries ${name}`, async (t) => {
+      const root = prismaOf(t);
+      const prisma = root.$extends({ query: { $allOperations: rerouting(root) } });
+      const { app, inFunction } = await appOf(t, prisma);
+      await admin.query("insert into orders values ('0', 'milk')");
+      const queries = [
+        (tx: Untyped) => tx.orders.create({ data: TEA }),
+        (tx: Untyped) => tx.orders.delete({ where: { id: "0" } }),
+        (tx: Untyped) => tx.orders.findMany(),
+        (tx: Untyped) => tx.$executeRawUnsafe("delete from orders"),
+      ];
+      for (const query of queries) await t.rejects(inFunction(query), { code: "invalid", message: /query extension/ });
+      t.same(await takeOrders(), [{ id: "0", item: "milk" }]);
+      await checkSends(t, app, (work) => prisma.$transaction(work));
+      t.same(await prisma.orders.findMany(), [], "the extension works outside of Ayes");
+    });
+  }
+
+  await t.test("an extension of Prisma that passes the query on may use the root client", async (t) => {
+    const root = prismaOf(t);
+    const create = async ({ args, query }: Untyped) => {
+      await root.$executeRawUnsafe(`insert into audit values ('${await root.orders.count()} before')`);
+      return query({ data: { ...args.data, item: args.data.item.toUpperCase() } });
+    };
+    const { inFunction } = await appOf(t, root.$extends({ query: { orders: { create } } }));
+    const undone = inFunction((tx) => tx.orders.create({ data: TEA }).then(() => Promise.reject(UNDO)));
+    await t.rejects(undone, UNDO);
+    await inFunction((tx) => tx.$transaction([tx.orders.create({ data: TEA })]));
+    t.same(await takeOrders(), [{ id: "1", item: "TEA" }]);
+    t.same((await admin.query("select line from audit")).rows, Array(2).fill({ line: "0 before" }));
+  });
+
+  const drivers = {
+    "node-postgres": () => new Pool(server.options),
+    "postgres-js": () => load<Untyped>("postgres").default({ ...server.options, onnotice: () => undefined }),
+  };
+  for (const [name, driver] of Object.entries(drivers)) {
+    await t.test(`Drizzle 1 over ${name}`, async (t) => {
+      const { pgTable, text } = load<Untyped>("drizzle-orm-1/pg-core");
+      const orders = pgTable("orders", { id: text().primaryKey(), item: text().notNull() });
+      const relations = load<Untyped>("drizzle-orm-1").defineRelations({ orders });
+      const db = load<Untyped>(`drizzle-orm-1/${name}`).drizzle({ client: driver(), relations });
+      t.teardown(() => db.$client.end());
+      const { app, inFunction } = await appOf(t, db);
+      const insert = async (tx: Untyped, id: string) => void (await tx.insert(orders).values({ ...TEA, id }));
+      const insertAndFail = (tx: Untyped) => insert(tx, "2").then(() => Promise.reject(UNDO));
+      await t.rejects(inFunction(insertAndFail), UNDO);
+      let ended: Untyped;
+      const seen = await inFunction(async (tx) => {
+        ended = tx;
+        await insert(tx, "1");
+        await t.rejects(tx.transaction(insertAndFail), UNDO);
+        return tx.query.orders.findMany();
+      });
+      await t.rejects(insert(ended, "3"), { cause: { code: "invalid" } });
+      t.same([seen, await takeOrders()], [[TEA], [TEA]]);
+      await checkSends(t, app, (work) => db.transaction(work));
+    });
+  }
+});
