@@ -6,7 +6,10 @@ import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
 import { applicationTransaction } from "./drivers/application-transactions.js";
-import { JOBS_CHANNEL, listen, notify } from "./notifications.js";
+import { listen, notify } from "./notifications.js";
+
+/** All schemas of a database share the channel. */
+const JOBS_CHANNEL = "ayes_jobs";
 
 export class PostgresConnections implements Connections {
   readonly #database: Database<unknown>;

@@ -8,13 +8,9 @@ import { call, propertyAt } from "../database/library-objects.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { answered, type Database, type SpareConnection } from "./connection.js";
 import { argumentsOf } from "./dialect.js";
-import { ORDER_LOCKS } from "./keys/advisory-locks.js";
 
 /** Gets each payload, and no payload when notifications may have been lost. */
 type Hear = (payload?: string) => void;
-
-/** All schemas of a database share the channel. */
-export const JOBS_CHANNEL = "ayes_jobs";
 
 const BACKEND = "select pg_backend_pid()::text as pid";
 /** How long a test notification may take. */
@@ -31,24 +27,6 @@ export function notify(database: Database<unknown>, channel: string, payload: st
       ? answered(Promise.resolve(call(driverPool, "query", ...argumentsOf(statement))), database)
       : database.run(statement);
   return source ? ReservedConnection.of(source).use<unknown>((spare) => spare.run(statement), withPool) : withPool();
-}
-
-/**
- * A PL/pgSQL block that notifies in a transaction of the application, and then sets the variable `result` to true. `payload` is a
- * variable too. The block does nothing where a notification could harm the transaction:
- * - A transaction that has notified cannot be prepared.
- * - Commits that notify wait for each other on one lock. So only one of ours is open at a time, and none under a `lock_timeout`.
- * - A commit fails if the server's queue of notifications is full.
- * - The role may lack EXECUTE on one of these functions. A plain query would fail then, even in a branch that it does not take.
- */
-export function notifyingAtCommit(payload: string, result: string): string {
-  return `if current_setting('max_prepared_transactions') = '0' and current_setting('lock_timeout') = '0' then
-      begin
-        ${result} := case when pg_notification_queue_usage() > 0.5 then false
-          when pg_try_advisory_xact_lock(${ORDER_LOCKS}, 2) then pg_notify('${JOBS_CHANNEL}', ${payload}) is not null else false end;
-      exception when insufficient_privilege then null;
-      end;
-    end if;`;
 }
 
 /** Resolves with undefined if the library cannot listen, or a pooler in transaction mode is in between. */

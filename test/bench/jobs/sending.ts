@@ -45,7 +45,6 @@ type Application = {
 
 export async function sendingRows(rounds: number): Promise<Row[]> {
   if (NO_POSTGRES || !hasPeers()) return [];
-  // Every role may use the default schema, so a send there needs no statement that switches the role.
   const rows = await onNewServer(async ({ options }) => {
     const applications = [await withPg(options, {}), await withPrisma(options, {})];
     const found: Row[] = [];

@@ -5,7 +5,7 @@ import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import { q, trusted } from "../../../participants/database/fragment.js";
-import type { Creation, InlineNotification } from "../../../participants/database/jobs/job-tables.js";
+import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { columns, flag, noteColumns, sqlOf } from "../../../participants/database/jobs/sql.js";
 import type { NewJob } from "../../job-store.js";
@@ -21,8 +21,7 @@ import { batchesOf, insertingNow } from "./inserts.js";
 const OTHER_CONNECTION_MS = 5000;
 
 /** `creation` is present while the tables may be missing. */
-type Setting = { home: JobHome; scope: string; hasKeyIds(): boolean } & Extras;
-type Extras = { creation?: Creation; notification?: InlineNotification | undefined };
+type Setting = { home: JobHome; scope: string; hasKeyIds(): boolean; creation: Creation | undefined };
 
 export class ApplicationSends {
   readonly #database: JobDatabase;
@@ -40,13 +39,10 @@ export class ApplicationSends {
     const { adapter } = home ?? this.#database.expected;
     const transaction = adapter.connections.transactionOf(given);
     const queue = jobs[0]?.queue;
-    const notification = queue === undefined ? undefined : this.#notifications.inline(queue);
     const announce = (): undefined =>
-      void (queue !== undefined && this.#notifications.announceAfter(transaction, queue, notification));
+      void (queue !== undefined && this.#notifications.announceAfter(transaction, queue));
     const send = (): Promise<void> | undefined => {
-      const sending = home
-        ? this.#insert(transaction, jobs, home, { notification })
-        : this.#sendFirst(transaction, jobs);
+      const sending = home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
       return sending ? sending.then(announce) : announce();
     };
     if (adapter.jobs.dialect.abortsOnError) return send();
@@ -58,7 +54,7 @@ export class ApplicationSends {
     const { member, adapter } = this.#database.expected;
     const create = (creation: Creation) => {
       const sql = sqlOf(adapter.keys.dialect, adapter.jobs.dialect, creation.place);
-      return this.#insert(transaction, jobs, { member, adapter, sql, place: creation.place }, { creation });
+      return this.#insert(transaction, jobs, { member, adapter, sql, place: creation.place }, creation);
     };
     const opening = this.#database.open();
     // Only a send that waits for the tables reports this failure. The next use meets it again.
@@ -79,14 +75,14 @@ export class ApplicationSends {
     transaction: ApplicationTransaction,
     jobs: readonly NewJob[],
     home: JobHome,
-    extras: Extras = {},
+    creation?: Creation,
   ): Promise<void> | undefined {
-    const [{ member }, { creation }] = [home, extras];
+    const { member } = home;
     const scope = (this.#newScope?.replaces === member.scope ? this.#newScope?.scope : undefined) ?? member.scope ?? "";
     const hasKeyIds = (): boolean => (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
     let sent: Promise<boolean> | boolean = false;
     try {
-      sent = runScript(inserting(jobs, { home, scope, hasKeyIds, ...extras }), (texts) => transaction.ask(texts));
+      sent = runScript(inserting(jobs, { home, scope, hasKeyIds, creation }), (texts) => transaction.ask(texts));
     } catch (error) {
       refuse(home, error);
     }
@@ -116,10 +112,7 @@ export class ApplicationSends {
 }
 
 /** Returns false, and writes nothing, if the transaction belongs to another database. */
-function* inserting(
-  all: readonly NewJob[],
-  { home, scope, hasKeyIds, creation, notification }: Setting,
-): Script<boolean> {
+function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
   const { sql, place, adapter } = home;
   const insert = creation || all.some(({ replace }) => replace) ? undefined : adapter.jobs.insert;
   if (!insert && (yield* isElsewhere(home, scope, creation))) return false;
@@ -131,7 +124,7 @@ function* inserting(
   if (creation) noteColumns(sql, yield [...creation.statements.map(trusted), sql.listColumns(place)]);
   yield* requiringColumns(home, jobs);
   const [first = []] = insert ? batchesOf(jobs) : [];
-  if (insert && !(yield* insert.inScope(first, scope, notification))) return false;
+  if (insert && !(yield* insert.inScope(first, scope))) return false;
   yield* insertingNow(home, jobs.slice(first.length), sql.guardedZero);
   return true;
 }

@@ -7,7 +7,6 @@ import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
 import type { ApplicationTransaction, EndListener } from "../../../participants/database/connections.js";
-import type { InlineNotification } from "../../../participants/database/jobs/job-tables.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
@@ -17,10 +16,6 @@ const COALESCE_MS = 5;
  * notifications would otherwise take a noticeable share of the throughput.
  */
 const UNDER_LOAD = { msPerSend: 4, maxMs: 25 };
-/** A send that follows this pause is likely to find an idle worker, so its own commit notifies. That saves a round trip. */
-const PAUSE_MS = 10;
-/** The sender of such a notification. No process has this name, so the sending process receives the notification too. */
-const BY_COMMIT = "-";
 /** With names of 64 characters, so many events fit into one payload. */
 const MAX_EVENTS = 90;
 /** How long to do without notifications where the library or a pooler does not pass them on. */
@@ -43,7 +38,6 @@ export class Notifications {
   #quietUntil = Number.NEGATIVE_INFINITY;
   /** The sends since the last notification. */
   #sends = 0;
-  #lastSendAt = Number.NEGATIVE_INFINITY;
   /** One for each queue, so that the sends of a transaction share it. */
   readonly #endListeners = new Map<string, EndListener>();
   /** The queues that have got a job whose commit we cannot see, with the time of the latest one. */
@@ -77,19 +71,8 @@ export class Notifications {
     this.#sends += count;
   }
 
-  /** Is called before each send in a transaction of the application. Returns undefined while such sends are frequent. */
-  inline(queue: string): InlineNotification | undefined {
-    const before = this.#lastSendAt;
-    this.#lastSendAt = performance.now();
-    return this.#lastSendAt - before < PAUSE_MS
-      ? undefined
-      : { payload: `${BY_COMMIT} ready:${queue}`, isQueued: false };
-  }
-
   /** Announces the jobs that were sent in a transaction of the application, when that transaction has committed. */
-  announceAfter(transaction: ApplicationTransaction, queue: string, inline: InlineNotification | undefined): void {
-    // The commit notifies by itself. That is enough unless this process has workers that cannot listen, as behind a pooler.
-    if (inline?.isQueued && (this.isListening || !this.#listener)) return;
+  announceAfter(transaction: ApplicationTransaction, queue: string): void {
     const listener: EndListener =
       this.#endListeners.get(queue) ??
       ((end) => {

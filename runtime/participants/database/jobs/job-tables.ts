@@ -82,11 +82,8 @@ export interface StoredInsert {
   /** Like `inCommit`, but the statement selects a row if there are duplicates. `take` receives the rows, and sets `isDuplicate`. */
   reporting(jobs: readonly Insertion[]): { statement: Fragment; take(rows: readonly Row[]): void };
   /** For a transaction of the application. It sets `isDuplicate`. Returns false, and inserts nothing, if the database has another scope. */
-  inScope(jobs: readonly Insertion[], scope: string, notification?: InlineNotification): Script<boolean>;
+  inScope(jobs: readonly Insertion[], scope: string): Script<boolean>;
 }
-
-/** A notification for the commit of the application's transaction to deliver. The insert sets `isQueued` unless that could harm the commit. */
-export type InlineNotification = { readonly payload: string; isQueued: boolean };
 
 /** A claim ends with the job whose data exceed `bytes` in total. */
 export type Wanted = {

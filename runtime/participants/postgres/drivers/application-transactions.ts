@@ -16,9 +16,10 @@ import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
-import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend, RoleAwareCall } from "../session/role.js";
+import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
+import { runPrisma } from "./prisma-extensions.js";
 import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
@@ -63,9 +64,8 @@ export function applicationTransaction(given: unknown, facts: PoolFacts): Applic
   const end: End = {};
   const askAs = LIBRARIES[name](Object(given), end);
   const ask: Ask = async (statements) => {
-    const needsNoSwitch = statements.every((one) => one instanceof RoleAwareCall && one.borrowsRole);
     try {
-      return await askAs(statements, needsNoSwitch ? undefined : facts.known);
+      return await askAs(statements, facts.known);
     } catch (error) {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
@@ -78,8 +78,7 @@ function together(ask: Ask, pgClient?: object): AskAs {
   return (statements, pool) => {
     if (!pool) return ask(statements);
     const condition = helpsToSend(pool.role, propertyAt(pgClient, "user") === pool.login);
-    const ending = statements.at(-1) instanceof RoleAwareCall ? [] : [GIVE_BACK];
-    return ask([borrowing(pool.role, condition), ...statements, ...ending]);
+    return ask([borrowing(pool.role, condition), ...statements, GIVE_BACK]);
   };
 }
 
@@ -175,9 +174,9 @@ function inTypeorm(given: object, end: End): Ask {
 
 function inPrisma(tx: object, end: End): AskAs {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
-  return apart(tx, async (text, parameters = []) => {
+  return apart(tx, async (text, parameters) => {
     try {
-      const rows = await call(tx, "$queryRawUnsafe", text, ...parameters);
+      const rows = await runPrisma(tx, text, parameters);
       end.listeners ??= endOfPrismaTransaction(tx);
       return rows;
     } catch (error) {

@@ -1,4 +1,7 @@
-/** Learns from the library when a transaction of the application ends, without sending anything. Most transactions cannot notify by themselves. */
+/**
+ * Learns from the library when a transaction of the application ends, without sending anything. A NOTIFY inside the transaction would
+ * hold one lock of the whole server during the commit's flush, and would keep the application from preparing the transaction.
+ */
 
 import type { EndListener, TransactionEnd } from "../../database/connections.js";
 import { executeQueryOf } from "../../database/kysely-transaction.js";

@@ -3,14 +3,12 @@
 import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
 import { type Fragment, listOf, parameter, q, reusable } from "../../database/fragment.js";
-import type { InlineNotification, Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
+import type { Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
 import { JOBS_TABLE, OWNER, REPLACED, STAGE, TURN } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
 import { cellsOf } from "../../database/jobs/sql.js";
 import { type Facts, NOW } from "../dialect.js";
 import { repairOf } from "../keys/change-numbers.js";
-import { notifyingAtCommit } from "../notifications.js";
-import { borrowingInFunction, givingBackInFunction, RoleAwareCall } from "../session/role.js";
 import { catchingUpIn, jobNumberingIn, NUMBER_TAKEN } from "./job-numbers.js";
 import { recordsAsText } from "./records.js";
 import { dollarQuoted, internalFunction, type StoredFunction } from "./stored-function.js";
@@ -20,49 +18,41 @@ import { CACHED_PLANS } from "./stored-query.js";
 export const INSERT_FUNCTION = "ayes_insert_";
 
 const ATTEMPTS = 4;
-const NOTIFIED = "!";
 
 /**
  * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the ordinals of the
  * duplicates, a semicolon, and the `server` to pass next time. That is the name of a running server and a database that are known to have
- * this scope, which saves reading the scope. Only a transaction of the application passes `own_scope`, and it gets its role back.
- * That transaction can also pass the role to borrow, and the `payload` of a notification. The answer begins with `NOTIFIED` if the
- * commit will deliver the notification.
+ * this scope, which saves reading the scope. Only a transaction of the application passes `own_scope`.
+ *
+ * Every role may call a new function, so this one must do nothing that its caller could not do with plain statements.
  */
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
   const source = `jsonb_to_recordset(jobs) job (ordinal integer, queue text, id text, data text, data_bytes bytea, priority integer,
         group_name text, delay_ms bigint, at_ms bigint, deduplicate_ms bigint, traceparent text, max_attempts integer)`;
-  const givingBack = givingBackInFunction("own_scope is not null");
   return internalFunction(place + INSERT_FUNCTION, {
-    parameters: ["records text", "has_ids boolean", "own_scope text", "server text", "as_role text", "payload text"],
+    parameters: ["records text", "has_ids boolean", "own_scope text", "server text"],
     returns: "text",
     settings: CACHED_PLANS,
     body: `
 declare
   jobs jsonb := records; sent bigint := ${NOW}; missing integer := jsonb_array_length(jobs); scope text; added text[] := '{}';
-  has_notified boolean; duplicates text;
+  duplicates text;
 begin
-  ${borrowingInFunction("as_role")}
   if own_scope is not null and server <> ${server} then
     select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
     if scope <> own_scope then
-      ${givingBack}
       return null;
     end if;
     server := case when scope is null then '' else ${server} end;
   end if;
 ${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts", true)}
-  if payload is not null then
-    ${notifyingAtCommit("payload", "has_notified")}
-  end if;
-  ${givingBack}
   if has_ids and cardinality(added) < jsonb_array_length(jobs) then
     select string_agg(ordinal::text, ',') into duplicates from
       (select ordinal, queue || ' ' || id as name, row_number() over (partition by queue, id order by ordinal) as nth from ${source}) given
       where nth > 1 or name <> all (added);
   end if;
-  return concat(case when has_notified then '${NOTIFIED}' end, duplicates, ';', server);
+  return concat(duplicates, ';', server);
 end`,
   });
 }
@@ -70,42 +60,30 @@ end`,
 export class PostgresInserts implements StoredInsert {
   readonly #name: Fragment;
   readonly #facts: Facts;
-  readonly #roleToBorrow: () => string | undefined;
   /** Where the last insert has found our scope. */
   #server = "";
 
-  /** `roleToBorrow` returns the pool's role if every role may call the function. */
-  constructor(name: Fragment, facts: Facts, roleToBorrow: () => string | undefined) {
-    this.#roleToBorrow = roleToBorrow;
+  constructor(name: Fragment, facts: Facts) {
     this.#name = name;
     this.#facts = facts;
   }
 
   inCommit(jobs: readonly Insertion[]): Fragment {
-    return reusable(q`select 1 as one where ${this.#call(jobs, q`null, '', null, null`)} is null`);
+    return reusable(q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`);
   }
 
   reporting(jobs: readonly Insertion[]): ReturnType<StoredInsert["reporting"]> {
     return {
-      statement: reusable(
-        q`select answer from ${this.#call(jobs, q`null, '', null, null`)} answer where answer <> ';'`,
-      ),
+      statement: reusable(q`select answer from ${this.#call(jobs, q`null, ''`)} answer where answer <> ';'`),
       take: ([[answer = ";"] = []]) => void readAnswer(jobs, String(answer)),
     };
   }
 
-  *inScope(jobs: readonly Insertion[], scope: string, notification?: InlineNotification): Script<boolean> {
-    const role = this.#roleToBorrow();
-    const rest = listOf(
-      [scope, this.#server, role, notification?.payload].map((text) => (text === undefined ? null : parameter(text))),
-    );
-    const [[answer] = []] = yield [
-      new RoleAwareCall(q`select ${this.#call(jobs, rest)} as server`, role !== undefined),
-    ];
+  *inScope(jobs: readonly Insertion[], scope: string): Script<boolean> {
+    const rest = listOf([scope, this.#server].map(parameter));
+    const [[answer] = []] = yield [q`select ${this.#call(jobs, rest)} as server`];
     if (answer === null) return false;
-    const hasNotified = String(answer).startsWith(NOTIFIED);
-    this.#server = readAnswer(jobs, String(answer).slice(hasNotified ? NOTIFIED.length : 0));
-    if (notification) notification.isQueued = hasNotified;
+    this.#server = readAnswer(jobs, String(answer));
     return true;
   }
 

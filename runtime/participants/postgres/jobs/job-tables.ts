@@ -206,15 +206,9 @@ export class PostgresJobs implements JobTables {
       await this.#createMissing(jobFunctionsIn(place)).catch(() => undefined);
       if (!(await this.#holds(mayCall))) return;
     }
-    const isPublic = await this.#holds([
-      `exists (select from pg_proc where oid = to_regprocedure(${literalOf(insert.signature)})
-        and has_function_privilege('public', oid, 'execute') and has_schema_privilege('public', pronamespace, 'usage'))`,
-    ]);
-    const roleToBorrow = (): string | undefined => (isPublic ? this.#database.facts.known?.role : undefined);
     this.#found = {
       queries: new Map(queries.map(({ query, name }) => [query, trusted(name)])),
-      insert:
-        this.#decisions === place ? new PostgresInserts(trusted(insert.name), this.#facts, roleToBorrow) : undefined,
+      insert: this.#decisions === place ? new PostgresInserts(trusted(insert.name), this.#facts) : undefined,
       isReadCommitted: await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]),
     };
   }

@@ -1,6 +1,6 @@
 /** Runs our statements as the pool's role in a transaction whose session may have another role. See own-statements.ts for the rule. */
 
-import { Fragment, parameter, q, reusable, type Statement, trusted } from "../../database/fragment.js";
+import { parameter, q, reusable, type Statement, trusted } from "../../database/fragment.js";
 import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import { ANSWER_MS, type Answer, type Database, inTransaction } from "../connection.js";
 import { asOneText, literalOf } from "../dialect.js";
@@ -29,8 +29,10 @@ export function helpsToSend(role: string, isPoolLogin: boolean): string {
   return `${differsFrom(role)} and ${isPoolLogin ? maySwitchTo(target) : maySendAs(target)}`;
 }
 
+/** From PostgreSQL 16 on, a member of a role can lack the right to switch to it. Earlier versions do not know the privilege `set`. */
 function maySwitchTo(target: string): string {
-  return `pg_has_role(session_user, ${target}, 'member')`;
+  const privilege = "case when current_setting('server_version_num')::integer < 160000 then 'member' else 'set' end";
+  return `pg_has_role(session_user, ${target}, ${privilege})`;
 }
 
 function maySendAs(target: string): string {
@@ -52,34 +54,12 @@ export function borrowing(role: string, condition?: string): Statement {
   return reusable(trusted(`select where ${borrows(role, condition)} = ''`));
 }
 
-const RESTORES = "set_config('role', current_setting('ayes.role'), true) || set_config('ayes.role', '', true)";
+export const RESTORES: string =
+  "set_config('role', current_setting('ayes.role'), true) || set_config('ayes.role', '', true)";
 
 export const GIVE_BACK: Statement = reusable(
   trusted(`select 1 as one where concat(case when ${IS_BORROWED} then ${RESTORES} end) is null`),
 );
-
-/** The same in PL/pgSQL, under a condition. Each statement of its own would cost an order with a send 7% of its throughput. */
-export function givingBackInFunction(condition: string): string {
-  return `if ${condition} and ${IS_BORROWED} then perform ${RESTORES}; end if;`;
-}
-
-/** Switches in PL/pgSQL under the condition of `helpsToSend`. `variable` holds the role, or is null. */
-export function borrowingInFunction(variable: string): string {
-  const target = `to_regrole(quote_ident(case ${variable} when 'none' then session_user::text else ${variable} end))::oid`;
-  return `if ${variable} <> current_setting('role') then
-    perform ${switchesTo(variable)} where ${maySendAs(target)};
-  end if;`;
-}
-
-/** The call of a function that always gives the role back. It can borrow the role itself only if every role may call it. */
-export class RoleAwareCall extends Fragment {
-  readonly borrowsRole: boolean;
-
-  constructor({ pieces, parameters }: Fragment, borrowsRole: boolean) {
-    super(pieces, parameters);
-    this.borrowsRole = borrowsRole;
-  }
-}
 
 /** PREPARE TRANSACTION would run deferred triggers as the pool's role, to which the application's policies may not apply. */
 export const RUN_DEFERRED = `do $$declare ours text := current_setting('role'); begin if ${IS_BORROWED} then

@@ -37,7 +37,6 @@ t.test("PostgreSQL", { skip }, async (t) => {
     return { address, pool, app };
   };
 
-  // Every role may call a function in the default schema, but none may call one in a new schema.
   for (const options of [{}, { schema: "private" }]) {
     await t.test(`in the schema ${options.schema ?? "public"}`, async (t) => {
       const { address, pool, app } = await install(t, options);
@@ -62,18 +61,35 @@ t.test("PostgreSQL", { skip }, async (t) => {
     });
   }
 
-  await t.test("a send works again after the default schema has been closed to other roles", async (t) => {
+  await t.test("a send works after the default schema has been closed to other roles", async (t) => {
     const { pool, app } = await install(t, {});
     const transaction = await pool.connect();
     t.teardown(() => transaction.release());
-    const send = async (): Promise<void> => {
-      await transaction.query("begin; set local role tenant");
-      await app.send("mails", 0, { transaction }).finally(() => transaction.query("commit"));
-    };
-    await send();
-    await pool.query("revoke usage on schema public from public");
-    await t.rejects(send(), { code: "42501" });
-    await send();
-    t.match(await app.queue("mails").counts(), { ready: 2 });
+    await transaction.query("revoke usage on schema public from public; begin; set local role tenant");
+    await app.send("mails", 0, { transaction });
+    await transaction.query("commit");
+    t.match(await app.queue("mails").counts(), { ready: 1 });
+  });
+
+  await t.test("a login that may not switch to the pool's role sends as itself", async (t) => {
+    const { address, pool } = await install(t, {});
+    const { rows } = await admin.query("show server_version_num");
+    // Before PostgreSQL 16, every member of a role may switch to it.
+    const grant =
+      Number(rows[0].server_version_num) >= 160_000
+        ? "grant staff to billing with inherit true, set false"
+        : "grant all on all tables in schema public to billing";
+    await pool.query(`create role staff; create role billing login; ${grant};
+      grant all on all tables in schema public to staff; grant all on all sequences in schema public to staff`);
+    const staff = new Pool({ ...address, options: "-c role=staff" });
+    const app = await join({ db: postgres(staff, { decides: true }) }, { aborts: "throw" });
+    t.teardown(() => app.close().then(() => staff.end()));
+    for (const [name, library] of Object.entries(LIBRARIES)) {
+      const options = { address: { ...address, user: "billing" }, decides: true, connections: 1 };
+      const client = (await library(options)) as Application;
+      t.teardown(() => client.close());
+      await client.begin?.(async (transaction) => void (await app.send(name, 1, { transaction })));
+      t.match(await app.queue(name).counts(), { ready: 1 }, name);
+    }
   });
 });
