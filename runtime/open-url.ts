@@ -14,7 +14,7 @@ import type { EtcdEngine } from "./engines/etcd/engine.js";
 import type { SqlEngine } from "./engines/sql/engine.js";
 import { databaseAt } from "./engines/urls.js";
 import { isEtcd } from "./network/etcd/address.js";
-import { type Layout, layoutOf } from "./participants/database/layout.js";
+import { type Layout, type LayoutProblem, layoutOf } from "./participants/database/layout.js";
 import { reasonIn } from "./participants/error-causes.js";
 import { unavailable } from "./participants/error-labels.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
@@ -87,6 +87,18 @@ export async function withLayout<T>(
     throw new AyesError("invalid", `the database refused the migration: ${reasonIn(error)}`, { next: AS_OWNER });
   } finally {
     if (database && "decides" in database) await database.close?.();
+    await end();
+  }
+}
+
+/** Lists the unsafe functions of earlier releases in the database at a URL. */
+export async function auditDatabase(url: string): Promise<readonly LayoutProblem[]> {
+  const { stores, end } = await databaseAt(url);
+  try {
+    return (await layoutIn(stores).audit?.()) ?? [];
+  } catch (error) {
+    throw new AyesError("store-away", unavailable("the database", reasonIn(error)), { next: AGAIN });
+  } finally {
     await end();
   }
 }

@@ -2,22 +2,28 @@
 
 import { resolve } from "node:path";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { isPostgresUrl } from "../../../runtime/engines/urls.js";
 import { plural } from "../../../runtime/support/text.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT, failureOf } from "../../terminal/exit.js";
 import { configurable, takeOptions, upIn } from "../../terminal/option-sources.js";
 import type { OutputFlags } from "../../terminal/options.js";
+import { isUrl } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
+import { clientSetting } from "../../terminal/settings-file.js";
 import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
 import type { Check, CheckResult, Deployment, DeploymentFlags } from "./check.js";
+import { databaseCheck } from "./database.js";
 
-type DoctorFlags = OutputFlags & DeploymentFlags;
+type DoctorFlags = OutputFlags & DeploymentFlags & { url?: string };
 
 const ABOUT =
   "Checks the Node version, memory, process limits, the clock, whether the disk really flushes, free space, " +
   "permissions, stale locks, each node's storage, the port, certificates and tokens. " +
   "For each problem, it says how to fix it.\n\n" +
+  "With the URL of a PostgreSQL database, it looks for unsafe functions of earlier releases there instead. " +
+  "If AYES_URL or .ayesrc has such a URL, it checks both.\n\n" +
   "This command accepts the options of `ayes up` from flags, environment variables and configuration files. " +
   "It leaves no files behind.";
 
@@ -29,6 +35,7 @@ export function addDoctor(program: Command): void {
     .summary("check this machine and a data folder for problems")
     .description(ABOUT)
     .argument("[dir]", "the data folder (default: ./ayes-data)")
+    .option("-u, --url <url>", "check this PostgreSQL database instead of a data folder")
     .option("--json", "print one JSON object per line")
     .option("-q, --quiet", "print only problems")
     .examples("ayes doctor", "ayes doctor /var/lib/ayes --port 7500", "ayes doctor --config /etc/ayes.conf --quiet")
@@ -44,7 +51,7 @@ async function doctor(folder: string | undefined, flags: DoctorFlags): Promise<n
   const { CHECKS, deploymentIn } = await import("./checks.js");
   const deployment = deploymentIn(resolve(folder ?? flags.data ?? "ayes-data"), flags);
   let findings = 0;
-  for (const check of CHECKS) {
+  for (const check of checksFor(folder, flags, CHECKS)) {
     const hide = announce(check.name);
     const results = await look(check, deployment);
     hide();
@@ -56,6 +63,14 @@ async function doctor(folder: string | undefined, flags: DoctorFlags): Promise<n
   const summary = findings === 0 ? "no problems found" : plural(findings, "finding");
   if (view.terminal && !view.json && !view.quiet) process.stdout.write(`${summary}\n`);
   return findings > 0 ? EXIT.refused : EXIT.done;
+}
+
+function checksFor(folder: string | undefined, flags: DoctorFlags, ofCluster: readonly Check[]): readonly Check[] {
+  const named = flags.url ?? (isUrl(folder) ? folder : undefined);
+  const url = named ?? clientSetting("url")?.value ?? "";
+  if (isPostgresUrl(url)) return [...(named === undefined ? ofCluster : []), databaseCheck(url)];
+  if (named === undefined) return ofCluster;
+  throw new Problem("ayes doctor checks a data folder or a PostgreSQL database. Pass a folder, or a postgres:// URL");
 }
 
 /** Makes a check. One that cannot be made is a finding too. */

@@ -11,6 +11,8 @@ export interface Layout {
   readonly schema?: string | undefined;
   /** Rejects if this release must not use the tables that exist. Resolves with warnings about their place. Writes nothing. */
   check(): Promise<readonly string[]>;
+  /** The unsafe functions that earlier releases have left in any schema. Writes nothing. */
+  audit?(): Promise<readonly LayoutProblem[]>;
   /** The installations in other schemas, if there is none in the place that this adapter uses. */
   elsewhere?(): Promise<readonly OtherInstallation[]>;
   /** Creates, moves and upgrades the tables. It is safe to repeat, also concurrently and while applications run. */
@@ -18,6 +20,8 @@ export interface Layout {
   /** The same as one script, which works whether or not the tables exist. Writes nothing. */
   script(options: MigrationOptions): Promise<string>;
 }
+
+export type LayoutProblem = { says: string; fix: string };
 
 export type MigrationOptions = {
   /** The role that is granted the use of the tables. */

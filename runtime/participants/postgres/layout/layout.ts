@@ -1,12 +1,14 @@
 /** Where the tables of PostgreSQL are, which version they have, and how they are created, upgraded and moved. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, sentences } from "../../../api/errors.js";
+import { warnOnce } from "../../../diagnostics/warnings.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
 import { JOBS_TABLE, MIGRATIONS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import {
   type Layout,
+  type LayoutProblem,
   type LayoutState,
   type Migration,
   type MigrationOptions,
@@ -17,7 +19,7 @@ import {
 } from "../../database/layout.js";
 import { type Database, inTransaction, rowsOf, type Session } from "../connection.js";
 import { literalOf } from "../dialect.js";
-import { stateOf as sqlStateOf } from "../errors.js";
+import { messageOf, stateOf as sqlStateOf } from "../errors.js";
 import { listColumnsIn } from "../jobs/schema.js";
 import { locking } from "../keys/advisory-locks.js";
 import { requireSupported } from "../keys/requirements.js";
@@ -26,6 +28,7 @@ import { findOutdated, replacingOutdated } from "./outdated-functions.js";
 import { outdatedWarnings, requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
 import { blockOf, functionsOf, LOCK, lockedBlock, type Plan } from "./script.js";
 import { type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
+import { findUnsafeInserts, guardingIn, problemOf, type UnsafeInsert } from "./unsafe-insert.js";
 
 const MIGRATE_MS = 60_000;
 /** While a migration waits for the lock of a table, all other users of that table wait behind it. */
@@ -56,7 +59,12 @@ export class PostgresLayout implements Layout {
     });
     const outdated = survey.names.includes(JOBS_TABLE) ? await findOutdated(this.#database, survey) : [];
     const ofPlace = this.schema === undefined ? warningsOf(survey, this.#database.schemaTool) : [];
-    return [...ofPlace, ...outdatedWarnings(outdated, this.schema)];
+    const unsafe = (await unguardedIn(this.#database, survey)).filter(({ mayReplace }) => !mayReplace);
+    return [...ofPlace, ...outdatedWarnings(outdated, this.schema), ...unsafe.map((one) => warningOf(one))];
+  }
+
+  async audit(): Promise<readonly LayoutProblem[]> {
+    return (await findUnsafeInserts(this.#database)).map(problemOf);
   }
 
   async elsewhere(): Promise<readonly OtherInstallation[]> {
@@ -76,6 +84,7 @@ export class PostgresLayout implements Layout {
   /** Replaces outdated functions, and with the option `schema` adds what is missing. It takes no lock if there is nothing to do. */
   async complete(): Promise<void> {
     const survey = await surveyOf(this.#database, this.schema);
+    for (const unsafe of await unguardedIn(this.#database, survey)) if (unsafe.mayReplace) await this.#guard(unsafe);
     if (survey.home && (await findOutdated(this.#database, survey)).some(({ mayReplace }) => mayReplace)) {
       const block = lockedBlock(replacingOutdated(survey.home.place));
       await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block]));
@@ -86,6 +95,13 @@ export class PostgresLayout implements Layout {
       functions.includes(name),
     );
     if (!hasFunctions || survey.names.length < TABLES.length) await this.install();
+  }
+
+  async #guard(unsafe: UnsafeInsert): Promise<void> {
+    const block = lockedBlock([guardingIn(unsafe.schema)]);
+    await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block])).catch((error) =>
+      warnOnce("AYES_SCHEMA", warningOf(unsafe, messageOf(error))),
+    );
   }
 
   async script(options: MigrationOptions): Promise<string> {
@@ -118,7 +134,10 @@ export class PostgresLayout implements Layout {
     const source = movedFrom === undefined ? survey : await surveyOf(session, movedFrom);
     const before = await stateIn(session, source);
     const lacked = missingColumns(rowsOf(await session.run(listColumnsIn(source.home?.place ?? ""))));
-    const outdated = options.decisionsOnly ? [] : await findOutdated(session, survey);
+    const outdated = [
+      ...(options.decisionsOnly ? [] : await findOutdated(session, survey)),
+      ...(await unguardedIn(session, survey)),
+    ];
     await session.run(blockOf(plan));
     const after = await stateIn(session, await surveyOf(session, this.schema));
     await session.commit();
@@ -144,6 +163,16 @@ export class PostgresLayout implements Layout {
       next: "pass --schema, or correct the search_path",
     });
   }
+}
+
+async function unguardedIn(runner: Runner, { home, names }: Survey): Promise<UnsafeInsert[]> {
+  if (!home || !names.includes(JOBS_TABLE)) return [];
+  return (await findUnsafeInserts(runner, home.schema)).filter(({ isGuarded }) => !isGuarded);
+}
+
+function warningOf(unsafe: UnsafeInsert, reason = "this role may not replace it"): string {
+  const { says, fix } = problemOf(unsafe);
+  return sentences(`${says}. Ayes has not changed the function: ${reason}`, fix);
 }
 
 async function versionIn(runner: Runner, { home, names }: Survey): Promise<LayoutState> {

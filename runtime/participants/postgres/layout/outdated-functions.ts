@@ -9,6 +9,7 @@ import { SEND_FUNCTION, SEND_REVISION, sendFunctionsIn } from "../jobs/send-func
 import { dollarQuoted, type StoredFunction } from "../jobs/stored-function.js";
 import { SEND_ALIAS } from "../schema.js";
 import type { Runner, Survey } from "./survey.js";
+import { MAY_REPLACE } from "./unsafe-insert.js";
 
 /** The application can have a `send` of its own, and that function may call ours. */
 const IS_OURS = `(proname = '${SEND_FUNCTION}'
@@ -19,8 +20,7 @@ export type Outdated = { name: string; mayReplace: boolean };
 
 export async function findOutdated(runner: Runner, { home }: Survey): Promise<Outdated[]> {
   if (!home) return [];
-  const mayReplace = "pg_has_role(proowner, 'usage') and has_schema_privilege(pronamespace, 'create')";
-  const { rows } = await runner.run(`select proname::text as name, bool_and(${mayReplace})::text as may from pg_proc
+  const { rows } = await runner.run(`select proname::text as name, bool_and(${MAY_REPLACE})::text as may from pg_proc
     where ${publicFunctionsIn(home.place).map(isOutdated).join(" or ")} group by proname order by proname`);
   return rows.map(({ name, may }) => ({ name: String(name), mayReplace: may === "true" }));
 }

@@ -19,8 +19,8 @@ export const TABLES = [
 ];
 
 /** The role `owner` owns each database, and `clerk` may create nothing. Neither has the name of a schema, which would put that on its search path. */
-export async function startDatabases(root: Test) {
-  const server = await PostgresServer.start({ max_connections: 200 });
+export async function startDatabases(root: Test, settings = {}) {
+  const server = await PostgresServer.start({ max_connections: 200, ...settings });
   const admin = new Pool({ ...server.options, max: 1 });
   root.teardown(() => admin.end().then(() => server.stop()));
   await admin.query("create role owner login; create role clerk login");
