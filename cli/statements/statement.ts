@@ -19,7 +19,7 @@ import { type KeyStep, WRITES, type WriteStatement } from "./families/writes.js"
 import type { Request } from "./session.js";
 import type { Command, Handlers } from "./statement-family.js";
 
-/** A parsed statement: plain data. `ambiguity` explains a text that is valid, but probably lacks a separator. */
+/** A parsed statement: plain data. `ambiguity` explains a text that is valid, but probably lacks a separator or quotes. */
 export type Statement = AnyStatement & { ambiguity?: string };
 
 type AnyStatement =

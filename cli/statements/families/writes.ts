@@ -31,6 +31,7 @@ export type WriteStatement = { kind: "deletePrefix"; prefix: Key; sure: boolean 
 const VALUE_HELP = [
   'VALUE is parsed as JSON: 3, true, null, "text", [1,2], {"a": 1}. Any other word is a string: hello.',
   "Quoted values are strings: '3' and \"3\". Double quotes allow JSON escapes, and single quotes allow none.",
+  "Put a Windows path in single quotes: 'C:\\temp'.",
   `A shell removes one pair of quotes, so write '"3"' there for the string 3.`,
   "@FILE reads the value from a file, as JSON if possible, otherwise as UTF-8 text or bytes. @- is standard input.",
   "Malformed JSON is rejected, and the error gives the line.",

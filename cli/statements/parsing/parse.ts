@@ -42,13 +42,20 @@ function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]):
   const inShell = shellOptions !== undefined;
   try {
     const statement = parseTokens(tokens, shellOptions);
-    const ambiguity = ambiguityIn(withoutPrompt(tokens), isValid, inShell);
+    const ambiguity = ambiguityIn(withoutPrompt(tokens), isValid, inShell) ?? lostBackslashesIn(tokens);
     return ambiguity === undefined ? statement : { ...statement, ambiguity };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     const words = inShell ? tokens.flatMap(splitComma) : tokens;
     throw missingSeparator(withoutPrompt(words), isValid, inShell) ?? error;
   }
+}
+
+/** A shell drops these backslashes too, so the statement is valid. But a letter needs no escape, so a path was probably meant. */
+function lostBackslashesIn(tokens: readonly Token[]): string | undefined {
+  const token = tokens.find(({ backslashed }) => backslashed !== undefined);
+  if (!token) return undefined;
+  return `${token.backslashed} means ${quote(token.text)}. To keep its backslashes, put the word in single quotes`;
 }
 
 function withoutPrompt(tokens: readonly Token[]): readonly Token[] {

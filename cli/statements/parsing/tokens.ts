@@ -18,6 +18,8 @@ export type Token = {
   behindOptions?: true;
   /** How it was typed, in the curly quotes that a chat makes of plain ones. */
   curly?: string;
+  /** How it was typed, if it has a backslash outside quotes before a letter or digit, as a Windows path has. */
+  backslashed?: string;
   /** The meaning of a whole call such as `writeFile(a, text)`, whose arguments are not cut into words. */
   call?: Statement;
   start: number;
@@ -48,6 +50,8 @@ const CALL = /[a-z]+\(/iy;
 /** Opening quotes of a chat, each with those that may close it. */
 const CURLY: Readonly<Record<string, string>> = { "“": "”", "„": "“”", "‘": "’", "‚": "‘’" };
 const ESCAPES: Record<string, string> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
+/** Between double quotes, JSON or a POSIX shell reads a backslash before one of these characters as that character. */
+const SELF_ESCAPED = '"\\/$`';
 
 class Scanner {
   readonly #text: string;
@@ -56,6 +60,8 @@ class Scanner {
   #isInCall = false;
   readonly #statements: Token[][] = [];
   #current: Token[] = [];
+  /** The first invalid escape. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
+  #badEscape: Problem | undefined;
 
   constructor(text: string) {
     this.#text = text;
@@ -70,6 +76,7 @@ class Scanner {
       else if (!this.#beginsCommand() || !this.#takeCall()) this.#current.push(this.#token(char));
     }
     if (this.#expectsMore()) throw new Problem("expected another operation after the comma", this.#text.length, true);
+    if (this.#badEscape) throw this.#badEscape;
     this.#endStatement();
     return this.#statements;
   }
@@ -83,10 +90,16 @@ class Scanner {
   #skip(): string | undefined {
     for (;;) {
       const char = this.#text[this.#at];
-      if (char === "\\" && this.#text[this.#at + 1] === "\n") this.#at += 2;
-      else if (isBlank(char) || (char === "\n" && this.#expectsMore())) this.#at += 1;
-      else return char;
+      if (isBlank(char) || (char === "\n" && this.#expectsMore())) this.#at += 1;
+      else if (!this.#joinLines()) return char;
     }
+  }
+
+  /** Skips a backslash at the end of a line, with that line end. Returns whether there was one. */
+  #joinLines(): boolean {
+    const joint = ["\\\n", "\\\r\n"].find((one) => this.#text.startsWith(one, this.#at));
+    this.#at += joint?.length ?? 0;
+    return joint !== undefined;
   }
 
   /** A list of operations goes on after a comma at the end of a line. */
@@ -175,12 +188,16 @@ class Scanner {
       return { kind: "word", text: curly.slice(1, -1), bare: false, curly, start, end: this.#at };
     let text = "";
     let bare = true;
+    let isPathLike = false;
     while (!this.#endsWord(this.#at) && !this.#atSeparator(start)) {
+      const isEscape = this.#text[this.#at] === "\\";
       const piece = this.#special(start);
       if (piece !== undefined) bare = false;
+      isPathLike ||= isEscape && /[\p{L}\p{N}]/u.test(piece ?? "");
       text += piece ?? this.#text[this.#at++];
     }
-    return { kind: "word", text, bare, start, end: this.#at };
+    const token: Token = { kind: "word", text, bare, start, end: this.#at };
+    return isPathLike ? { ...token, backslashed: this.#text.slice(start, this.#at) } : token;
   }
 
   /** A text with its curly quotes, if they hold a whole word: an apostrophe is one of them, too. */
@@ -244,24 +261,26 @@ class Scanner {
 
   /** Outside quotes a backslash makes the next character an ordinary one; at the end of a line it joins lines. */
   #escaped(): string {
+    if (this.#joinLines()) return "";
     const next = this.#text[this.#at + 1];
     if (next === undefined) throw new Problem("expected a character after the backslash", this.#at, true);
     this.#at += 2;
-    return next === "\n" ? "" : next;
+    return next;
   }
 
-  /** Between double quotes the escapes of JSON hold. */
+  /** Between double quotes the escapes of JSON and of a POSIX shell hold. Any other backslash is an error. */
   #escape(open: number): string {
     const next = this.#text[this.#at + 1];
     if (next === undefined) throw new Problem("this quote is never closed", open, true);
-    if (next !== "u") {
-      this.#at += 2;
-      return ESCAPES[next] ?? next;
-    }
     const digits = this.#text.slice(this.#at + 2, this.#at + 6);
-    if (!/^[0-9a-f]{4}$/i.test(digits)) throw new Problem("expected four hexadecimal digits after \\u", this.#at);
-    this.#at += 6;
-    return String.fromCharCode(Number.parseInt(digits, 16));
+    if (next === "u" && /^[0-9a-f]{4}$/i.test(digits)) {
+      this.#at += 6;
+      return String.fromCharCode(Number.parseInt(digits, 16));
+    }
+    const meant = SELF_ESCAPED.includes(next) ? next : ESCAPES[next];
+    if (meant === undefined) this.#badEscape ??= invalidEscape(next, this.#at);
+    this.#at += 2;
+    return meant ?? "";
   }
 
   /** An object or array, up to the closing bracket. The command checks whether it is JSON. */
@@ -275,6 +294,13 @@ class Scanner {
     }
     return { kind: "json", text: this.#text.slice(start, end), bare: true, start, end };
   }
+}
+
+function invalidEscape(next: string, position: number): Problem {
+  const shown = /[!-~]/.test(next) ? `\\${next}` : "this backslash";
+  const error = next === "u" ? "expected four hexadecimal digits after \\u" : `${shown} is not an escape`;
+  const advice = "To keep a backslash, double it or use single quotes. Otherwise remove it";
+  return new Problem(`${error}. ${advice}`, position);
 }
 
 const CLOSERS: Readonly<Record<string, string>> = { "{": "}", "[": "]" };
