@@ -15,10 +15,23 @@ import type { Runner } from "./runner.js";
 
 export type ReplParts = { runner: Runner; printer: Printer; link: Link; names: Names };
 
+/** What each editing key erases from the end of the line on a dumb terminal: Backspace in both forms, Ctrl-W and Ctrl-U. */
+const ERASED: Readonly<Record<string, RegExp>> = {
+  "\b": /.$/su,
+  "\u007f": /.$/su,
+  "\u0017": /\S*\s*$/,
+  "\u0015": /.*/s,
+};
+/** The control characters that Node's line editor would add to the line unseen: all but Ctrl-C, Ctrl-D, Tab and the line ends. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: The keys arrive as these characters.
+const UNHANDLED_KEY = /^[\u0000-\u0002\u0005-\u0008\u000b\u000c\u000e-\u001f\u007f]$/;
+
 export class Repl {
   readonly #parts: ReplParts;
   readonly #server: REPLServer;
   readonly #typeAhead: TypeAhead;
+  /** With `TERM=dumb`, Node's line editor has no editing keys and never redraws the line. */
+  readonly #isDumb: boolean = process.env.TERM === "dumb";
   #running = false;
   /** Answers the open question with no. */
   #refuse: (() => void) | undefined;
@@ -45,6 +58,7 @@ export class Repl {
         this.#complete(line, done),
     });
     this.#tame();
+    if (this.#isDumb) this.#addEditingKeys();
   }
 
   /** Resolves with the exit code when the person leaves. */
@@ -58,10 +72,12 @@ export class Repl {
 
   /** Prints a message above the line that is being typed. */
   notify(text: string): void {
-    process.stdout.write("\r\u001b[K");
+    process.stdout.write(this.#isDumb ? "\n" : "\r\u001b[K");
     this.#parts.printer.say(text);
     this.#server.setPrompt(this.#prompt);
-    if (!this.#running) this.#server.prompt(true);
+    if (this.#running) return;
+    this.#server.prompt(true);
+    if (this.#isDumb) process.stdout.write(this.#server.line);
   }
 
   /** Asks for a yes while a statement runs. Ctrl-C is a no. */
@@ -133,9 +149,29 @@ export class Repl {
     this.#server.on("SIGINT", () => (this.#refuse ? this.#refuse() : this.#clearLine()));
   }
 
+  /** Handles the control keys of a dumb terminal, so that the line always holds what the screen shows. */
+  #addEditingKeys(): void {
+    const listeners = this.#typeAhead.listeners("keypress");
+    this.#typeAhead.removeAllListeners("keypress");
+    this.#typeAhead.on("keypress", (typed: string | undefined, key: unknown) => {
+      if (typed !== undefined && UNHANDLED_KEY.test(typed)) return this.#erase(ERASED[typed]);
+      for (const listener of listeners) listener(typed, key);
+    });
+  }
+
+  #erase(pattern: RegExp | undefined): void {
+    if (!pattern) return;
+    const { line } = this.#server;
+    const kept = line.replace(pattern, "");
+    Object.assign(this.#server, { line: kept, cursor: kept.length });
+    process.stdout.write("\b \b".repeat([...line.slice(kept.length)].length));
+  }
+
   #clearLine(): void {
     this.#server.write(null, { ctrl: true, name: "e" });
     this.#server.write(null, { ctrl: true, name: "u" });
+    // A dumb terminal ignores these two keys.
+    Object.assign(this.#server, { line: "", cursor: 0 });
     this.#server.clearBufferedCommand();
     this.#continuing = false;
     process.stdout.write("^C\n");

@@ -152,11 +152,11 @@ class Terminal {
   #seen = "";
   #changed: () => void = () => undefined;
 
-  constructor(t: Test, folder: string, words: readonly string[]) {
+  constructor(t: Test, folder: string, words: readonly string[], term = "xterm") {
     const { NODE_OPTIONS: _options, NO_COLOR: _plain, ...env } = process.env;
     this.#child = spawn("python3", ["-c", PTY, process.execPath, MAIN, ...words], {
       cwd: folder,
-      env: { ...env, TERM: "xterm", NO_COLOR: "1", AYES_HISTORY: join(folder, "history") },
+      env: { ...env, TERM: term, NO_COLOR: "1", AYES_HISTORY: join(folder, "history") },
     });
     // Otherwise a failed test would keep its file running until the time limit.
     t.teardown(() => this.#child.kill("SIGKILL"));
@@ -257,6 +257,31 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   await second.see(/ayes> /);
   second.type("quit\r");
   t.equal(await second.ended(), 0);
+});
+
+t.test("a dumb terminal runs the line that it shows", { skip: noPty }, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const person = new Terminal(t, folder, ["--replicas", "1"], "dumb");
+  await person.see(/ayes> /);
+  person.type("put a 7\r");
+  await person.see(/committed.*ayes> /s);
+  const edits = {
+    "Ctrl-C": "del a \u0003get a",
+    "Ctrl-U": "del a \u0015get a",
+    "Ctrl-W": "del a \u0017\u0017get a",
+    Backspace: "get ab😀\u007f\b",
+    "other control keys": "get \u0001a\u000b\u001b[D",
+  };
+  for (const [name, keys] of Object.entries(edits)) {
+    person.type(`${keys}\r`);
+    t.match(await person.see(/\r\n(?!ayes> ).+\r\n[\s\S]*?ayes> /), /^\r\n7\r\n/, name);
+  }
+  person.type("put a D:\\Exports\r");
+  await person.see(/nothing was run, because .*single quotes.*ayes> /s);
+  const ended = person.ended();
+  person.type("quit\r");
+  t.equal(await ended, 0);
 });
 
 t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { skip: noPty }, async (t) => {
