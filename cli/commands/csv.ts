@@ -31,6 +31,14 @@ export function fieldsIn(row: string, separators: string[]): string[] {
   }
 }
 
+/** The positions of the unquoted fields from which `fieldsIn` has removed white space. `fields` is its result for this row. */
+export function trimmedIn(row: string, separators: string[], fields: readonly string[]): number[] {
+  const typed = row.replaceAll(/"[^"]*"/g, '"').split(new RegExp(`[${separators.join("")}]`));
+  return typed.flatMap((field, index) =>
+    field.includes('"') || unguarded(field) === (fields[index] ?? "") ? [] : index,
+  );
+}
+
 export function rowOf(fields: readonly string[], separator: string): string {
   const isQuoted = (field: string) => field.includes(separator) || QUOTED.test(field);
   const written = fields.map((field) => (isQuoted(field) ? `"${field.replaceAll('"', '""')}"` : field));

@@ -2,6 +2,7 @@
 
 import type { Key, KeyPart } from "../../../runtime/api/operations.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import { Problem } from "../../terminal/problem.js";
 
@@ -37,8 +38,8 @@ export class KeyTemplate {
   /** The key and the value of a record. Throws `Unreadable` when a field is missing. */
   entryOf(record: Fields): { key: Key; value: Fields } {
     if (this.#isWhole) {
-      const { [fieldNamed("key", Object.keys(record)) ?? "key"]: key, ...value } = record;
-      return { key: keyIn(String(partIn({ key }, "key")), "the key"), value };
+      const { [fieldNamed("key", Object.keys(record)) ?? "key"]: _key, ...value } = record;
+      return { key: keyIn(String(partIn(record, "key")), "the key"), value };
     }
     const parts = this.#parts;
     const key = typeof parts === "string" ? textOf(parts, record) : parts.map((part) => filled(part, record));
@@ -75,10 +76,24 @@ function filled(part: KeyPart, record: Fields): KeyPart {
 
 function partIn(record: Fields, name: string): KeyPart {
   const field = Object.hasOwn(record, name) ? name : fieldNamed(name, Object.keys(record));
-  const part = field === undefined ? undefined : record[field];
+  if (field === undefined) throw missingField(record, name);
+  const part = record[field];
   if (part === undefined || part === null || (typeof part === "string" && part.trim() === "")) {
     throw new Unreadable(`the field ${JSON.stringify(name)} is empty, but --key needs it. Give it a value`);
   }
   if (typeof part === "string" || typeof part === "number" || typeof part === "boolean") return part;
   throw new Unreadable(`the field ${JSON.stringify(name)} is an array or an object, so it cannot be part of a key`);
+}
+
+function missingField(record: Fields, name: string): Unreadable {
+  const fields = Object.keys(record);
+  const [outer = ""] = name.split(/[.[/]/, 1);
+  const parent = fieldNamed(outer, fields);
+  if (parent !== undefined && typeof record[parent] === "object") {
+    const advice = "Copy it to the top level of each record, and name the copy";
+    return new Unreadable(`--key cannot name the nested field ${JSON.stringify(name)}. ${advice}`);
+  }
+  const found =
+    fields.length > 0 ? `the record's fields are ${shortened(fields.join(", "), 300)}` : "the record has no fields";
+  return new Unreadable(`--key names the field ${JSON.stringify(name)}, but ${found}`);
 }

@@ -6,7 +6,7 @@ import { causeIn, Unreadable } from "../../../runtime/encoding/text/unreadable.j
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
-import { fieldsIn, SEPARATORS } from "../csv.js";
+import { fieldsIn, SEPARATORS, trimmedIn } from "../csv.js";
 import { type Types, typed } from "./field-types.js";
 import { type Fields, fieldNamed } from "./key-template.js";
 import { LINE_MOST } from "./objects.js";
@@ -156,6 +156,8 @@ class Header {
   readonly #separators: string[];
   readonly #columns: readonly string[];
   readonly #types: Types;
+  /** The columns whose trimming has been reported. */
+  readonly #trimmed = new Set<string>();
 
   constructor({ begun, text }: WholeRow, separators: string[], types: Types) {
     this.#line = begun;
@@ -194,11 +196,23 @@ class Header {
     try {
       const fields = fieldsIn(text, this.#separators);
       while (fields.length > this.#columns.length && fields.at(-1) === "") fields.pop();
-      if (fields.some((field) => field.trim() !== "")) yield { begun, number, record: this.#recordOf(fields) };
+      if (fields.every((field) => field.trim() === "")) return;
+      const record = this.#recordOf(fields);
+      for (const index of trimmedIn(text, this.#separators, fields)) this.#warnOfTrimming(begun, this.#columns[index]);
+      yield { begun, number, record };
     } catch (error) {
       if (!(error instanceof Unreadable)) throw error;
       yield { number: begun, flaw: error.message };
     }
+  }
+
+  /** White space around a number, a date or another typed value means nothing, so only columns of text are reported. */
+  #warnOfTrimming(line: number, column: string | undefined): void {
+    if (column === undefined || this.#types.has(column) || this.#trimmed.has(column)) return;
+    this.#trimmed.add(column);
+    printWarning(
+      `line ${line}: white space around the text in column ${JSON.stringify(column)} is removed, here and in later rows. To keep it, put the field in quotes`,
+    );
   }
 
   #recordOf(fields: readonly string[]): Fields {
@@ -211,7 +225,8 @@ class Header {
       throw new Unreadable(`the row has ${fields.length} fields, but the header has ${columns.length}. ${todo}`);
     }
     const entries = columns.map((name, index) => [name, this.#valueOf(name, fields[index] ?? "")] as const);
-    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    // An empty field with a type is undefined: the key template can tell it from a missing field, and JSON omits it.
+    return Object.fromEntries(entries);
   }
 
   #valueOf(column: string, field: string): unknown {

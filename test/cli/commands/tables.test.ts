@@ -97,6 +97,26 @@ t.test("a table of Excel for the Mac, spaces around fields, and quotes that Wind
   await t.rejects(importing('id,name\r1,"a\nb"\r2\r', "mac/{id}"), { message: /^line 4: / });
 });
 
+t.test("white space that is removed from a text is reported once for each column", async (t) => {
+  const written = t.capture(process.stderr, "write", () => true);
+  const rows = ["id;n;code;prose;quoted", '1; 5 ;a b;\'=1; "a; b " ', '2;6;  return;;""', "3;7;\tx;\u3000本文;"];
+  await importing(rows.join("\n"), "spaces/{id}", "n:number");
+  t.match(
+    written().map(({ args }) => args[0]),
+    [/^warning: line 3: white space .* column "code" .* in quotes/, /^warning: line 4: .* column "prose"/],
+  );
+});
+
+t.test("a key template that names a nested field is refused as such", async (t) => {
+  await t.rejects(importing('{"_id":{"$oid":"a1"}}', "no/{_id.$oid}"), {
+    message: /^line 1: --key cannot name the nested field "_id\.\$oid"\. Copy it to the top level/,
+  });
+  await t.rejects(importing('{"ids":[1]}', "no/{ids[0]}"), { message: /nested field "ids\[0\]"/ });
+  await t.rejects(importing('{"id":1}', "{key}"), { message: /names the field "key", but the record's fields are id/ });
+  await t.rejects(importing("id,n\n,1\n", "no/{id}", "id:number"), { message: /the field "id" is empty/ });
+  t.match(await importing('{"a":{},"a.b":1}', "dotted/{a.b}"), { keys: 1 }, "a name can contain a dot");
+});
+
 t.test("types make numbers, dates and others, and never guess", async (t) => {
   const table = "id;n;p;c;d;e;m;b;j\n7;-5.5;1,234.5;1.234,5;2024-2-1 9:30;31.12.2024;12/31/2024;TRUE;[1]\n8;;;;;;;;\n";
   await importing(table, '["typed", {id}]', "id:number,n:number,p:point,c:comma,d:date,e:dmy,m:mdy,b:boolean,j:json");
@@ -149,7 +169,9 @@ const REFUSED: [string | Uint8Array, RegExp][] = [
   ['id,name\n1,"a\n2,b\n', /^line 2: a quoted field in this row is never closed/],
   [Buffer.from("id,name\n1,M\xfcller\n", "latin1"), /^line 2: the input is not UTF-8/],
   ["", /^the table is empty/],
-  ['[{"id":1},\n{"name":"x"}]', /^line 2: the field "id" is empty/],
+  ['[{"id":1},\n{"name":"x"}]', /^line 2: --key names the field "id", but the record's fields are name\./],
+  ['{"Id":1,"ID":2}', /^line 1: --key names the field "id", but the record's fields are Id, ID/],
+  ['{"id":null}', /^line 1: the field "id" is empty/],
   ['{"id":1}\n{"id":1}\n', /^line 2: duplicate key "no\/1", first used on line 1/],
   ['{"id":1}\n{"id":[1]}\n', /^line 2: the field "id" is an array or an object/],
   ['// users\n[{"id":1}]', /^line 1: .*comments/],
