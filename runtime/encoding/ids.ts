@@ -11,7 +11,8 @@ const next = monotonicFactory(() => randomInt(LETTERS) / LETTERS);
 
 /** A new id. Later ones of this program sort after earlier ones, also when the clock steps back. */
 export function newId(): string {
-  return next();
+  // The library cannot begin at the time 0 or earlier, and fake timers start at 0.
+  return next(Math.max(1, Date.now()));
 }
 
 /** A new id that sorts as if it had been made at this time. */
@@ -68,7 +69,7 @@ const NAME = [10, 19] as const;
 
 /** A new name for a program: 45 random bits. */
 export function newProgram(): string {
-  return ulid().slice(...NAME);
+  return idAt(Date.now()).slice(...NAME);
 }
 
 /** The name in an id; of any other id it names nobody. */

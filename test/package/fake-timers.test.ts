@@ -10,12 +10,17 @@ import "../../cli/build/bundle.js";
 
 const LIBRARY = new URL("../../bundled/runtime-client.js", import.meta.url).href;
 
-/** Replaces what `@sinonjs/fake-timers` replaces, with a clock that nobody advances, and runs a job before and after restoring. */
+/**
+ * Replaces what `@sinonjs/fake-timers` replaces, with a clock that nobody advances, and runs a job before and after restoring. The
+ * first job runs at the date 0, where the fake clocks of `node:test` and Sinon begin.
+ */
 const APPLICATION = `
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers";
 import promises from "node:timers/promises";
 const ayes = await import(process.argv[1]);
+const realNow = Date.now;
+Date.now = () => 0;
 const shop = await eval(process.argv[2]);
 const keepAlive = setInterval(() => {}, 1000);
 const restorers = [];
@@ -31,7 +36,7 @@ for (const name of ["setTimeout", "setInterval", "setImmediate"]) {
 fake(globalThis, "queueMicrotask", () => {});
 fake(performance, "now", () => 0);
 syncBuiltinESMExports();
-async function runJob() {
+async function runJob(options) {
   let worker;
   const ran = new Promise((resolve) => {
     worker = shop.work("counts", async (job) => {
@@ -39,15 +44,17 @@ async function runJob() {
       resolve();
     });
   });
-  await shop.send("counts", 1, { delayMs: 50 });
+  await shop.send("counts", 1, options);
   await shop.send("others", 1);
   await ran;
   await worker.close();
 }
-await runJob();
+await runJob({});
+Date.now = realNow;
+await runJob({ delayMs: 50 });
 for (const restore of restorers) restore();
 syncBuiltinESMExports();
-await runJob();
+await runJob({ delayMs: 50 });
 console.log((await shop.get("count")).value);
 await shop.close();
 process.exit();
@@ -60,24 +67,24 @@ async function countAfter(opening: string): Promise<string> {
 }
 
 t.test("open", async (t) => {
-  t.equal(await countAfter("ayes.open({ temporary: true, replicas: 1 })"), "2");
+  t.equal(await countAfter("ayes.open({ temporary: true, replicas: 1 })"), "3");
 });
 
 t.test("connect", async (t) => {
   const { url, close } = await inCluster();
   t.teardown(close);
-  t.equal(await countAfter(`ayes.connect("${url}")`), "2");
+  t.equal(await countAfter(`ayes.connect("${url}")`), "3");
 });
 
 t.test("etcd", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
   t.teardown(() => server.stop());
-  t.equal(await countAfter(`ayes.connect("${server.url()}")`), "2");
+  t.equal(await countAfter(`ayes.connect("${server.url()}")`), "3");
 });
 
 t.test("join", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start();
   t.teardown(() => server.stop());
   const pool = `new pg.default.Pool(${JSON.stringify(server.options)})`;
-  t.equal(await countAfter(`import("pg").then((pg) => ayes.join({ db: ayes.postgres(${pool}) }))`), "2");
+  t.equal(await countAfter(`import("pg").then((pg) => ayes.join({ db: ayes.postgres(${pool}) }))`), "3");
 });
