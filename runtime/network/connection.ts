@@ -8,12 +8,13 @@ import { request as requestTls } from "node:https";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate } from "node:tls";
-import { type Fields, isNumber, isOne, isText, record } from "../../actors/shape.js";
+import { type Fields, isNumber, isText, record } from "../../actors/shape.js";
 import type { Millis, NodeId } from "../../actors/transaction.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { messageOf } from "../support/thrown-values.js";
+import { VERSION as RELEASE } from "../support/version.js";
 import { endpointOf } from "../validation/machine-addresses.js";
 import type { Certificates } from "./certificates.js";
 import { encodeFrame, FrameReader } from "./frames.js";
@@ -24,9 +25,11 @@ export const LINE_NAME = "ayes-line";
 /** The version of the frames. Raised when older machines would misread what is said. */
 const VERSION = 3;
 
-/** Who dials whom, in the first frame. */
+const SAME_RELEASE = "Install the same release on all machines";
+
+/** Who dials whom, in the first frame. After 0.3.0, this frame and a refusal also have the field `release`. */
 export type Greeting = { version: number; cluster: string; source: NodeId; target: NodeId };
-const GREETING: Fields<Greeting> = { version: isOne(VERSION), cluster: isText, source: isText, target: isText };
+const GREETING: Fields<Greeting> = { version: isNumber, cluster: isText, source: isText, target: isText };
 const isGreeting = record(GREETING) as (frame: unknown) => frame is Greeting;
 
 /** Each second both ends ask for the time of the other one. That shows too that they are there. */
@@ -97,7 +100,7 @@ export class Line {
   /** Tells the other end why it is not wanted, and ends the line. */
   refuse(error: Pick<AyesError, "code" | "message">): void {
     const { code, message } = error;
-    this.send({ refused: { code, message } });
+    this.send({ refused: { code, message }, release: RELEASE });
     this.#reason ??= message;
     this.#socket.end();
   }
@@ -128,7 +131,7 @@ export class Line {
   #hear(frame: unknown): void {
     if (isTick(frame)) this.send({ tock: frame.tick, here: this.#now() });
     else if (isTock(frame)) this.#compare(frame);
-    else if (isRefusal(frame)) this.#refused = frame.refused;
+    else if (isRefusal(frame)) this.#refused = explained(frame);
     else this.#events?.hear(frame);
   }
 
@@ -196,7 +199,7 @@ function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal):
       socket.setTimeout(0);
       socket.setNoDelay(true);
       const line = new Line(socket, head);
-      line.send({ version: VERSION, ...greeting });
+      line.send({ version: VERSION, release: RELEASE, ...greeting });
       resolve(line);
     });
     attempt.once("response", (response) => {
@@ -225,11 +228,32 @@ export function flawOf({ subject }: Pick<PeerCertificate, "subject">, node: Node
 
 /** Reads the first frame of a line. */
 export function readGreeting(frame: unknown): Greeting {
-  if (isGreeting(frame)) return frame;
+  if (!isGreeting(frame)) {
+    throw new AyesError(
+      "other-version",
+      `the other machine did not send a valid handshake for version ${VERSION} of the protocol between Ayes machines`,
+    );
+  }
+  if (frame.version === VERSION) return frame;
+  // The machine that has dialled shows this message, so it names both nodes.
+  const { source, target, version } = frame;
+  const release = releaseIn(frame) ?? (version < 3 ? "0.2.0 or older" : "in another release");
   throw new AyesError(
     "other-version",
-    `the other machine did not send a valid handshake for version ${VERSION} of the protocol between Ayes machines`,
+    `${source || "the coordinator"} runs Ayes ${release}, but ${target} runs Ayes ${RELEASE}. ${SAME_RELEASE}`,
   );
+}
+
+function releaseIn(frame: object): string | undefined {
+  return "release" in frame && typeof frame.release === "string" ? frame.release : undefined;
+}
+
+/** Adds the releases to a refusal from an older machine, whose own message names none. */
+function explained(frame: Refusal): Refusal["refused"] {
+  const { code, message } = frame.refused;
+  if (code !== "other-version" || releaseIn(frame) !== undefined) return frame.refused;
+  const cause = `this machine runs Ayes ${RELEASE}, but the other machine runs an older release`;
+  return { code, message: `${cause}. ${SAME_RELEASE}. Its answer was: ${message}` };
 }
 
 function reasonOf(error: unknown): string {
