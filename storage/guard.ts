@@ -70,6 +70,12 @@ export function checkIdentity(folder: string, identity: Identity): number | unde
   return found.format;
 }
 
+/** Whether opening the store in this folder would raise its format. */
+export function hasOlderFormat(folder: string): boolean {
+  const format = readSealed<IdentityFile>(join(folder, IDENTITY_FILE))?.format ?? FORMAT;
+  return format !== FORMAT && READABLE.includes(format);
+}
+
 export function writeIdentity(folder: string, identity: Identity): void {
   writeDurably(folder, IDENTITY_FILE, sealText(JSON.stringify({ format: FORMAT, ...identity })));
 }

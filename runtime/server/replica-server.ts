@@ -11,6 +11,7 @@ import type { Log } from "../api/log.js";
 import { makeFolder } from "../engines/cluster/data-folder/cluster-file.js";
 import { warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
 import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
+import { requireRoomForUpgrade } from "../engines/cluster/data-folder/room-for-upgrade.js";
 import { ContentPost } from "../engines/cluster/files/content-post.js";
 import { readEnrolment } from "../engines/cluster/machines/enrolment.js";
 import { Post } from "../engines/cluster/machines/replica-host.js";
@@ -44,7 +45,7 @@ export type RunningParticipant = { url: string; close(): Promise<void> };
 /** Lives that `status` shows. */
 const LIVES_MOST = 100;
 
-/** Listens, and starts the node if it belongs to a cluster already. Rejects with `invalid`, `in-use` and `port-taken`. */
+/** Listens, and starts the node if it belongs to a cluster already. Rejects with `invalid`, `in-use`, `disk-full` and `port-taken`. */
 export async function startParticipant(options: ParticipantOptions): Promise<RunningParticipant> {
   const { listen, cert, log } = options;
   const id = checkNodeId(options.id);
@@ -55,6 +56,7 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
   const unlock = lockFolder(folder);
   try {
     readEnrolment(folder, id);
+    requireRoomForUpgrade([join(folder, "nodes", id)]);
     warnOf(folder, log);
     const { url, close } = await serve({ ...options, folder, certificates });
     return { url, close: () => close().finally(unlock) };

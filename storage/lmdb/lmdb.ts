@@ -65,7 +65,8 @@ export function openLmdb(options: LmdbOptions): Storage {
   const opened = () => new LmdbStorage(options, known !== undefined);
   const store = guarded(folder, "cannot open the storage", opened, refusalOf);
   // Before the first commit: an earlier version would miss what is in the journal, and could not read migrated rows.
-  if (known !== FORMAT) writeIdentity(folder, identity);
+  if (known !== FORMAT)
+    guarded(folder, "cannot write the storage format", () => writeIdentity(folder, identity), refusalOf);
   store.migrate();
   return store;
 }

@@ -1,17 +1,20 @@
 /** The keys in a folder and a backup of 0.2.0, which kept an expiry apart from its value, expire when they should. */
 
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expiryIn, isExpiry } from "../../actors/data/expiry.js";
 import { type Cluster, open } from "../../runtime/client.js";
 import { readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { verifyFolder } from "../../runtime/engines/cluster/maintenance/verify.js";
+import { startParticipant } from "../../runtime/server/replica-server.js";
 import type { Progress } from "../../storage/guard.js";
 import { openEnvironment, transact } from "../../storage/lmdb/environment.js";
 import { ExpiryMigration } from "../../storage/lmdb/expiry-migration.js";
 import { exportOf, setDate } from "../runtime/engines/cluster/expiry/dates.js";
+import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { snapshot } from "../storage/snapshot.js";
 import { type Test, t } from "../tap.js";
 import { BULK, LATER, SOON } from "./expiries.js";
 import { FORMATS, unpack } from "./golden.js";
@@ -82,6 +85,46 @@ for (const isInterrupted of [false, true]) {
     },
   );
 }
+
+const disk = smallDisk(t, 32);
+
+t.test("an upgrade without enough disk space is refused before any node changes", { skip: noDisk(disk) }, async (t) => {
+  const data = join(disk ?? "", "data");
+  unpack(join(FORMATS, "0.2.0", "expiries.json.gz"), data);
+  const before = snapshot(join(data, "nodes"));
+  const leave = (bytes: number): void => {
+    writeFileSync(join(data, "..", "filler"), "");
+    const { bavail, bsize } = statfsSync(data);
+    writeFileSync(join(data, "..", "filler"), Buffer.alloc(bavail * bsize - bytes));
+  };
+  let needed = 0;
+  // With 3 MiB, the coordinator alone could be upgraded.
+  for (const bytes of [0, 3 * MIB]) {
+    leave(bytes);
+    const error = await open({ data }).then(
+      (cluster) => cluster.close(),
+      (thrown: unknown) => thrown,
+    );
+    t.match(error, { code: "disk-full", message: /^upgrading .* Nothing was changed/ });
+    t.same(snapshot(join(data, "nodes")), before);
+    needed = Number(/needs (\d+) MiB/.exec(String(error))?.[1]);
+  }
+  leave(needed * MIB);
+  await using cluster = await open({ data, chaos: true });
+  t.equal((await cluster.get("k/late", { replica: "n2", deadlineMs: 60_000 })).value, 1, "the named space is enough");
+});
+
+t.test("a participant refuses such an upgrade too", { skip: noDisk(disk) }, async (t) => {
+  const own = smallDisk(t, 8) ?? "";
+  unpack(join(FORMATS, "0.2.0", "expiries.json.gz"), own);
+  rmSync(join(own, "cluster.json"));
+  fillUp(own);
+  const starting = startParticipant({ id: "n1", listen: "127.0.0.1:0", data: own });
+  await t.rejects(
+    starting.then((participant) => participant.close()),
+    { code: "disk-full", message: /^upgrading / },
+  );
+});
 
 t.test("a backup", async (t) => {
   async function* bytes(): AsyncGenerator<Uint8Array> {

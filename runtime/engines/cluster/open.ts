@@ -12,6 +12,8 @@ import type { ClusterEngine } from "../engine.js";
 import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
+import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
+import { storedSpecsOf } from "./data-folder/specs.js";
 import { EmbeddedEngine } from "./engine.js";
 import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
@@ -35,6 +37,7 @@ export async function openCluster(options: OpenOptions): Promise<ClusterEngine> 
     warnOf(folder, options.log);
     const shape = readShape(folder, { ...options, id });
     checkRegister(folder, shape, options);
+    requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
     if (register) await prepareRegister(register, shape);
     const distance = distanceOf(shape, certificates, options);
     requireSafe(shape.protocol, distance);
