@@ -126,6 +126,18 @@ t.test("a participant refuses such an upgrade too", { skip: noDisk(disk) }, asyn
   );
 });
 
+t.test(
+  "a restored cluster runs on one machine, and a coordinator for several is told how to move the data",
+  async (t) => {
+    const data = join(temporaryFolder(t), "restored");
+    await restore(BACKUP, data, {}, { what: "restore", done: 0, of: 0 });
+    await t.rejects(open({ data, participants: { n1: "127.0.0.1:1", n2: "127.0.0.1:2" } }), {
+      code: "wrong-cluster",
+      next: /`ayes up`.*`ayes export FOLDER \| ayes import URL`/,
+    });
+  },
+);
+
 t.test("a backup", async (t) => {
   async function* bytes(): AsyncGenerator<Uint8Array> {
     yield readFileSync(BACKUP);

@@ -224,8 +224,10 @@ function checkMachines(folder: string, { coordinators, replicas, machines }: Sha
   if ((wanted && !isSame) || (id !== undefined && !coordinators.includes(id))) {
     const coordinator = id === undefined ? "a coordinator" : `coordinator ${id}`;
     const asked = wanted ? `${coordinator} with participants ${wanted.join(", ")}` : coordinator;
+    const own = "give this coordinator a folder of its own with --data";
+    const move = `serve this folder with \`ayes up\`, or ${own} and copy the data with \`ayes export FOLDER | ayes import URL\``;
     throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${asked}`, {
-      next: "give this coordinator a folder of its own with --data",
+      next: wanted && !machines ? move : own,
     });
   }
 }
