@@ -50,8 +50,8 @@ const CALL = /[a-z]+\(/iy;
 /** Opening quotes of a chat, each with those that may close it. */
 const CURLY: Readonly<Record<string, string>> = { "“": "”", "„": "“”", "‘": "’", "‚": "‘’" };
 const ESCAPES: Record<string, string> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
-/** Between double quotes, JSON or a POSIX shell reads a backslash before one of these characters as that character. */
-const SELF_ESCAPED = '"\\/$`';
+/** Between double quotes, JSON, a POSIX shell or JavaScript reads a backslash before one of these characters as that character. */
+const SELF_ESCAPED = "\"\\/$`'";
 
 class Scanner {
   readonly #text: string;
@@ -268,7 +268,7 @@ class Scanner {
     return next;
   }
 
-  /** Between double quotes the escapes of JSON and of a POSIX shell hold. Any other backslash is an error. */
+  /** Between double quotes the escapes of JSON and of a POSIX shell hold, and so does an escaped apostrophe. Any other backslash is an error. */
   #escape(open: number): string {
     const next = this.#text[this.#at + 1];
     if (next === undefined) throw new Problem("this quote is never closed", open, true);

@@ -32,7 +32,9 @@ const shellPart = (): string =>
     `"${textFrom(DOUBLE_QUOTED, SHELL_ESCAPES, ["\n"])}"`,
     textFrom(NAMES, escaped(SIGNS.filter((sign) => sign !== "\n"))),
   ]);
-const anyEscape = (): string => pick(DOUBLE_QUOTED) + pick(escaped([...SIGNS, ...NAMES])) + pick(DOUBLE_QUOTED);
+/** An escaped apostrophe has its own test, because released scripts use it although neither judge knows it. */
+const ESCAPABLE = [...SIGNS.filter((sign) => sign !== "'"), ...NAMES];
+const anyEscape = (): string => pick(DOUBLE_QUOTED) + pick(escaped(ESCAPABLE)) + pick(DOUBLE_QUOTED);
 
 /** Only a word that is `optional` may be refused. No word mixes the escapes of both judges, because neither could read it. */
 const KINDS: readonly { name: string; make: () => string; optional?: true }[] = [
@@ -102,6 +104,10 @@ t.test("an unknown escape is refused with its position, and no later line of its
 
 t.test("the escapes of JSON and of a shell can share a word", async (t) => {
   t.same(await writesOf('put a "\\$5\\n"'), [["a", { literal: "$5\n" }]]);
+});
+
+t.test("an escaped apostrophe keeps its meaning", async (t) => {
+  t.same(await writesOf(String.raw`put a "it\'s"`), [["a", { literal: "it's" }]]);
 });
 
 t.test("a path without quotes is ambiguous, and an escaped space is not", async (t) => {
