@@ -85,6 +85,7 @@ const LIBRARIES = {
   },
 } satisfies Record<string, Library>;
 
+export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
 const NOT_SENT = "The job was not sent";
 const OR_T_SEND = "Inside `app.transaction()`, use `t.send` instead";
 
@@ -94,6 +95,9 @@ export function recognize<Name extends LibraryName>(
   kind: DatabaseKind,
   supported: readonly Name[],
 ): Name {
+  if (isOfPrisma8(given)) {
+    throw refusal(`cannot be used: ${NO_PRISMA_8}`, "write the rows and send the job in a transaction of the driver");
+  }
   const name = libraryNameOf(Object(given));
   const next = (): string =>
     `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T_SEND}`;
@@ -111,6 +115,11 @@ export function recognize<Name extends LibraryName>(
   const known = supported.find((one) => one === name);
   if (known === undefined) throw refusal(`is an object of ${name}, which Ayes does not support on ${kind}`, next());
   return known;
+}
+
+/** Recognizes the client and its transactions. The client also has the shape of a client of `pg`. */
+export function isOfPrisma8(given: unknown): boolean {
+  return "orm" in Object(given) && hasAll(Object(given), ["query", "execute", "transaction"]);
 }
 
 export function libraryNameOf(given: object): LibraryName | undefined {

@@ -4,6 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/participants.js";
 import { describe } from "../../support/json-shape.js";
 import { warnOfOptions } from "../../validation/options.js";
+import { isOfPrisma8, NO_PRISMA_8 } from "../database/application-transaction.js";
 import { hasAll } from "../database/library-objects.js";
 import type { Database } from "./connection.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
@@ -75,8 +76,7 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
     if (library) return new CallbackDatabase(library);
     if (isPool(db)) return new PoolDatabase(db);
   }
+  if (isOfPrisma8(db)) throw new AyesError("invalid", `postgres(): ${NO_PRISMA_8}`, { next: "pass a pg Pool instead" });
   // A string may be a URL with a password.
-  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`, {
-    next: "with Prisma 8 or another library, pass the pg Pool that it uses",
-  });
+  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`);
 }

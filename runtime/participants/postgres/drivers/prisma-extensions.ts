@@ -1,6 +1,9 @@
 /**
  * A query extension of Prisma can move a query into a batch, or repeat it on the root client. Either takes the query out of its
- * transaction, so Ayes refuses such a query of a transaction function before it is sent. Our own statements skip the extensions.
+ * transaction, so Ayes refuses such a query of a transaction function. Our own statements skip the extensions.
+ *
+ * An extension may use the root client for other work, such as a check of permissions or an audit log. A write is refused before it is
+ * sent. A read, or a raw statement with another text, is refused afterwards: only then is it clear that it has replaced the query.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -13,12 +16,15 @@ export type Operation = {
   operation: string;
   args: unknown;
   query(args: unknown): Promise<unknown>;
-  __internalParams?: { action?: string };
+  __internalParams?: object;
 };
 type Callback = (operation: Operation) => Promise<unknown>;
-/** An operation of a transaction function. It is over once the application's extensions have passed it on or answered it. */
-type Pending = { operation: Operation; transactionId: unknown; isOver: boolean };
-type Request = { modelName?: string; action: string; transaction?: { id?: unknown } };
+/**
+ * An operation of a transaction function. It is over once the application's extensions have passed it on or answered it.
+ * `hasQueriedOutside` is true if an extension has meanwhile queried the same model outside of the transaction.
+ */
+type Pending = { operation: Operation; transactionId: unknown; isOver: boolean; hasQueriedOutside: boolean };
+type Request = { modelName?: string; action: string; args?: unknown; transaction?: { id?: unknown } };
 
 const WRITES = /^(?:create|update|upsert|delete)/;
 
@@ -56,9 +62,11 @@ export function extendLast(db: object, last: Callback): object {
 /** Prisma's promises are lazy, so the extensions run only when the query is awaited. */
 async function first(operation: Operation): Promise<unknown> {
   const transactionId = propertyAt(operation.__internalParams, "transaction", "id");
-  const current: Pending = { operation, transactionId, isOver: false };
+  const current: Pending = { operation, transactionId, isOver: false, hasQueriedOutside: false };
   try {
-    return await pending.run(current, async () => await operation.query(operation.args));
+    const result = await pending.run(current, async () => await operation.query(operation.args));
+    if (current.isOver || !current.hasQueriedOutside || WRITES.test(operation.operation)) return result;
+    throw moved(operation, "Ayes has discarded the result");
   } finally {
     current.isOver = true;
   }
@@ -71,21 +79,29 @@ function watchRequests(handler: object): void {
   const send: (request: Request) => Promise<unknown> = Reflect.get(handler, "request");
   const request = (given: Request): Promise<unknown> => {
     const current = pending.getStore();
-    return current && replaces(given, current) ? Promise.reject(moved(current.operation)) : send.call(handler, given);
+    if (current && isOutside(given, current)) {
+      if (replaces(given, current.operation)) return Promise.reject(moved(current.operation));
+      current.hasQueriedOutside = true;
+    }
+    return send.call(handler, given);
   };
   Object.assign(handler, { request });
 }
 
-/** An extension may use the root client for other work, such as a check of permissions or an audit log. */
-function replaces(request: Request, { operation, transactionId, isOver }: Pending): boolean {
-  if (isOver || request.modelName !== operation.model || request.transaction?.id === transactionId) return false;
-  const action = operation.__internalParams?.action ?? "";
-  return request.action === action || (WRITES.test(request.action) && WRITES.test(action));
+function isOutside(request: Request, { operation, transactionId, isOver }: Pending): boolean {
+  return !isOver && request.modelName === operation.model && request.transaction?.id !== transactionId;
 }
 
-function moved({ model, operation }: Operation): AyesError {
+/** Raw statements have no model, and any of them can write. Their text comes first in a list, or in a template, or in a typed query. */
+function replaces(request: Request, { model, operation, args }: Operation): boolean {
+  if (model !== undefined) return WRITES.test(request.action) && WRITES.test(operation);
+  const text = propertyAt(args, "0") ?? propertyAt(args, "text") ?? propertyAt(args, "sql");
+  return String(propertyAt(request.args, "query")).includes(String(text));
+}
+
+function moved({ model, operation }: Operation, outcome = "The query was not sent"): AyesError {
   const name = model === undefined ? operation : `${model}.${operation}`;
-  const detail = `a query extension of Prisma tried to run ${name} outside of the transaction of t.join. The query was not sent`;
+  const detail = `a query extension of Prisma tried to run ${name} outside of the transaction of t.join. ${outcome}`;
   return new AyesError("invalid", detail, {
     next: "pass a client without that extension to postgres(), and do the extension's work, such as set_config, in the transaction function",
   });

@@ -95,6 +95,44 @@ t.test("PostgreSQL", { skip }, async (t) => {
     t.same((await admin.query("select line from audit")).rows, Array(2).fill({ line: "0 before" }));
   });
 
+  await t.test("an extension of Prisma may run a query of the same kind before it passes the query on", async (t) => {
+    const root = prismaOf(t);
+    const $allOperations = async ({ operation, args, query }: Untyped) => {
+      if (operation === "findUnique") await root.orders.findUnique({ where: { id: "permission" } });
+      if (operation === "$executeRaw") await root.$executeRaw`insert into audit values (${args.text})`;
+      return query(args);
+    };
+    const { inFunction } = await appOf(t, root.$extends({ query: { $allOperations } }));
+    const seen = await inFunction(async (tx) => {
+      await tx.$executeRaw`insert into orders values (${TEA.id}, ${TEA.item})`;
+      return tx.orders.findUnique({ where: { id: TEA.id } });
+    });
+    t.same([seen, await takeOrders()], [TEA, [TEA]]);
+  });
+
+  await t.test("an extension of Prisma answers with another read of the root client", async (t) => {
+    const root = prismaOf(t);
+    const orders = {
+      findUnique: ({ args }: Untyped) => root.orders.findFirst(args),
+      findMany: () => ["from a cache"],
+    };
+    const { inFunction } = await appOf(t, root.$extends({ query: { orders } }));
+    const reading = inFunction((tx) => tx.orders.findUnique({ where: { id: TEA.id } }));
+    await t.rejects(reading, { code: "invalid", message: /query extension/ });
+    t.same(await inFunction((tx) => tx.orders.findMany()), ["from a cache"]);
+  });
+
+  await t.test("Prisma 8 is refused by name", async (t) => {
+    const { app } = await appOf(t, admin);
+    // These are members of the objects of @prisma/orm-postgres 8.0.1. The client has `query` and `connect`, as a client of `pg` has.
+    const unused = () => t.fail("Ayes has called Prisma 8");
+    const tx = { orm: {}, sql: {}, query: unused, execute: unused, prepare: unused, transaction: unused };
+    const client = { ...tx, connect: unused, close: unused };
+    const refusal = { code: "invalid", message: /does not support Prisma 8/ };
+    t.throws(() => postgres(client as Untyped), refusal);
+    for (const transaction of [tx, client]) await t.rejects(async () => app.send("mails", 0, { transaction }), refusal);
+  });
+
   const drivers = {
     "node-postgres": () => new Pool(server.options),
     "postgres-js": () => load<Untyped>("postgres").default({ ...server.options, onnotice: () => undefined }),
