@@ -91,13 +91,13 @@ export async function withLayout<T>(
   }
 }
 
-/** Lists the unsafe functions of earlier releases in the database at a URL. */
+/** Lists the unsafe functions of earlier releases in the database at a URL. A database that cannot be checked is a problem too. */
 export async function auditDatabase(url: string): Promise<readonly LayoutProblem[]> {
   const { stores, end } = await databaseAt(url);
   try {
     return (await layoutIn(stores).audit?.()) ?? [];
   } catch (error) {
-    throw new AyesError("store-away", unavailable("the database", reasonIn(error)), { next: AGAIN });
+    return [{ says: `cannot check the database: ${reasonIn(error)}`, fix: AGAIN }];
   } finally {
     await end();
   }

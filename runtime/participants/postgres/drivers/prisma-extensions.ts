@@ -66,7 +66,8 @@ async function first(operation: Operation): Promise<unknown> {
   try {
     const result = await pending.run(current, async () => await operation.query(operation.args));
     if (current.isOver || !current.hasQueriedOutside || WRITES.test(operation.operation)) return result;
-    throw moved(operation, "Ayes has discarded the result");
+    const written = operation.model === undefined ? ", but what the statement has written stays committed" : "";
+    throw moved(operation, `Ayes has discarded the result${written}`);
   } finally {
     current.isOver = true;
   }
