@@ -22,6 +22,8 @@ export class FirstSends {
   readonly #connections = new Map<string, Connection>();
   /** The first sends in progress. One that has `arrived` on its connection has not reached the runner yet. */
   readonly #sends = new PassingMap<TxnId, "arrived" | "running">();
+  /** The number of sends in progress under each id that a caller has given, whether they are first sends or not. */
+  readonly #given = new PassingMap<TxnId, number>();
 
   connect(name: string): void {
     this.#connections.set(name, { newest: "", overtaken: new Set() });
@@ -67,10 +69,21 @@ export class FirstSends {
     this.#sends.delete(txn);
   }
 
-  /** VOTE8. Takes note of a question about an id. Returns whether its first send is in progress, which the nodes may not know yet. */
+  /** VOTE8. Takes note of any send under an id that a caller has given. The caller must `leave` afterwards. */
+  enter(txn: TxnId): void {
+    this.#given.set(txn, (this.#given.get(txn) ?? 0) + 1);
+  }
+
+  leave(txn: TxnId): void {
+    const others = (this.#given.get(txn) ?? 1) - 1;
+    if (others > 0) this.#given.set(txn, others);
+    else this.#given.delete(txn);
+  }
+
+  /** VOTE8. Takes note of a question about an id. Returns whether a send of that id is in progress, which the nodes may not know yet. */
   ask(txn: TxnId): boolean {
     this.#overtake(txn);
-    return this.#sends.has(txn);
+    return this.#sends.has(txn) || this.#given.has(txn);
   }
 
   #overtake(txn: TxnId): void {

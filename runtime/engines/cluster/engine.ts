@@ -69,7 +69,11 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    return this.#retries.run((how) => this.#transact(operations, how), options);
+    const id = options?.id;
+    const running = this.#retries.run((how) => this.#transact(operations, how), options);
+    if (id === undefined) return running;
+    firstSends.enter(id);
+    return running.finally(() => firstSends.leave(id));
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions | undefined): Promise<Result> {
@@ -96,7 +100,7 @@ export class EmbeddedEngine implements ClusterEngine {
   async outcome(txn: string): Promise<OutcomeAnswer> {
     const isInProgress = firstSends.ask(checkId(txn));
     const answer = await withFunctionRecord(await this.#outcome(txn), this);
-    // VOTE8. A first send may still wait in this process, where no node can see it.
+    // VOTE8. A send may still wait in this process, where no node can see it.
     return isInProgress && answer.outcome === "not-found" ? { outcome: "undecided", txn } : answer;
   }
 

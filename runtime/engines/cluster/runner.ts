@@ -148,12 +148,15 @@ export class Runner {
     }
     const { shape, spans } = this.#options;
     const write = writeOf(transaction, shape, txn, use === "new", asksFor);
+    // A send goes on after its caller has cancelled it.
+    if (use === "used") firstSends.enter(txn);
     try {
       if (asksFor === "votes" || !isTraced()) return await this.#send(write, deadlineMs);
       const about = { protocol: write.protocol, replicas: shape.replicas, operations: write.operations.length };
       return await spans.during(txn, about, () => this.#send(write, deadlineMs));
     } finally {
       if (use === "new") firstSends.end(txn);
+      else firstSends.leave(txn);
     }
   }
 

@@ -42,6 +42,7 @@ export class LinkCalls {
   readonly #options: ConnectOptions;
   /** The name of the cluster, to refuse another one at the same address. */
   readonly #cluster: string;
+  readonly #client: string;
   readonly #waiting = new Map<number, Waiting>();
   /** The calls that have not been sent, in order. A call that has been rejected must never be sent. */
   #queue = new Set<Waiting>();
@@ -65,6 +66,7 @@ export class LinkCalls {
     this.#url = url;
     this.#options = options;
     this.#cluster = link.cluster;
+    this.#client = link.client;
     this.#adopt(link);
   }
 
@@ -224,7 +226,7 @@ export class LinkCalls {
   async #reconnect(): Promise<void> {
     if (this.#closed) return;
     try {
-      this.#adoptIfSame(await dial(this.#url, this.#options));
+      this.#adoptIfSame(await dial(this.#url, this.#options, this.#client));
     } catch (error) {
       this.#whyAway = asAyesError(error);
       const { code, message } = this.#whyAway;

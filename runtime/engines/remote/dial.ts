@@ -1,5 +1,6 @@
 /** Connects to a cluster, and turns the connection into a link. */
 
+import { randomUUID } from "node:crypto";
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestTls } from "node:https";
 import type { Socket } from "node:net";
@@ -11,7 +12,7 @@ import { FrameReader } from "../../network/frames.js";
 import { tlsIn } from "../../network/tls-options.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
-import { isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
+import { CLIENT_HEADER, isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
 
 const GREETING_TIMEOUT_MS = 5000;
 const REFUSAL_MOST = 16 * 1024;
@@ -25,6 +26,8 @@ export type DialedLink = {
   cluster: string;
   delayMs: number;
   connection: string | undefined;
+  /** The secret with which a later connection replaces this one. */
+  client: string;
   reader: FrameReader;
   early: unknown[];
 };
@@ -73,17 +76,17 @@ export async function dialPatiently(url: URL, options: ConnectOptions, withinMs:
 }
 
 /** Connects once. Rejects with `no-cluster`, `other-version`, or the refusal of the cluster. */
-export async function dial(url: URL, options: ConnectOptions): Promise<DialedLink> {
-  const { socket, head } = await upgrade(url, options);
+export async function dial(url: URL, options: ConnectOptions, client: string = randomUUID()): Promise<DialedLink> {
+  const { socket, head } = await upgrade(url, options, client);
   try {
-    return await receiveGreeting(url, socket, head);
+    return { ...(await receiveGreeting(url, socket, head)), client };
   } catch (error) {
     socket.destroy();
     throw error;
   }
 }
 
-function upgrade(url: URL, options: ConnectOptions): Promise<{ socket: Socket; head: Buffer }> {
+function upgrade(url: URL, options: ConnectOptions, client: string): Promise<{ socket: Socket; head: Buffer }> {
   return new Promise((resolve, reject) => {
     const { token } = options;
     const request = url.protocol === "https:" ? requestTls : requestPlain;
@@ -93,6 +96,7 @@ function upgrade(url: URL, options: ConnectOptions): Promise<{ socket: Socket; h
       headers: {
         connection: "Upgrade",
         upgrade: LINK_NAME,
+        [CLIENT_HEADER]: client,
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
       },
       timeout: GREETING_TIMEOUT_MS,
@@ -138,9 +142,9 @@ async function refusalIn(url: URL, response: IncomingMessage): Promise<AyesError
 const NO_UPGRADE = "a proxy did not forward the connection upgrade";
 const FORWARD_UPGRADE = "configure the proxy to use HTTP/1.1 and to forward the headers `upgrade` and `connection`";
 
-function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<DialedLink> {
+function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Omit<DialedLink, "client">> {
   const reader = new FrameReader();
-  return new Promise<DialedLink>((resolve, reject) => {
+  return new Promise<Omit<DialedLink, "client">>((resolve, reject) => {
     const lost = () => reject(noCluster(url, "the connection closed or timed out before the handshake"));
     socket.setTimeout(GREETING_TIMEOUT_MS, lost);
     const receive = (chunk: Buffer) => {

@@ -9,6 +9,8 @@ import { METHODS, type Method } from "../calls/table.js";
 export const LINK_PATH = "/v1/link";
 /** The protocol in the header `upgrade`. */
 export const LINK_NAME = "ayes";
+/** VOTE10. The header with a random secret that all connections of one client share. Servers up to 0.3.0 ignore it. */
+export const CLIENT_HEADER = "ayes-client";
 /** Raised when a change breaks older clients or servers. */
 export const LINK_VERSION = 4;
 

@@ -97,6 +97,12 @@ export class ServedLink {
     this.#socket.end(() => this.#socket.destroy());
   }
 
+  /** VOTE10. Closes the connection at once. A call that has not begun never begins, even if its bytes have arrived. */
+  cut(): void {
+    this.#finishing = true;
+    this.#socket.destroy();
+  }
+
   #leave(): void {
     firstSends.disconnect(this.#name);
     clearTimeout(this.#late);

@@ -4,7 +4,7 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../actors/transaction.js";
-import { LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
+import { CLIENT_HEADER, LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
 import { LINE_NAME, Line } from "../../network/connection.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
@@ -26,6 +26,7 @@ export function acceptLinks(
   onLine?: OnLine,
 ): ReadonlySet<ServedLink> {
   const links = new Set<ServedLink>();
+  const latestByClient = new Map<unknown, ServedLink>();
   const refuse = (incoming: IncomingMessage, socket: Duplex, answer: Answer) => {
     traffic.answered(incoming, answer.status);
     answerRaw(socket, answer);
@@ -38,11 +39,16 @@ export function acceptLinks(
   ) => {
     const client = authenticator.authenticate(incoming);
     const { grant } = client;
+    // VOTE10. A client has given up its earlier connection, although this end may not have noticed.
+    const secret = incoming.headers[CLIENT_HEADER];
+    latestByClient.get(secret)?.cut();
     const link = new ServedLink(socket, head, views.of(grant).cluster, { name, delayMs, grant });
     const forget = authenticator.endWithToken(client, () => socket.destroy());
     links.add(link);
+    if (secret) latestByClient.set(secret, link);
     socket.once("close", () => {
       links.delete(link);
+      if (latestByClient.get(secret) === link) latestByClient.delete(secret);
       forget();
     });
   };

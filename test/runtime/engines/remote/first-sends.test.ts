@@ -3,11 +3,13 @@
 import type { Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { open } from "../../../../runtime/client.js";
 import { newId, newIdNamed } from "../../../../runtime/encoding/ids.js";
 import type { Greeting, Reply } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 import { linked, rawLink } from "./link-session.js";
 
@@ -133,4 +135,40 @@ t.test("a first send that waits in the server is undecided", async (t) => {
   t.match(answer, { ok: { outcome: /^(undecided|committed)$/ } });
   await cluster.turns.end(ticket ?? "");
   await until("the write has committed", async () => (await cluster.get("waiting")).value === 1);
+});
+
+t.test("a repeated send that waits in the server is undecided", async (t) => {
+  const [connection, id] = [await Connection.open(t), newId()];
+  const ticket = await cluster.turns.take("queued", 60_000, { reads: true });
+  const [answer] = await connection.call(addition("queued", id), { method: "outcome", args: [id] });
+  t.match(answer, { ok: { outcome: /^(undecided|committed)$/ } });
+  await cluster.turns.end(ticket ?? "");
+  await until("the write has committed", async () => (await cluster.get("queued")).value === 1);
+});
+
+t.test("a request that is delayed on a lost connection cannot commit after its client has reconnected", async (t) => {
+  const proxy = await FaultProxy.to(serving.port);
+  t.teardown(() => proxy.close());
+  const delayed = deferred<{ server: Socket; chunk: Buffer }>();
+  proxy.rule = ({ client, server }) => ({
+    request(chunk, forward) {
+      if (!chunk.includes("delayed")) return forward(chunk);
+      // Only the client learns that the connection is lost.
+      client.removeAllListeners("close").destroy();
+      delayed.resolve({ server, chunk });
+    },
+  });
+  const link = await linked(t, proxy.url);
+  const id = newId();
+  t.match(await link.put("delayed", 1, { ...PATIENT, id, retry: false }), { outcome: "unknown" });
+  proxy.rule = () => ({});
+  t.match(await link.outcome(id), { outcome: "not-found" });
+  const { server, chunk } = await delayed.promise;
+  server.write(chunk);
+  await until(
+    "the request has had its chance",
+    async () => server.closed || (await cluster.get("delayed")).value === 1,
+  );
+  t.match(await link.outcome(id), { outcome: "not-found" });
+  t.match(await link.put("delayed", 1, { ...PATIENT, id, retry: false }), { outcome: "committed" }, "a new send does");
 });
