@@ -27,15 +27,17 @@ async function heldServer(t: Test) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.teardown(() => server.close().closeAllConnections());
   /** Resolves when the server has parsed all requests. */
-  const send = async (count: number, method = "GET", body = "") => {
+  const send = async (count: number, methods: readonly string[] = []) => {
     const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
     const parsed = seen.parsed + count;
     let text = "";
     socket.on("data", (chunk) => {
       text += chunk;
     });
-    const rest = `HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
-    for (const number of numbers(count)) socket.write(`${method} /${number} ${rest}`);
+    for (const number of numbers(count)) {
+      const [method, body] = methods[number] ? [methods[number], "tea"] : ["GET", ""];
+      socket.write(`${method} /${number} HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+    }
     await until("the server has parsed the requests", () => seen.parsed === parsed, 60_000);
     return { socket, statuses: () => [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status) };
   };
@@ -45,7 +47,7 @@ async function heldServer(t: Test) {
 t.test("requests beyond the limit wait, and then start in their order", async (t) => {
   const { seen, send, release } = await heldServer(t);
   const count = 3 * PIPELINED.running;
-  const { statuses } = await send(count, "PUT", "tea");
+  const { statuses } = await send(count);
   t.equal(seen.started.length, 1 + PIPELINED.running);
   await send(1);
   t.equal(seen.started.pop(), 0, "another connection does not wait");
@@ -53,6 +55,15 @@ t.test("requests beyond the limit wait, and then start in their order", async (t
   await until("all are answered", () => statuses().length === count, 60_000);
   t.same(seen.started, numbers(count));
   t.same([...new Set(statuses())], ["200"]);
+});
+
+t.test("only reads run concurrently on one connection", async (t) => {
+  const { seen, send, release } = await heldServer(t);
+  const connections = [await send(2, ["PUT", "PUT"]), await send(2, ["DELETE"]), await send(4, ["", "", "POST"])];
+  t.same(seen.started, [0, 0, 0, 1]);
+  release();
+  await until("all are answered", () => connections.flatMap(({ statuses }) => statuses()).length === 8, 60_000);
+  t.equal(seen.started.length, 8);
 });
 
 t.test("a request is refused if too many wait, and a closed connection frees its places", async (t) => {
