@@ -32,6 +32,7 @@ import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
+import { warnOfOptions } from "../validation/options.js";
 import { checkScan, scanOf } from "../validation/reads.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
@@ -164,8 +165,9 @@ export class Attempt implements Transaction {
 
   del(key: Key): void;
   del(key: Key, options: { existed: true }): Promise<boolean>;
-  del(key: Key, { existed }: { existed?: true } = {}): Promise<boolean> | undefined {
-    if (existed) return handled(this.#during("t.del", this.#delSeen(key)));
+  del(key: Key, options?: { existed?: true }): Promise<boolean> | undefined {
+    if (options) warnOfOptions("t.del", options, { existed: "checked" });
+    if (options?.existed) return handled(this.#during("t.del", this.#delSeen(key)));
     this.write({ op: "del", key });
     return undefined;
   }
@@ -184,7 +186,8 @@ export class Attempt implements Transaction {
     return handled(this.#during("t.clear", clearIn(this, query)));
   }
 
-  add(key: Key, delta: number): void {
+  add(key: Key, delta: number, options?: unknown): void {
+    if (options) warnOfOptions("t.add", Object(options), {});
     this.write({ op: "add", key, delta });
   }
 
@@ -384,13 +387,7 @@ export class Attempt implements Transaction {
   }
 }
 
-const OWN: Omit<ReadResult, "key"> = {
-  value: undefined,
-  version: undefined,
-  replica: "",
-  read: "linearizable",
-  waited: false,
-};
+const OWN = { replica: "", read: "linearizable", waited: false } as const;
 
 function isOver(): AyesError {
   return new AyesError(

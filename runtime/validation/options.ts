@@ -43,6 +43,7 @@ function flawsIn(options: object, rules: Rules, within = ""): string[] {
 }
 
 function hintFor(name: string, known: readonly string[], within: string): string {
+  if (known.length === 0) return " (this call has no options, and ignores it)";
   const near = nearest(name, known);
   return near === undefined ? ` (expected one of: ${known.join(", ")})` : ` (did you mean ${within}${near}?)`;
 }

@@ -4,6 +4,7 @@ import { OPEN_RULES } from "../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
 import { connect, join, open, pglite, postgres } from "../../../runtime/client.js";
 import { warnOfOptions } from "../../../runtime/validation/options.js";
+import { GENEROUS } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 /** What is said of options of `open`. */
@@ -53,6 +54,21 @@ t.test("the program goes on, and hears it in its log, or once as a process warni
     [{ level: "warn", says: /^open: .*did you mean trace\?/ }],
   );
   t.match(said, [/^open: unknown option traces \(did you mean trace\?\)$/]);
+});
+
+t.test("so do the writes of a transaction function", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  const said = await warnings(t, async () => {
+    const ended = await cluster.transaction((t) => {
+      Reflect.apply(t.add, t, ["hits", 1, { ttlMs: 1000 }]);
+      Reflect.apply(t.del, t, ["old", { exsted: true }]);
+    }, GENEROUS);
+    t.match(ended, { outcome: "committed" });
+  });
+  t.same(said, [
+    "t.add: unknown option ttlMs (this call has no options, and ignores it)",
+    "t.del: unknown option exsted (did you mean existed?)",
+  ]);
 });
 
 t.test("so do connect, join and the stores", async (t) => {
