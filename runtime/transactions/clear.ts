@@ -1,13 +1,19 @@
 /** Deletes the keys of a range: those of a transaction function, or all, in as many transactions as they need. */
 
+import type { KeyRange } from "../../actors/transaction.js";
 import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
 import { grouped } from "../support/text.js";
+import { checkScan } from "../validation/reads.js";
 
-type Run = <T>(work: TransactionFunction<T>, options?: ClearOptions) => Promise<FunctionResult<T>>;
+/** The calls of a store that `clear` is made of. */
+export type Clearing = {
+  run<T>(work: TransactionFunction<T>, options?: ClearOptions): Promise<FunctionResult<T>>;
+  awaitEarlier(range: KeyRange, options?: ClearOptions): Promise<Why | undefined> | undefined;
+};
 type Writing = Pick<Transaction, "keys" | "del">;
 type Part = ScanQuery & { limit: number };
 /** Whether a key of the range is one to delete: longer keys than its own may stand within a collection. */
@@ -28,11 +34,15 @@ export async function clearIn(t: Writing, query: ClearQuery, isMeant = ANY): Pro
 
 /** Rejects when it fails after a part has committed. */
 export async function clear(
-  run: Run,
+  { run, awaitEarlier }: Clearing,
   query: ClearQuery,
   options?: ClearOptions,
   isMeant = ANY,
 ): Promise<FunctionResult<number>> {
+  // An earlier write of this process that committed later would bring its key back.
+  const waiting = awaitEarlier(checkScan({ ...boundedBy(query), limit: 1 }).range, options);
+  const why = waiting && (await waiting);
+  if (why) return { outcome: "aborted", why, attempts: 0 };
   let [deleted, attempts] = [0, 0];
   const most = query.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery = { ...boundedBy(query), limit: LIMITS.lightOperations }; ; ) {

@@ -30,7 +30,7 @@ import { tryOr } from "../support/thrown-values.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
-import { clear, clearIn } from "./clear.js";
+import { type Clearing, clear, clearIn } from "./clear.js";
 import { entriesOf } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
@@ -184,11 +184,13 @@ type PutLater = (key: Key, value: Promise<Value>, options?: PutOptions) => Promi
 export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   readonly #ground: Ground;
   readonly #putLater: PutLater;
+  readonly #clearing: Clearing;
   readonly layout: Layout<T, Input>;
 
-  constructor(ground: Ground, putLater: PutLater, name: CollectionName, schema?: Schema<Input, T>) {
+  constructor(ground: Ground, putLater: PutLater, clearing: Clearing, name: CollectionName, schema?: Schema<Input, T>) {
     this.#ground = ground;
     this.#putLater = putLater;
+    this.#clearing = clearing;
     this.layout = new Layout(name, schema);
   }
 
@@ -217,7 +219,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear((work, how) => this.#ground.transaction(work, how), layout.range(query), options, layout.has);
+    return clear(this.#clearing, layout.range(query), options, layout.has);
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {

@@ -50,7 +50,7 @@ import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
-import { clear } from "./clear.js";
+import { type Clearing, clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
 import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
@@ -84,6 +84,14 @@ export class EngineStore extends ReadMethods implements Store {
   /** A cluster counts its transactions itself. */
   readonly #metrics: EngineMetrics | undefined;
   readonly #parts: Pick<Shared, "engine" | "jobs" | "tally">;
+  readonly #clearing: Clearing = {
+    run: (work, how) => this.transaction(work, how),
+    awaitEarlier: (range, how) =>
+      this.#writeOrder.awaitEarlier(range, {
+        deadlineMs: how?.deadlineMs ?? DEFAULT_FUNCTION_MS,
+        ...compact({ signal: how?.signal }),
+      }),
+  };
   #isClosed = false;
   readonly jobs: Jobs;
   readonly doubt: Doubts;
@@ -195,7 +203,7 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   clear(query: ClearQuery, options?: ClearOptions): Promise<FunctionResult<number>> {
-    return clear((work, how) => this.transaction(work, how), query, options);
+    return clear(this.#clearing, query, options);
   }
 
   async #write(operation: Operation, options: TransactOptions): Promise<Result> {
@@ -256,7 +264,7 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input> {
-    return new ClusterCollection(this, (...put) => this.#putLater(...put), name, schema);
+    return new ClusterCollection(this, (...put) => this.#putLater(...put), this.#clearing, name, schema);
   }
 
   async #putLater(key: Key, value: Promise<Value>, { ttlMs, ...options }: PutOptions = {}): Promise<Result> {

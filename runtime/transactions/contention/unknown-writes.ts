@@ -22,6 +22,11 @@ export class UnknownWrites {
     setTimeout(() => this.#forget(txn), KEEP_MS).unref();
   }
 
+  /** The keys that have such writes. */
+  keys(): Iterable<string> {
+    return this.#txns.keys();
+  }
+
   /** One of the writes to these keys whose outcome is still unknown. */
   find({ written, sources }: Subjects): string | undefined {
     if (this.#txns.size === 0) return undefined;

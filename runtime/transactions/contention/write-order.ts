@@ -4,6 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { isHiddenKey, isWithin } from "../../../actors/data/key-order.js";
+import type { KeyRange } from "../../../actors/transaction.js";
 import { AyesError, type Why } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Check, Operation, Result, TransactOptions } from "../../api/operations.js";
@@ -88,6 +90,21 @@ export class WriteOrder {
     if (this.#orders(options)) return this.#inOrderLater(key, options, start, () => prepared.resolve(undefined));
     const operation = await start();
     return operation ? this.#engine.transact([operation], options) : cancelled(options);
+  }
+
+  /** Waits for the earlier writes to a range. Resolves with the reason if they do not end in time. Returns undefined if there are none. */
+  awaitEarlier(
+    range: KeyRange,
+    options: TransactOptions & { deadlineMs: number },
+  ): Promise<Why | undefined> | undefined {
+    const busy = new Set([...this.#queue.keys(), ...this.#unknown.keys()]);
+    const sources = [...busy].filter((key) => !isHiddenKey(key) && isWithin(key, range));
+    if (sources.length === 0 || !this.#orders(options)) return undefined;
+    // As for the source of a copy, a stalled write to one of these keys is not overtaken.
+    const write = this.#enter({ written: [], sources, folders: [] }, options);
+    const until = performance.now() + options.deadlineMs;
+    const waiting = this.#wait(write, () => until - performance.now());
+    return unlessAborted(options.signal, waiting, () => CANCELLED).finally(write.place.leave);
   }
 
   /** Rejects the writes that still wait for their content. */

@@ -40,6 +40,11 @@ export class WriteQueue {
     return { number: this.#count, turn: awaited.length > 1 ? Promise.all(awaited) : awaited[0], leave };
   }
 
+  /** The keys that have unfinished writes. */
+  keys(): Iterable<string> {
+    return this.#last.keys();
+  }
+
   #join(key: string, isShared: boolean): Group {
     const last = this.#last.get(key);
     if (isShared && last?.isShared && last.size > 0) {

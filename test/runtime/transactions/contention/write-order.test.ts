@@ -1,5 +1,6 @@
 /** The order of one process's writes when calls run out of time or end as unknown. `test/differential` has the ordinary cases. */
 
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { open } from "../../../../runtime/client.js";
 import { t } from "../../../tap.js";
 
@@ -80,4 +81,21 @@ t.test("in a function, a delete that reports whether the key existed keeps its p
   }, PATIENT);
   t.match(ended, { outcome: "committed", value: true });
   t.equal((await app.get("session", PATIENT)).value, "new");
+});
+
+t.test("clear waits for the earlier writes to its range, and for no others", async (t) => {
+  const carts = app.collection<number>("cart");
+  for (const clear of [() => app.clear({ prefix: "cart/" }, PATIENT), () => carts.clear({}, PATIENT)]) {
+    const writes = Array.from({ length: 10 }, (_, step) => carts.put("a", step, PATIENT));
+    t.match(await clear(), { outcome: "committed", value: 1 });
+    await Promise.all(writes);
+    t.equal((await carts.get("a", PATIENT)).value, undefined);
+  }
+  const validated = deferred<{ value: number }>();
+  const schema = { "~standard": { version: 1 as const, vendor: "test", validate: () => validated.promise } };
+  const stalled = app.collection("cart", schema).put("b", 1, PATIENT);
+  t.match(await app.clear({ prefix: "cart/c" }, PATIENT), { outcome: "committed" });
+  t.match(await carts.clear({}, { deadlineMs: 50 }), { outcome: "aborted", why: { code: "conflict", key: "cart/b" } });
+  validated.resolve({ value: 1 });
+  t.match(await stalled, { outcome: "committed" });
 });
