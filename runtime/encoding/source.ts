@@ -10,6 +10,7 @@ import type { FileSource } from "../api/files.js";
 import { handled } from "../async/handled-promises.js";
 import { describe, isWellFormed } from "../support/json-shape.js";
 import { CHUNK_BYTES } from "./file-contents.js";
+import { MinipassReader } from "./minipass-reader.js";
 
 type Stream = Iterable<unknown> | AsyncIterable<unknown>;
 type State = "new" | "reading" | "complete" | "stopped" | "failed";
@@ -18,6 +19,7 @@ type Reader = {
   /** Ends the stream before its last chunk. `isWaiting` tells whether a call of `next` is pending. */
   cancel(isWaiting: boolean): Promise<unknown>;
 };
+type Held = { emittedBytes: number; release(): void };
 
 /** The streams that a write has begun to read, and whether they have delivered any bytes. */
 const opened = new WeakMap<object, boolean>();
@@ -29,6 +31,8 @@ export class Source implements AsyncIterable<Uint8Array> {
   readonly #given: unknown;
   /** Whether the stream must deliver something, because an empty result would only mean that it is used up. */
   readonly #wasRead: boolean = false;
+  readonly #minipass: MinipassReader | undefined;
+  readonly #streamx: Held | undefined;
   #reader: Reader | undefined;
   #stopped: { reason: unknown } | undefined;
   /** Rejects the read that is pending. */
@@ -52,6 +56,8 @@ export class Source implements AsyncIterable<Uint8Array> {
     if (!isNodeStream(given)) return;
     // An error without a listener would end the process. The second listener keeps a flowing stream from losing chunks.
     given.on("error", (error) => this.#interruptWith(error)).on("readable", ignore);
+    this.#minipass = MinipassReader.of(given);
+    this.#streamx = "_duplexState" in given ? holdStreamx(given) : undefined;
   }
 
   /** Whether it can be read more than once. */
@@ -102,6 +108,8 @@ export class Source implements AsyncIterable<Uint8Array> {
     const isWaiting = this.#interrupt !== undefined;
     this.#interruptWith(reason);
     if (isNodeStream(this.#given)) this.#given.removeListener("readable", ignore);
+    if (this.#minipass?.release()) opened.set(Object(this.#given), true);
+    this.#streamx?.release();
     if (this.#state !== "reading") return;
     this.#state = "stopped";
     if (this.#reader) handled(this.#reader.cancel(isWaiting));
@@ -116,8 +124,9 @@ export class Source implements AsyncIterable<Uint8Array> {
     this.#requireRunning();
     const stream = requireStream(this.#given);
     if (this.#state !== "new" || (opened.has(stream) && isOneShot(stream))) throw usedUp();
-    const mustDeliver = this.#wasRead || opened.get(stream) === true;
-    const reader = readerOf(stream);
+    // `fetch` cancels a body that nobody reads yet when its response is garbage-collected, which can be after the call.
+    const mustDeliver = this.#wasRead || opened.get(stream) === true || (isWebStream(stream) && isDisturbed(stream));
+    const reader = readerOf(stream, this.#minipass);
     opened.set(stream, mustDeliver);
     this.#reader = reader;
     this.#state = "reading";
@@ -127,6 +136,7 @@ export class Source implements AsyncIterable<Uint8Array> {
         yield* this.#copiesOf(requireBytes(next.value), stream);
       }
       if (mustDeliver && this.#size === 0) throw usedUp();
+      requireWhole(stream, this.#size, this.#streamx?.emittedBytes);
       if (verify) await this.#wait(verify(this.#size));
       this.#state = "complete";
     } catch (error) {
@@ -193,7 +203,8 @@ function* slicesOf(bytes: Uint8Array): Iterable<Uint8Array> {
   for (let start = 0; start < bytes.length; start += CHUNK_BYTES) yield bytes.subarray(start, start + CHUNK_BYTES);
 }
 
-function readerOf(stream: Stream): Reader {
+function readerOf(stream: Stream, minipass: MinipassReader | undefined): Reader {
+  if (minipass) return { next: () => minipass.next(), cancel: async () => undefined };
   if (isWebStream(stream)) {
     const reader = stream.getReader();
     const release = (): void => reader.releaseLock();
@@ -251,6 +262,35 @@ function requireStream(given: unknown): Stream {
     "invalid",
     `the source of a file must be a string, a Uint8Array or a stream of bytes, not ${describe(given)}`,
   );
+}
+
+/** A `readable` listener does not hold back a stream of the package streamx. `pause()` does, and the count shows any loss after a `resume()`. */
+function holdStreamx(stream: Readable): Held {
+  const count = (chunk: Uint8Array): void => {
+    held.emittedBytes += chunk.length;
+  };
+  const release = (): void => {
+    if (stream.off("data", count).listenerCount("data") > 0) stream.resume();
+  };
+  const held: Held = { emittedBytes: 0, release };
+  stream.on("data", count).pause();
+  return held;
+}
+
+/** An entry of a damaged `tar` archive, and a file of `busboy` that reaches its limit, end early without an error. */
+function requireWhole(stream: Stream, delivered: number, emitted: number | undefined): void {
+  if (!isNodeStream(stream)) return;
+  const { truncated, blockRemain, size } = Object(stream);
+  if (truncated === true) {
+    const detail = `the stream was truncated after ${delivered} bytes, so the file was not written`;
+    throw new AyesError("too-large", detail, { next: "send a smaller file, or raise the limit of the form parser" });
+  }
+  const expected: unknown = typeof blockRemain === "number" ? size : emitted;
+  if (typeof expected !== "number" || expected <= delivered) return;
+  const detail = `the stream has ${expected} bytes, but delivered only ${delivered}, so the file was not written`;
+  throw new AyesError("invalid", detail, {
+    next: "pass the stream before any await, and do not resume it. If it is an entry of an archive, check that the archive is complete",
+  });
 }
 
 function requireBytes(chunk: unknown): Uint8Array {

@@ -15,7 +15,7 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
-import { type Call, isChange, type SourcePlan, type Step } from "./file-programs.js";
+import { type Call, isChange, LIBRARY_KINDS, type SourcePlan, type Step } from "./file-programs.js";
 import { Sources } from "./file-sources.js";
 
 /** The size and digest of each file, by path. */
@@ -137,7 +137,9 @@ export class FileJudge {
   async #write(file: string, plan: SourcePlan, { transaction }: Step): Promise<string> {
     if (plan.defect === "stalls") return "cancelled";
     if (plan.kind === "piped" && plan.size > 0 && transaction === "retry") return "invalid";
-    const source = new Sources().make(plan, () => undefined);
+    // `node:fs` loses the bytes of some libraries' streams, so the judge takes the same chunks from a generator.
+    const kind = LIBRARY_KINDS.some((kind) => kind === plan.kind) ? "generator" : plan.kind;
+    const source = new Sources().make({ ...plan, kind }, () => undefined);
     // Like Ayes, the judge has to listen before it opens a file.
     if (typeof source === "object" && "on" in source) (source as NodeJS.ReadableStream).on("error", () => undefined);
     await fs.writeFile(this.#scratch, source);

@@ -4,8 +4,10 @@ import fc, { type Arbitrary } from "fast-check";
 import { LIMITS } from "../../runtime/api/limits.js";
 import { CHUNK_BYTES } from "../../runtime/encoding/file-contents.js";
 
+export const LIBRARY_KINDS = ["minipass", "tar entry", "busboy file", "fetch body"] as const;
 /** `piped` is a new stream in each attempt of a transaction, fed by one stream that all attempts share. */
-export type SourceKind = "string" | "buffer" | "array" | "generator" | "node stream" | "web stream" | "piped";
+export type SourceKind =
+  "string" | "buffer" | "array" | "generator" | "node stream" | "web stream" | "piped" | (typeof LIBRARY_KINDS)[number];
 export type Defect = "fails at once" | "fails halfway" | "stalls";
 export type SourcePlan = {
   kind: SourceKind;
@@ -40,7 +42,7 @@ export type Vocabulary = {
 
 export const EVERYTHING: Vocabulary = {
   calls: ["write", "rename", "copy", "read", "delete", "list"],
-  sources: ["string", "buffer", "array", "generator", "node stream", "web stream", "piped"],
+  sources: ["string", "buffer", "array", "generator", "node stream", "web stream", "piped", ...LIBRARY_KINDS],
   defects: ["fails at once", "fails halfway", "stalls"],
   endings: ["commit", "abort", "retry"],
   together: true,
@@ -84,8 +86,10 @@ function sources({ sources: kinds, defects }: Vocabulary): Arbitrary<SourcePlan>
   });
   const defect = fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, fc.constantFrom(...defects));
   return fc.tuple(plans, defect).map(([plan, defect]) => {
-    // A pipe does not pass on the failure of its source.
-    return defect && isStream(plan) && plan.kind !== "piped" ? { ...plan, defect } : { ...plan };
+    // A pipe does not pass on the failure of its source, and neither does an HTTP server.
+    return defect && isStream(plan) && plan.kind !== "piped" && plan.kind !== "fetch body"
+      ? { ...plan, defect }
+      : { ...plan };
   });
 }
 

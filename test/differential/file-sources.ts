@@ -3,8 +3,10 @@
 import { createHash } from "node:crypto";
 import { PassThrough, Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import { ReadEntry } from "tar";
 import type { FileSource } from "../../runtime/client.js";
-import { isStream, LARGEST_BYTES, type SourcePlan, VARIANTS } from "./file-programs.js";
+import { type Call, isStream, LARGEST_BYTES, type SourcePlan, VARIANTS } from "./file-programs.js";
+import { busboyFileOf, minipassOf, responseOf, tarEntryOf } from "./library-streams.js";
 
 /** A large file is cut into at most this many chunks, because each chunk costs a round trip. */
 const MAX_CHUNKS = 24;
@@ -26,18 +28,38 @@ export class Sources {
   /** One buffer for each size, which every write of that size fills anew. */
   readonly #buffers = new Map<number, Buffer>();
   readonly #shared = new Map<SourcePlan, FileSource>();
+  readonly #responses: Response[] = [];
+  readonly #newEntries: ReadEntry[] = [];
+
+  /** Fetches the bodies for the calls of one attempt, because `make` cannot wait. */
+  async fetchFor(calls: readonly Call[]): Promise<void> {
+    for (const call of calls) {
+      if (call.call !== "write" || call.source.kind !== "fetch body") continue;
+      if (call.source.isShared && this.#shared.has(call.source)) continue;
+      const response = await responseOf(produce(call.source, () => undefined));
+      this.#responses.push(response);
+      this.#shared.set(call.source, response.body as FileSource);
+    }
+  }
+
+  /** Closes the connections of the bodies that no write has read. */
+  async close(): Promise<void> {
+    for (const { body } of this.#responses) if (!body?.locked) await body?.cancel();
+  }
 
   /** `onStall` is called when a source has stopped for good. */
   make(plan: SourcePlan, onStall: () => void): FileSource {
     if (!isStream(plan)) return this.#inMemory(plan);
-    const isShared = plan.isShared || plan.kind === "piped";
+    const isShared = plan.isShared || plan.kind === "piped" || plan.kind === "fetch body";
     const stream = (isShared && this.#shared.get(plan)) || streamOf(plan, onStall);
+    if (stream instanceof ReadEntry && stream !== this.#shared.get(plan)) this.#newEntries.push(stream);
     this.#shared.set(plan, stream);
     return plan.kind === "piped" ? (stream as Readable).pipe(new PassThrough()) : stream;
   }
 
-  /** Overwrites the buffers, as a caller does that reuses them. */
+  /** Overwrites the buffers, as a caller does that reuses them, and resumes the entries, as `tar.list` does. */
   scribble(): void {
+    for (const entry of this.#newEntries.splice(0)) entry.resume();
     for (const buffer of this.#buffers.values()) buffer.fill("!");
   }
 
@@ -53,6 +75,14 @@ export class Sources {
 function streamOf(plan: SourcePlan, onStall: () => void): FileSource {
   const chunks = produce(plan, onStall);
   if (plan.kind === "generator") return overOneBuffer(chunks);
+  if (plan.kind === "minipass") return minipassOf(chunks);
+  // An entry that is to fail or stall must not be complete before that.
+  if (plan.kind === "tar entry") return tarEntryOf(chunks, plan.defect ? plan.size + 1 : plan.size);
+  if (plan.kind === "busboy file") {
+    const first = plan.defect ? Buffer.from("!") : contentOf(plan).subarray(0, 1);
+    const rest = { ...plan, variant: plan.variant + 1, size: Math.max(0, plan.size - 1) };
+    return busboyFileOf(first, produce(rest, onStall));
+  }
   if (plan.kind === "web stream") {
     return new ReadableStream({
       async pull(controller) {

@@ -33,7 +33,9 @@ export function clusterFiles(cluster: Cluster, prefix: string): Target {
     async run(step) {
       if (step.transaction) return transaction(cluster, step, (t) => filesCall.bind(null, t.files, prefix));
       const sources = new Sources();
-      return { answers: await makeCalls(step, sources, (call) => alone(call, sources)) };
+      const answers = await makeCalls(step, sources, (call) => alone(call, sources));
+      await sources.close();
+      return { answers };
     },
     tree: () => storedTree(cluster, prefix),
   };
@@ -86,6 +88,7 @@ async function folderCall(
 /** The caller overwrites its buffers as soon as a call has returned its promise. */
 async function makeCalls(step: Step, sources: Sources, make: (call: Call) => Promise<unknown>): Promise<string[]> {
   const answers: Promise<string>[] = [];
+  await sources.fetchFor(step.calls);
   for (const call of step.calls) {
     answers.push(answerOf(make(call)));
     sources.scribble();
@@ -118,6 +121,7 @@ async function transaction(cluster: Cluster, step: Step, callsOf: (t: Transactio
     t.put("bystander", 1);
   };
   const ending = await answerOf(cluster.transaction(work, { ...PATIENT, signal: stalled.signal }));
+  await sources.close();
   return { answers, ending: ending === "ok" ? "committed" : ending };
 }
 

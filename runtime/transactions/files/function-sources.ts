@@ -2,6 +2,8 @@
 
 import type { FileSource } from "../../api/files.js";
 import { Source } from "../../encoding/source.js";
+import { tryOr } from "../../support/thrown-values.js";
+import { checkPath } from "../../validation/file-paths.js";
 import { isReading } from "./reading.js";
 import { type EarlierStream, guardAgainst } from "./retried-streams.js";
 
@@ -22,6 +24,7 @@ export class FunctionSources {
 
   /** Returns the same `Source` for the same stream, and for a string or buffer with unchanged content. */
   take(given: FileSource, target: Target): Source {
+    if (tryOr(undefined, () => checkPath(target.path)) === undefined) return released(given);
     const { source, isNew } = this.#sourceOf(given);
     if (source.isInMemory) return source;
     if (isNew) this.#streams.push(source);
@@ -68,4 +71,11 @@ export class FunctionSources {
     while (this.#current.has(`${count}:${name}`)) count += 1;
     return `${count}:${name}`;
   }
+}
+
+/** The stream of a write that will be refused is not held back, because its archive or form could not go on to the next file. */
+function released(given: FileSource): Source {
+  const source = Source.of(given);
+  source.stop();
+  return source;
 }

@@ -2,13 +2,17 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { mock } from "node:test";
 import { createGzip, gunzipSync } from "node:zlib";
+import busboy from "busboy";
+import { Minipass } from "minipass";
+import streamx from "streamx";
+import { create, list, type ReadEntry } from "tar";
 import { until } from "../../../../cli/terminal/polling.js";
 import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -108,6 +112,68 @@ t.test("a stream that also feeds a listener loses no chunk", async (t) => {
   }, PATIENT);
   t.ok(readFileSync(join(site, "flowing")).equals(LARGE));
   t.equal(heard, LARGE.length);
+});
+
+t.test("the entries of a tar archive are stored whole, or refused", async (t) => {
+  const dir = temporaryFolder(t);
+  const [file, cut] = [join(dir, "whole.tar"), join(dir, "cut.tar")];
+  for (const name of ["refused", "entry"]) writeFileSync(join(dir, name), LARGE);
+  await create({ cwd: dir, file }, ["./refused", "entry"]);
+  writeFileSync(cut, readFileSync(file).subarray(0, 1.5 * LARGE.length));
+  const unpack = (options: { file: string; sync?: boolean }) =>
+    app.transaction(async (t) => {
+      const answers: Promise<string>[] = [];
+      const write = (entry: ReadEntry) =>
+        t.files.write(entry.path, entry).then(
+          () => "ok",
+          ({ message }) => message,
+        );
+      await list({ ...options, maxReadSize: 65_536, onReadEntry: (entry) => void answers.push(write(entry)) });
+      return Promise.all(answers);
+    }, PATIENT);
+  for (const sync of [false, true]) {
+    t.match(await unpack({ file, sync }), [/segment "\."/, "ok"], "a refused entry does not hold up the archive");
+    t.ok((await stored("entry")).equals(LARGE));
+    await app.files.delete("entry", PATIENT);
+  }
+  t.match(await unpack({ file: cut }), [String, /has 300000 bytes, but delivered only/]);
+  await t.rejects(app.files.stat("entry"), { code: "not-found" });
+});
+
+t.test("a stream that loses its content without an error is refused", async (t) => {
+  const form = busboy({ headers: { "content-type": "multipart/form-data; boundary=b" }, limits: { fileSize: 3 } });
+  const announced = once(form, "file");
+  form.end('--b\r\ncontent-disposition: form-data; name="f"; filename="f"\r\n\r\ntoo long\r\n--b--');
+  await t.rejects(app.files.write("lost", (await announced)[1], PATIENT), { code: "too-large" });
+  const [web, minipass] = [new Blob(["new"]).stream(), new Minipass().end("new")];
+  const writeAndThen = (stream: AsyncIterable<Uint8Array>, lose: () => unknown) =>
+    app.transaction((t) => Promise.all([t.folder("site").write("lost", stream), lose()]), PATIENT);
+  await t.rejects(
+    writeAndThen(web, () => web.cancel()),
+    USED_UP,
+  );
+  await t.rejects(
+    writeAndThen(minipass, () => minipass.destroy()),
+    { message: /destroyed/ },
+  );
+});
+
+t.test("a stream of streamx that flows is stored whole, or refused", async (t) => {
+  const write = (start: (stream: streamx.Readable) => unknown, then: typeof start = () => {}) =>
+    app.transaction((t) => {
+      const stream = streamx.Readable.from([LARGE, LARGE]);
+      start(stream);
+      return Promise.all([t.folder("site").write("streamx", stream as AsyncIterable<Buffer>), then(stream)]);
+    }, PATIENT);
+  await write((stream) => stream.on("data", () => {}));
+  t.equal(readFileSync(join(site, "streamx")).length, 2 * LARGE.length);
+  await t.rejects(
+    write(
+      () => {},
+      (stream) => stream.resume(),
+    ),
+    { message: /has 600000 bytes, but delivered only/ },
+  );
 });
 
 t.test("a retry refuses a pipe from a used-up stream, also under another path", async (t) => {
