@@ -1,6 +1,6 @@
 /** Sends the bytes of a source to the cluster: small ones go with the operation, others are staged first. */
 
-import { AyesError } from "../api/errors.js";
+import { AyesError, asAyesError } from "../api/errors.js";
 import type { FileSource, FileTraffic, StagedContent, UploadOptions, WriteFileOptions } from "../api/files.js";
 import { LIMITS, UPLOAD_IDLE_MS } from "../api/limits.js";
 import { compact } from "../support/defined-properties.js";
@@ -45,15 +45,15 @@ async function upload(
   // The cluster drops an idle upload, so a source that stalls for longer could never be stored.
   const idle = setTimeout(() => source.stop(stalled()), UPLOAD_IDLE_MS).unref();
   try {
-    id = await traffic.beginUpload(compact({ size, inline }));
+    id = await traffic.beginUpload(compact({ size, inline })).catch(uploadFailed);
     let sent = 0;
     for await (const chunk of chunks) {
-      await traffic.upload(id, chunk);
+      await traffic.upload(id, chunk).catch(uploadFailed);
       idle.refresh();
       sent += chunk.length;
       onProgress?.(sent);
     }
-    return await traffic.endUpload(id, digest === undefined ? {} : { digest });
+    return await traffic.endUpload(id, digest === undefined ? {} : { digest }).catch(uploadFailed);
   } catch (error) {
     if (source.state !== "new") source.stop(error);
     if (id !== undefined) await traffic.dropUpload(id).catch(() => undefined);
@@ -61,6 +61,23 @@ async function upload(
   } finally {
     clearTimeout(idle);
   }
+}
+
+/** A transfer commits nothing, so its outcome is never unknown. A server forgets the transfers of a connection that it has lost. */
+export function isInterruption(error: unknown): boolean {
+  return ["gateway-lost", "timeout", "not-found"].includes(asAyesError(error).code);
+}
+
+function uploadFailed(error: unknown): never {
+  throw isInterruption(error) ? uploadLost(error) : error;
+}
+
+/** The error for an upload that Ayes has made for a write, and that a repeated call would make again. */
+export function uploadLost(cause: unknown): AyesError {
+  const detail = "the upload of a file was lost, because the connection broke or timed out. Nothing was written";
+  return Object.assign(new AyesError("unavailable", detail, { next: "try again, with a new stream if any" }), {
+    cause,
+  });
 }
 
 function whole(bytes: Uint8Array, options: StageOptions): Uint8Array {

@@ -18,6 +18,7 @@ import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import type { JobSink } from "../jobs/job-draft.js";
 import { Branches } from "../participants/branches.js";
 import { FolderStagings } from "../participants/folder/staging.js";
+import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkInteger } from "../validation/numbers.js";
@@ -102,6 +103,7 @@ class Run {
   readonly #shared: Shared;
   readonly #attempt: Attempt;
   readonly #enlisted: Enlisted;
+  readonly #stagings: Stagings;
   readonly #scope = new Scope();
   /** Whether all that it has read is what another function has left. Only its replicas know whether that is still true. */
   #isUnproven = false;
@@ -109,6 +111,7 @@ class Run {
   constructor(shared: Shared, stagings: Stagings, enlisted: Enlisted, expected: Wanted) {
     this.#shared = shared;
     this.#enlisted = enlisted;
+    this.#stagings = stagings;
     const { replica: named } = shared.settings;
     const look = async (query: SnapshotQuery, replica: string | undefined) => {
       shared.turns.widen(query.keys ?? []);
@@ -169,7 +172,12 @@ class Run {
     const entering = turns.enter(operations, options.checks, deadline.leftMs);
     const why = entering && (await entering);
     if (why) return { outcome: "aborted", why };
-    const result = await commit.run(this.#enlisted);
+    let result: Ended;
+    try {
+      result = await commit.run(this.#enlisted);
+    } catch (error) {
+      throw this.#stagings.explain(error, operations);
+    }
     if (result.outcome === "committed") return { ...result, value };
     turns.distrust();
     return result;

@@ -1,6 +1,6 @@
 /** Implements `files` by reads, commits and transfers of bytes. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
 import {
   type FileOperation,
   type FilePage,
@@ -21,7 +21,7 @@ import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "
 import { readUnlessAborted } from "../../async/abort-signals.js";
 import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
-import { type Sent, send, stage } from "../../encoding/file-sources.js";
+import { type Sent, send, stage, uploadLost } from "../../encoding/file-sources.js";
 import { Source } from "../../encoding/source.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
@@ -70,7 +70,7 @@ export class ClusterFiles implements Files {
       };
       return await this.#order.transactLater(key, upload, how);
     } catch (error) {
-      throw asArgument(error);
+      throw sent && asAyesError(error).code === "no-content" ? uploadLost(error) : asArgument(error);
     } finally {
       if (!isStaged(taken)) taken.stop();
       if (sent) await this.#letGo(sent);

@@ -4,6 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../../api/files.js";
 import { facadeOf, handled } from "../../async/handled-promises.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
+import { isInterruption } from "../../encoding/file-sources.js";
 import { describe } from "../../support/json-shape.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
 
@@ -31,6 +32,28 @@ export function rangeOf(asked: unknown, size: number): { start: number; end: num
   return { start, end: Math.min(end, size) };
 }
 
+/** Reports a lost connection as a transient failure. The file is not missing, and no outcome is unknown. */
+export function downloadFailed(path: string, cause: unknown): never {
+  if (!isInterruption(cause)) throw cause;
+  const detail = `the download of file ${JSON.stringify(path)} was interrupted, because the connection broke or timed out, or because the file was not read within a minute after it was opened`;
+  throw Object.assign(new AyesError("unavailable", detail, { file: path, next: "read the file again" }), { cause });
+}
+
+/** The cluster closes a file after a minute without a read. */
+const HEARTBEAT_MS = 20_000;
+
+/** Keeps a file open while its reader pauses. Closes the file of a reader that has been garbage-collected. */
+function startHeartbeat(reader: WeakRef<FileReading>, traffic: FileTraffic, id: string): NodeJS.Timeout {
+  const beat = async (): Promise<unknown> => {
+    const size = reader.deref()?.size;
+    if (size !== undefined) return traffic.readFile(id, size);
+    clearInterval(timer);
+    return traffic.closeFile(id);
+  };
+  const timer = setInterval(() => handled(beat()), HEARTBEAT_MS);
+  return timer.unref();
+}
+
 /** Pieces that are under way behind the next one, so that a distant reader does not wait a round trip for each. */
 const AHEAD_MOST = 3;
 
@@ -49,6 +72,8 @@ class OpenReading implements FileReading {
   readonly #traffic: FileTraffic;
   readonly #id: string;
   #begun = false;
+  #isClosed = false;
+  #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(traffic: FileTraffic, file: OpenFile, range: { start: number; end: number }) {
     const { id, path, size, digest, version, modifiedAt, type, mode, replica } = file;
@@ -66,7 +91,13 @@ class OpenReading implements FileReading {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    return facadeOf(this.#pieces());
+    const pieces = this.#pieces();
+    // A generator that is ended before its first step does not run its `finally` block.
+    const closeUnread = (): Promise<void> | undefined => (this.#begun ? undefined : this.close());
+    return facadeOf(pieces, {
+      return: (value) => pieces.return(value).finally(closeUnread),
+      throw: (error) => pieces.throw(error).finally(closeUnread),
+    });
   }
 
   bytes(): Promise<Uint8Array> {
@@ -79,6 +110,8 @@ class OpenReading implements FileReading {
 
   close(): Promise<void> {
     this.#begun = true;
+    this.#isClosed = true;
+    clearInterval(this.#heartbeat);
     return handled(this.#traffic.closeFile(this.#id));
   }
 
@@ -89,6 +122,7 @@ class OpenReading implements FileReading {
         "the content of this file was already consumed. Call read() again to get a new stream",
       );
     this.#begun = true;
+    this.#heartbeat = startHeartbeat(new WeakRef(this), this.#traffic, this.#id);
     const { start, end } = this.range;
     const pieces: Piece[] = [];
     let [asked, ahead] = [start, 0];
@@ -104,13 +138,16 @@ class OpenReading implements FileReading {
         // A reader that is slower than the pieces come gets no more of them: they take memory.
         if (next?.isThere === false) ahead = Math.min(ahead + 1, AHEAD_MOST);
         askFor(ahead);
-        const bytes = await next?.bytes;
+        const bytes = await next?.bytes.catch((error: unknown) => {
+          if (this.#isClosed) throw error;
+          return downloadFailed(this.path, error);
+        });
         if (!bytes?.length) break;
         yield bytes.subarray(0, end - position);
         position += bytes.length;
       }
     } finally {
-      await this.close();
+      await this.close().catch(() => undefined);
     }
   }
 

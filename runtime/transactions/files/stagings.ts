@@ -1,8 +1,10 @@
 /** Uploads the contents of files for all attempts of one transaction function. A retry does not upload the same content again. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
 import type { FileTraffic, StagedContent, WriteFileOptions } from "../../api/files.js";
-import { requireDeclared, type Sent, send } from "../../encoding/file-sources.js";
+import { UPLOAD_IDLE_MS } from "../../api/limits.js";
+import type { Operation } from "../../api/operations.js";
+import { requireDeclared, type Sent, send, uploadLost } from "../../encoding/file-sources.js";
 import type { Source } from "../../encoding/source.js";
 import { isStaged } from "./files.js";
 import { FunctionSources } from "./function-sources.js";
@@ -12,6 +14,7 @@ export class Stagings {
   readonly #sent = new WeakMap<Source, Promise<Sent>>();
   readonly #staged: StagedContent[] = [];
   #sources: FunctionSources | undefined;
+  #firstStagedAt: number | undefined;
   #isOver = false;
 
   constructor(traffic: () => Promise<FileTraffic>) {
@@ -46,9 +49,22 @@ export class Stagings {
       await traffic.upload(id, bytes);
     };
     const sent = await send({ ...traffic, upload }, source, options);
-    if (isStaged(sent)) this.#staged.push(sent);
+    if (isStaged(sent)) {
+      this.#staged.push(sent);
+      this.#firstStagedAt ??= performance.now();
+    }
     if (this.#isOver) await this.release();
     return sent;
+  }
+
+  /** The error to report for a refused commit. A repeated call cannot help if the caller staged the content, or if it has expired. */
+  explain(error: unknown, operations: readonly Operation[]): unknown {
+    if (this.#firstStagedAt === undefined || asAyesError(error).code !== "no-content") return error;
+    const own = new Set(this.#staged.map(({ staged }) => staged));
+    const isForeign = (operation: Operation): boolean =>
+      operation.op === "writeFile" && isStaged(operation.content) && !own.has(operation.content.staged);
+    const mayHaveExpired = performance.now() - this.#firstStagedAt >= UPLOAD_IDLE_MS;
+    return mayHaveExpired || operations.some(isForeign) ? error : uploadLost(error);
   }
 
   /** The uploads and downloads to use. */

@@ -23,7 +23,7 @@ import { warnOfOptions } from "../../validation/options.js";
 import type { During } from "../collections.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
-import { readingOf } from "./reading.js";
+import { downloadFailed, readingOf } from "./reading.js";
 import type { Stagings } from "./stagings.js";
 
 /** The parts of an attempt that its files need. */
@@ -82,7 +82,10 @@ export class AttemptFiles implements TransactionFiles {
     }
     const { version } = statIn(checked, await this.#rows.row(key));
     const traffic = await this.#stagings.traffic();
-    const file = await traffic.openFile(checked).catch(ifGone);
+    const file = await traffic
+      .openFile(checked)
+      .catch(ifGone)
+      .catch((error: unknown) => downloadFailed(checked, error));
     if (file?.version === version) return readingOf(traffic, file, options.range);
     if (file) await traffic.closeFile(file.id);
     this.#rows.spoil(checked);

@@ -14,7 +14,8 @@ import { type OnDamage, VerifiedContent } from "./verified.js";
 
 /** Files that may be open at once. */
 const MOST = 4096;
-const IDLE_MS = 60_000;
+/** A minute. It is counted in sweeps, because a reader cannot send its heartbeat while the whole process is suspended. */
+const IDLE_SWEEPS = 12;
 const SWEEP_MS = 5000;
 /** Attempts to open a file that is replaced again and again. */
 const TRIES = 5;
@@ -25,7 +26,7 @@ export type OpenFilesOptions = {
   onDamage: OnDamage;
 };
 
-type Reading = { file: VerifiedContent; touchedAt: number };
+type Reading = { file: VerifiedContent; idleSweeps: number };
 
 export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "closeFile"> {
   readonly #options: OpenFilesOptions;
@@ -52,7 +53,7 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
       const file = new VerifiedContent(row, this.#from(replica), onDamage);
       if (await file.open()) {
         const id = newId();
-        this.#readings.set(id, { file, touchedAt: performance.now() });
+        this.#readings.set(id, { file, idleSweeps: 0 });
         return { ...statOf(checked, found.version ?? "", row), id, replica: file.node ?? replica };
       }
     }
@@ -70,7 +71,7 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
     if (!Number.isSafeInteger(position) || position < 0) {
       throw mustBe("the position", "a non-negative integer", position);
     }
-    reading.touchedAt = performance.now();
+    reading.idleSweeps = 0;
     return reading.file.read(position);
   }
 
@@ -92,7 +93,9 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
   }
 
   #sweep(): void {
-    const before = performance.now() - IDLE_MS;
-    for (const [id, { touchedAt }] of this.#readings) if (touchedAt < before) handled(this.closeFile(id));
+    for (const [id, reading] of this.#readings) {
+      reading.idleSweeps += 1;
+      if (reading.idleSweeps > IDLE_SWEEPS) handled(this.closeFile(id));
+    }
   }
 }

@@ -100,7 +100,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     if (content) return content;
     throw new AyesError(
       "no-content",
-      `staged content ${JSON.stringify(id.slice(0, 40))} was not found. It may have been released, or it expired after ${UPLOAD_IDLE_MS / 60_000} minutes without use`,
+      `staged content ${JSON.stringify(id.slice(0, 40))} was not found. It was released, its connection was lost, or it expired after ${UPLOAD_IDLE_MS / 60_000} minutes without use`,
     );
   }
 

@@ -7,8 +7,6 @@ import type { FileTraffic, OpenFile } from "../../../api/files.js";
 import { readingOf } from "../../../transactions/files/reading.js";
 import type { Representation } from "./representation.js";
 
-/** How often the file is touched: one that is not read for a minute is closed, and a slow client may take longer. */
-const TOUCH_MS = 20_000;
 const LISTENERS_MOST = 30;
 
 type Outgoing = HttpBindings["outgoing"];
@@ -24,16 +22,14 @@ export async function sendFile(
   { status, headers, start, end }: Representation,
   patienceMs: number,
 ): Promise<Response> {
-  const touch = setInterval(() => void traffic.readFile(file.id, file.size).catch(() => undefined), TOUCH_MS).unref();
+  const reading = await readingOf(traffic, file, { start, end });
   try {
-    const reading = await readingOf(traffic, file, { start, end });
     const pieces = reading[Symbol.asyncIterator]();
     const first = await pieces.next();
     outgoing.writeHead(status, headers);
     await sendPieces(outgoing, first, pieces, patienceMs);
   } finally {
-    clearInterval(touch);
-    await traffic.closeFile(file.id);
+    await reading.close();
   }
   return RESPONSE_ALREADY_SENT;
 }

@@ -1,12 +1,17 @@
 /** Answers that are lost on their way back: nothing is done twice, whatever the caller does then. */
 
+import { PassThrough } from "node:stream";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/api/operations.js";
+import type { Transaction } from "../../../../runtime/api/transactions.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
+import { GENEROUS } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
@@ -77,4 +82,58 @@ t.test("a cluster that is gone is the reason, whatever a function was waiting fo
   const reads = await link.transaction(async (t) => t.put("a", (await t.get("a")).value ?? 1), { deadlineMs: 1000 });
   t.match(reads, { outcome: "aborted", why: { code: "no-cluster" } });
   await t.rejects(link.put("a", 1, { deadlineMs: 100 }), { code: "no-cluster", kind: "unavailable", definite: true });
+});
+
+t.test("a connection that breaks during the transfer of a file is a transient failure", async (t) => {
+  const serving = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(() => serving.close());
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  const content = Buffer.alloc(100_000);
+  const reconnect = async () => {
+    proxy.cut();
+    await until("the client has reconnected", () => link.get("a").then(Boolean, () => false));
+  };
+  async function* interrupted(lose: () => unknown) {
+    yield content;
+    await lose();
+    yield content;
+  }
+  const inFunction = (work: (t: Transaction) => Promise<unknown>) => link.transaction(work, GENEROUS);
+  await cluster.files.write("stored", content, GENEROUS);
+  const calls: Record<string, () => Promise<unknown>> = {
+    "between two chunks": () => link.files.write("lost", interrupted(reconnect), GENEROUS),
+    "during a chunk": () =>
+      link.files.write(
+        "lost",
+        interrupted(() => proxy.cut()),
+        GENEROUS,
+      ),
+    "before the commit of a function": () => inFunction((t) => t.files.write("lost", content).then(reconnect)),
+    "during a download": () =>
+      inFunction(async (t) => {
+        const file = await t.files.read("stored");
+        await reconnect();
+        await file.text();
+      }),
+    "while a write waits for an earlier one": async () => {
+      const [earlier, cancel] = [new PassThrough(), new AbortController()];
+      void link.files.write("lost", earlier, { signal: cancel.signal });
+      const uploaded = deferred();
+      const writing = link.files.write("lost", content, { ...GENEROUS, onProgress: () => uploaded.resolve() });
+      await uploaded.promise;
+      // The upload ends within two round trips.
+      for (const key of ["a", "b"]) await link.get(key, GENEROUS);
+      await reconnect();
+      cancel.abort();
+      return writing;
+    },
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    await t.rejects(call(), { code: "unavailable", message: /the connection broke/ }, name);
+  }
+  const staged = await link.files.stage(content);
+  await reconnect();
+  const mixed = inFunction((t) => Promise.all([t.files.write("lost", staged), t.files.write("other", content)]));
+  await t.rejects(mixed, { code: "no-content" }, "the caller has to stage its own content again");
+  await t.rejects(cluster.files.stat("lost"), { code: "not-found" });
 });

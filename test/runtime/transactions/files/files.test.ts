@@ -4,8 +4,13 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
+import { mock } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
+import { OpenFiles } from "../../../../runtime/engines/cluster/files/open-files.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -305,6 +310,50 @@ t.test("a reading goes on with what it began, and is read once", async (t) => {
   const closed = await files.read("begun");
   await closed.close();
   await t.rejects(closed.bytes(), { code: "invalid" });
+});
+
+t.test("a file stays open as long as its reader, and no longer", async (t) => {
+  await files.write("paused", "text");
+  const intervals = mock.method(globalThis, "setInterval");
+  t.teardown(() => intervals.mock.restore());
+  const opened = new OpenFiles({ keepers: [], snapshot: (query) => cluster.snapshot(query), onDamage() {} });
+  t.teardown(() => opened.close());
+  const sweep = intervals.mock.calls.at(-1)?.arguments[0] as () => void;
+  const read = async () => {
+    const file = await opened.openFile("paused");
+    const isOpen = () => opened.readFile(file.id, 0).then(Boolean, () => false);
+    return { isOpen, reading: await readingOf(opened as never, file) };
+  };
+  const begin = async () => {
+    const { isOpen, reading } = await read();
+    const pieces = reading[Symbol.asyncIterator]();
+    const first = pieces.next();
+    const heartbeat = intervals.mock.calls.at(-1)?.arguments[0] as () => void;
+    await first;
+    return { isOpen, heartbeat, readers: [pieces] };
+  };
+  const [unread, paused] = [await read(), await begin()];
+  // Three minutes pass.
+  for (let seconds = 5; seconds <= 180; seconds += 5) {
+    sweep();
+    if (seconds % 20 === 0) paused.heartbeat();
+  }
+  t.equal(await paused.isOpen(), true);
+  await t.rejects(unread.reading.text(), { code: "unavailable", message: /not read within a minute/ });
+
+  setFlagsFromString("--expose-gc");
+  paused.readers.length = 0;
+  intervals.mock.resetCalls();
+  await until("the file of a lost reader is closed", async () => {
+    runInNewContext("gc()");
+    paused.heartbeat();
+    return !(await paused.isOpen());
+  });
+
+  const [destroyed, returned] = [await read(), await read()];
+  await t.rejects(finished(Readable.from(destroyed.reading).destroy(new Error("left"))), { message: "left" });
+  await returned.reading[Symbol.asyncIterator]().return?.();
+  t.same([await destroyed.isOpen(), await returned.isOpen()], [false, false], "before the first chunk");
 });
 
 t.test("when all files are gone, so is all that they consisted of", async (t) => {
