@@ -6,7 +6,8 @@
 import type { EventEmitter } from "node:events";
 import { isUint8Array } from "node:util/types";
 
-type Minipass = EventEmitter & { flowing: boolean; pause(): void; resume(): void; promise(): Promise<void> };
+type Minipass = EventEmitter &
+  Record<"pause" | "resume" | "destroy", () => void> & { flowing: boolean; promise(): Promise<void> };
 
 export class MinipassReader {
   readonly #stream: Minipass;
@@ -14,6 +15,8 @@ export class MinipassReader {
   #ending: Promise<void> | undefined;
   #hasEnded = false;
   #hasTaken = false;
+  /** Whether nothing else needs the stream to flow. An archive waits for each entry, and a caller may have other listeners. */
+  #isOnlyReader = false;
   #wake: (() => void) | undefined;
 
   /** Returns undefined for any other source. */
@@ -31,6 +34,7 @@ export class MinipassReader {
   }
 
   async next(): Promise<{ done: boolean; value: unknown }> {
+    if (!this.#ending) this.#isOnlyReader = !("blockRemain" in this.#stream);
     this.#listen();
     while (this.#chunks.length === 0 && !this.#hasEnded) {
       await new Promise<void>((resolve) => {
@@ -43,11 +47,19 @@ export class MinipassReader {
     return { done: true, value: undefined };
   }
 
-  /** Lets the rest of a started stream flow, because an archive waits for each entry. Returns whether any bytes were taken. */
+  /** Destroys a stream that has stalled, so that its producer is notified. */
+  async cancel(isWaiting: boolean): Promise<void> {
+    if (isWaiting && this.#isOnlyReader) this.#stream.destroy();
+  }
+
+  /** Lets the rest of a started stream flow if something else waits for it. Returns whether any bytes were taken. */
   release(): boolean {
     this.#stream.off("resume", this.#listen);
     this.#chunks.length = 0;
-    if (this.#stream.listeners("data").includes(this.#take)) this.#stream.off("data", this.#take).resume();
+    if (this.#stream.listeners("data").includes(this.#take)) {
+      this.#stream.off("data", this.#take);
+      if (!this.#isOnlyReader) this.#stream.resume();
+    }
     return this.#hasTaken;
   }
 

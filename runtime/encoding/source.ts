@@ -126,7 +126,7 @@ export class Source implements AsyncIterable<Uint8Array> {
     if (this.#state !== "new" || (opened.has(stream) && isOneShot(stream))) throw usedUp();
     // `fetch` cancels a body that nobody reads yet when its response is garbage-collected, which can be after the call.
     const mustDeliver = this.#wasRead || opened.get(stream) === true || (isWebStream(stream) && isDisturbed(stream));
-    const reader = readerOf(stream, this.#minipass);
+    const reader = this.#minipass ?? readerOf(stream);
     opened.set(stream, mustDeliver);
     this.#reader = reader;
     this.#state = "reading";
@@ -203,8 +203,7 @@ function* slicesOf(bytes: Uint8Array): Iterable<Uint8Array> {
   for (let start = 0; start < bytes.length; start += CHUNK_BYTES) yield bytes.subarray(start, start + CHUNK_BYTES);
 }
 
-function readerOf(stream: Stream, minipass: MinipassReader | undefined): Reader {
-  if (minipass) return { next: () => minipass.next(), cancel: async () => undefined };
+function readerOf(stream: Stream): Reader {
   if (isWebStream(stream)) {
     const reader = stream.getReader();
     const release = (): void => reader.releaseLock();

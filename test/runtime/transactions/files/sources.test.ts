@@ -158,6 +158,22 @@ t.test("a stream that loses its content without an error is refused", async (t) 
   );
 });
 
+t.test("a cancelled write does not read the rest of a minipass stream", async (t) => {
+  const [stream, controller] = [new Minipass(), new AbortController()];
+  let written = 0;
+  const pump = (): void => {
+    while (++written < 1000 && stream.write(LARGE));
+  };
+  stream.on("drain", pump);
+  const options = { ...PATIENT, signal: controller.signal, onProgress: () => controller.abort() };
+  await t.rejects(app.files.write("cancelled", stream, options), { code: "cancelled" });
+  t.ok(written < 10, `${written} chunks were produced`);
+  const stalled = new Minipass();
+  const writing = app.files.write("cancelled", stalled, { ...PATIENT, signal: AbortSignal.timeout(200) });
+  await t.rejects(writing, { code: "cancelled" });
+  t.ok(stalled.destroyed);
+});
+
 t.test("a stream of streamx that flows is stored whole, or refused", async (t) => {
   const write = (start: (stream: streamx.Readable) => unknown, then: typeof start = () => {}) =>
     app.transaction((t) => {
