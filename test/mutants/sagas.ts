@@ -55,16 +55,16 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
   planted(
     "the children of a dead-lettered parent go on",
     workload("children-stop"),
-    "teardown",
+    "states",
     "return stops !== undefined;",
     'return stops === "all";',
   ),
   planted(
     "a compensation does not wait for a child's handler",
     workload("children-first"),
-    "teardown",
-    "isRunning(child) || isUndoing(child)",
-    "isUndoing(child)",
+    "states",
+    "lease !== undefined && !lease.isExpired",
+    "false",
   ),
   planted(
     "a parent undoes a child that has undone itself",
