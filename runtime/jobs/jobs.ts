@@ -41,7 +41,7 @@ export class Jobs implements JobSink {
   ) {
     const reports = new JobReports(log, meter);
     const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
-    const sagas = new Sagas(store, keys, reports.outages);
+    const sagas = new Sagas(store, keys, reports.outages, reports);
     this.events = new Events(keys, store);
     const internal = new InternalJobs({ keys, store, sagas, events: this.events, reports });
     this.sagas = sagas;

@@ -49,6 +49,19 @@ export class JobReports {
     this.#report("job-retry-dropped", says, job);
   }
 
+  /** It reports nothing for an empty list. */
+  keptFailures(job: Reported, steps: readonly { name: string }[], what: "reopens no step" | "has failed again"): void {
+    if (steps.length === 0) return;
+    const others = steps.length > 1 ? ` and ${steps.length - 1} more` : "";
+    const says = `the retry of ${nameOf(job)} ${what}. It keeps the failure of step "${steps[0]?.name}"${others}, because the handler has gone on to other steps, which may have done the same work. If that failure ends the job, send a new job. To make such a job repairable, let the handler throw the step's error, or give it as the cause`;
+    this.#report("job-failure-kept", says, job);
+  }
+
+  keptChild(job: Reported, name: string): void {
+    const says = `the retry of ${nameOf(job)} keeps the failure of its child "${name}", because the child was compensated after a pivot, or was removed with its steps. Running it again could repeat a step. Finish its work by hand, or send a new job`;
+    this.#report("job-failure-kept", says, job);
+  }
+
   failedAfterCommit(job: ClaimedJob, error: string): void {
     const says = `${nameOf(job)} was completed by job.transaction(), but its handler failed afterwards: ${error}`;
     this.#report("job-failed", says, job, "done");

@@ -42,7 +42,7 @@ export type Head = {
   skipsBackoff?: true | undefined;
 };
 
-/** The steps that a retry reopens, by their `order`. A row that has been reopened has the `id` in its field `repair`. */
+/** The steps that a retry reopens, by their `order`. A row that has been written since has the `id` in its field `repair`. */
 export type Repair = { id: number; orders: number[] };
 
 /** Exists from the commit that ends a saga with unfinished children until those children have ended. See `teardown.ts`. */

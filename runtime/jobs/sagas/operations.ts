@@ -6,13 +6,13 @@ import { isRefusal } from "../../diagnostics/outages.js";
 import { draftOf } from "../job-draft.js";
 import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { commit, inBatches, readAll } from "../key-requests.js";
-import { nameOf } from "../reports.js";
+import { type JobReports, nameOf } from "../reports.js";
 import type { BulkChange, JobSummary } from "../selection/summary.js";
 import type { Ancestors } from "./ancestors.js";
 import { Bursts } from "./bursts.js";
-import { withHandledFailures } from "./failures.js";
+import { keptFailures, withHandledFailures } from "./failures.js";
 import { earlyKey, inboxesOf, leavesEarlyEvents } from "./inbox.js";
-import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads } from "./layout.js";
+import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads, readSteps } from "./layout.js";
 import type { Teardowns } from "./teardowns.js";
 import type { SagaTransitions } from "./transitions.js";
 
@@ -20,7 +20,13 @@ import type { SagaTransitions } from "./transitions.js";
 const CONCURRENCY = 4;
 const HEADS_PER_COMMIT = 50;
 
-type Parts = { keys: KeyAccess; store: JobStore; teardowns: Teardowns; ancestors: Ancestors };
+type Parts = {
+  keys: KeyAccess;
+  store: JobStore;
+  teardowns: Teardowns;
+  ancestors: Ancestors;
+  reports?: JobReports | undefined;
+};
 type Cancellation = JobChange & { kind: "cancel" };
 type Sent = JobName & { sentAt: number };
 
@@ -150,7 +156,17 @@ export class Operations {
     if (undecided.length > 0) heads = await this.#headsInQueue(jobs);
     const unlisted = jobs.filter((_, index) => heads[index]?.state === "open" && !heads[index].repair);
     await this.#changeHeads(unlisted, (sagas, job) => sagas.listFailures(job));
-    return this.retryable(jobs, heads);
+    const retryable = await this.retryable(jobs, heads);
+    await eachOf(retryable, CONCURRENCY, (job) => this.#reportFutileRetry(job, heads[jobs.indexOf(job)]));
+    return retryable;
+  }
+
+  /** Such a retry is not refused, because the job may have failed for a reason that is no step, such as a bug that has been fixed. */
+  async #reportFutileRetry(job: Sent, head: Head | undefined): Promise<void> {
+    if (head?.sentAt !== job.sentAt || head.repair?.orders.length !== 0) return;
+    const steps = await readSteps(this.#parts.keys, head.run);
+    if (steps.some(({ state, thrown }) => state === "started" || (state === "failed" && !thrown))) return;
+    this.#parts.reports?.keptFailures(job, keptFailures(steps, head.repair), "reopens no step");
   }
 
   async #skipBackoffs(jobs: readonly (JobName & Pick<JobRecord, "startedAt">)[]): Promise<void> {

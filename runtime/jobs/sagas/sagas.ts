@@ -13,6 +13,7 @@ import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess
 import { needsLease } from "../job-store.js";
 import { commit } from "../key-requests.js";
 import { variantsOf } from "../policy.js";
+import type { JobReports } from "../reports.js";
 import { Ancestors } from "./ancestors.js";
 import { noteUnstarted, reportToParent } from "./children.js";
 import type { SeenFailures } from "./failures.js";
@@ -57,14 +58,14 @@ export class Sagas {
   readonly #store: JobStore;
   readonly #keys: KeyAccess;
 
-  constructor(store: JobStore, keys: KeyAccess, outages: Outages) {
+  constructor(store: JobStore, keys: KeyAccess, outages: Outages, reports?: JobReports) {
     const teardowns = new Teardowns(store, keys, outages);
     this.#store = store;
     this.#keys = keys;
     this.teardowns = teardowns;
     this.replacements = new Replacements({ keys, store, teardowns });
     this.ancestors = new Ancestors({ keys, store, teardowns });
-    this.operations = new Operations({ keys, store, teardowns, ancestors: this.ancestors });
+    this.operations = new Operations({ keys, store, teardowns, ancestors: this.ancestors, reports });
   }
 
   /** Whether a commit of this process has left work to do. */

@@ -6,15 +6,17 @@ import { hasSucceeded, type Teardown } from "./layout.js";
 
 /** A child `isUndoing` while one of its sagas has a teardown or a compensation. `hasEarlyUndos` is for an unfinished `undoIfFailed`. */
 export type SagaFacts = Pick<Teardown, "stops" | "outcome"> & { children: ChildFacts[]; hasEarlyUndos: boolean };
-export type ChildFacts = Child & { isUndoing: boolean };
-export type Stage = "done" | "active" | "failed" | "parked" | "replaced" | "cancelled";
+/** A dead letter `isBlocking` if it holds up a group although nobody may retry it. */
+export type ChildFacts = Child & { isUndoing: boolean; isBlocking: boolean };
+export type Stage = "done" | "active" | "blocking" | "failed" | "parked" | "replaced" | "cancelled";
 export type SagaState = "stopping" | "stopped" | "waiting" | "undecided" | "undo-waiting" | "undo-ready" | "settled";
 /** `wait` and `end` first drop the compensations that their `children` do not need. */
 export type Action = { kind: "cancel" | "allow" | "decide" | "wait" | "end"; children: Child[] };
 
-export function stageOf({ row, newest, head }: Child): Stage {
+export function stageOf({ row, newest, head, isBlocking }: ChildFacts): Stage {
   assert(head?.state !== "open" || head.keepMs === undefined, "an open saga is expiring");
   if (hasSucceeded(row) || newest?.state === "done") return "done";
+  if (isBlocking) return "blocking";
   if (newest && newest.state !== "cancelled") return newest.state === "failed" ? "failed" : "active";
   if (!head || head.keepMs !== undefined) return "cancelled";
   return head.parked ? "parked" : "replaced";
@@ -45,11 +47,12 @@ export function nextAction(saga: SagaFacts): Action {
   return { kind, children: saga.children.filter(isConcerned) };
 }
 
-function mustCancel({ stops, outcome }: SagaFacts, child: Child): boolean {
+function mustCancel({ stops, outcome }: SagaFacts, child: ChildFacts): boolean {
   const stage = stageOf(child);
   if (stage === "active") return stops !== undefined;
   if (stage === "failed") return stops === "all";
-  return stage === "replaced" || (stage === "parked" && (outcome === "undo" || outcome === "expire"));
+  if (stage === "parked") return outcome === "undo" || outcome === "expire";
+  return stage === "blocking" || stage === "replaced";
 }
 
 /** A parent that stays open ignores handlers that may run. */

@@ -10,6 +10,7 @@ import type { JobStore, KeyAccess } from "../job-store.js";
 import { inBatches, readAll } from "../key-requests.js";
 import { DEFAULT_POLICY } from "../policy.js";
 import { type Child, isUndoneWholly, locateChildren } from "./children.js";
+import { withHandledFailures } from "./failures.js";
 import {
   hasSucceeded,
   heldUndos,
@@ -31,7 +32,8 @@ const MAX_ROUNDS = 10;
 export type Transit = (sagas: SagaTransitions, t: StoreTransaction) => Promise<unknown>;
 /** The key of a row whose compensation is not needed, because its child has not started or has undone itself. */
 type Needless = { key: string; isCovered: true | undefined };
-type Parts = { keys: KeyAccess; store: JobStore; commit(work: Transit): Promise<void> };
+type Source = { keys: KeyAccess; store: JobStore };
+type Parts = Source & { commit(work: Transit): Promise<void> };
 /** Each commit of a round aborts with `declined` if the teardown has changed since the round began. */
 type Round = Parts & { teardown: Teardown; version: string | undefined };
 
@@ -78,7 +80,27 @@ async function readFacts({ keys, store, teardown }: Round, steps: readonly StepR
     child.head?.state === "compensating" || runsOf(child).some((run) => unfinished.has(run));
   const copies = steps.flatMap(({ undo, order }) => (undo?.run ? stepKey({ run: undo.run, order }) : []));
   const hasEarlyUndos = (await readAll(keys, copies)).some(({ value }) => value !== undefined);
-  return { ...teardown, children: located.map((child) => ({ ...child, isUndoing: isUndoing(child) })), hasEarlyUndos };
+  const blocking = await blockingChildren({ keys, store }, located, teardown.outcome === "undo");
+  const factsOf = (child: Child) => ({ ...child, isUndoing: isUndoing(child), isBlocking: blocking.includes(child) });
+  return { ...teardown, children: located.map(factsOf), hasEarlyUndos };
+}
+
+/** The dead letters that nobody may retry, and that hold up a group, or have a dead-lettered descendant that does. */
+async function blockingChildren(source: Source, children: readonly Child[], isFinal: boolean): Promise<Child[]> {
+  const found: Child[] = [];
+  for (const child of children.filter(({ newest }) => newest?.state === "failed")) {
+    const { newest, head } = child;
+    const steps = newest?.group === undefined && head?.state === "open" ? await readSteps(source.keys, head.run) : [];
+    const below = await locateChildren(source, head?.run ?? "", steps.filter(isUnsettled));
+    if (newest?.group !== undefined || (await blockingChildren(source, below, true)).length > 0) found.push(child);
+  }
+  const handled = isFinal ? undefined : await withHandledFailures(source.keys, found);
+  return found.filter(({ id }) => handled?.has(id) ?? true);
+}
+
+/** For a saga that goes on after these children have failed. Its fallback may be waiting in one of their groups. */
+export async function freeGroups(parts: Parts, run: string, rows: readonly StepRow[]): Promise<void> {
+  await cancelWithSagas(parts, await blockingChildren(parts, await locateChildren(parts, run, rows), true));
 }
 
 /** A child that is not running cannot begin a saga, so most children need only the bulk change of their store. */
@@ -90,7 +112,11 @@ async function cancel({ keys, store, commit, teardown, version }: Round, childre
   if ((await keys.read([teardownKey(teardown.run)]))[0]?.version !== version) return;
   const change = { action: "cancel", keepMs: DEFAULT_POLICY.keepMs, isUrgent: true } as const;
   for (const jobs of batches.values()) await store.writer.changeMany({ ...change, queue: jobs[0]?.queue ?? "", jobs });
-  await inBatches(others, SAGAS_PER_COMMIT, (some) =>
+  await cancelWithSagas({ commit }, others);
+}
+
+function cancelWithSagas({ commit }: Pick<Parts, "commit">, children: readonly Child[]): Promise<void> {
+  return inBatches(children, SAGAS_PER_COMMIT, (some) =>
     commit(async (sagas) => {
       for (const { queue, id } of some) {
         sagas.changes.push({ kind: "cancel", queue, id, keepMs: DEFAULT_POLICY.keepMs, isOfTeardown: true });

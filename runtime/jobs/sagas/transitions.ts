@@ -65,7 +65,8 @@ export class SagaTransitions {
     deleteInbox(this.#t, job);
     const head: Head = { run: open.run, sentAt: open.sentAt, state: "ended", keepMs };
     const steps = known?.steps ?? (await readSteps(this.#keys, head.run));
-    if (steps.some(({ child }) => child?.isParked)) this.#beginTeardown(job, head, { outcome: "expire" });
+    const hasLeftovers = steps.some(({ child, state }) => child && (child.isParked || state === "failed"));
+    if (hasLeftovers) this.#beginTeardown(job, head, { outcome: "expire" });
     else this.#close(job, head, steps);
   }
 
@@ -338,7 +339,7 @@ export class SagaTransitions {
 export type Suspended = { readonly lingerMs: number; readonly awaitsTeardown: boolean };
 
 /** Whether a compensation is certain to be needed. That of an unfinished child is needed only if the child has started. */
-function mustUndo(steps: readonly StepRow[]): boolean {
+export function mustUndo(steps: readonly StepRow[]): boolean {
   return heldUndos(steps).some((row) => !row.child || hasSucceeded(row) || row.child.end === "failed");
 }
 

@@ -24,6 +24,7 @@ import { startAttempt } from "../observability/spans.js";
 import { storedResult } from "../outcomes.js";
 import { deadLetterOf, type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
+import { runAgain } from "../sagas/attempt/dry-runs.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
@@ -198,7 +199,7 @@ export class RunningJob {
       const value = await handler(this.#jobWith(undoing));
       // A step that the handler has not awaited must not fail unnoticed.
       const unseen = this.#steps && (await this.#steps.end());
-      if (unseen?.length) return this.#end(this.#failureBy(unseen[0]));
+      if (unseen?.length) return await this.#failBy(unseen[0]);
       if (this.#transactions.length === 0) {
         this.#result = value;
         return this.#end(this.#completion(value));
@@ -208,7 +209,7 @@ export class RunningJob {
     } catch (error) {
       // Parallel steps get the chance to store their values.
       if (this.#steps) await this.#steps.end(messageOf(error));
-      if (this.#settle) this.#end(this.#failureBy(error));
+      if (this.#settle) await this.#failBy(error);
     }
   }
 
@@ -228,7 +229,7 @@ export class RunningJob {
 
   #jobWith(undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
     const { id, data, attempt, maxAttempts, sentAt, dueAt } = this.#shown;
-    const signal = (): AbortSignal => this.#signal();
+    const [signal, saga] = [(): AbortSignal => this.#signal(), (): Steps => this.#saga(undoing)];
     return {
       id,
       data,
@@ -261,15 +262,15 @@ export class RunningJob {
         return this.#choose("cancel", { ...failure, retryMs: 0, cancels: true });
       },
       child: (name: string, queue: unknown, data: unknown, options?: unknown) =>
-        this.#saga().child(name, queue, data, options) as Promise<never>,
-      step: (name, work, options) => this.#saga().step(name, work, options) as Promise<never>,
-      call: (name, work, options) => this.#saga().call(name, work, options) as Promise<never>,
-      sleep: (name, ms) => this.#saga().sleep(name, ms) as Promise<void>,
-      waitFor: (name: string, options?: unknown) => this.#saga().waitFor(name, options) as Promise<never>,
+        saga().child(name, queue, data, options) as Promise<never>,
+      step: (name, work, options) => saga().step(name, work, options) as Promise<never>,
+      call: (name, work, options) => saga().call(name, work, options) as Promise<never>,
+      sleep: (name, ms) => saga().sleep(name, ms) as Promise<void>,
+      waitFor: (name: string, options?: unknown) => saga().waitFor(name, options) as Promise<never>,
     };
   }
 
-  #saga(): Steps {
+  #saga(undoing: Undoing | undefined): Steps {
     this.#steps ??= new Steps({
       ...this.#context,
       job: this.claimed,
@@ -285,9 +286,8 @@ export class RunningJob {
       interrupt: (error) => {
         if (!this.#whyNotRunning()) this.#chosen = this.#failure(error);
       },
-      fail: (reason) => {
-        this.#chosen ??= this.#finalFailure(reason);
-      },
+      fail: (reason) => (this.#chosen ??= this.#finalFailure(reason)),
+      runHandler: (members) => runAgain(this.#task, this.claimed, { ...this.#jobWith(undoing), ...members }),
     });
     return this.#steps;
   }
@@ -372,8 +372,15 @@ export class RunningJob {
   }
 
   /** Every replay would throw the final failure of a step again, so the job is not retried. A chosen ending needs no backoff. */
-  #failureBy(thrown: unknown): Ending {
-    return this.#steps?.blame(thrown) || this.#chosen ? this.#finalFailure(thrown) : this.#failure(thrown);
+  async #failBy(thrown: unknown): Promise<void> {
+    const ending = this.#steps?.blame(thrown) || this.#chosen ? this.#finalFailure(thrown) : this.#failure(thrown);
+    const chosen = (this.#chosen ?? ending) as Failure;
+    if (this.#steps && this.isHeld && chosen.kind === "failed" && chosen.retryMs === undefined) {
+      this.#chosen = chosen;
+      if (await this.#steps.review(chosen.cause?.thrown))
+        this.#chosen = { ...this.#about, kind: "released", delayMs: 0 };
+    }
+    this.#end(ending);
   }
 
   #finalFailure(thrown: unknown): Failure {

@@ -1,7 +1,7 @@
 /** What the parts of a saga's attempt share. */
 
-import type { JobAttempt } from "../../../api/jobs.js";
-import type { StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
+import type { Job, JobAttempt } from "../../../api/jobs.js";
+import type { Store, StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
 import type { ClaimedJob, JobStore, KeyAccess, StepError } from "../../job-store.js";
 import type { JobReports } from "../../reports.js";
 import type { Head, StepRow } from "../layout.js";
@@ -29,6 +29,8 @@ export type StepHost = {
   whyNotRunning(): string | undefined;
   /** Commits a function only while the job's lease is held, and rejects unless it has committed. */
   commit<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T>;
+  /** Calls the handler once more, with a new copy of the data, and with these members in place of the job's own. */
+  runHandler(members: Partial<Job<unknown, Store["transaction"]>>): Promise<unknown>;
   /** Ends the attempt without ending the handler, which is left to the garbage collector. */
   suspend(delayMs: number, waitingFor: Pause[], stepError?: StepError): void;
   /** Makes the attempt fail and refuses further steps, even if the handler catches the error. */

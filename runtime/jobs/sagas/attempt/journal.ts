@@ -44,7 +44,8 @@ export class Journal {
   lingerMs = 0;
   /** See `Suspended`. */
   awaitsTeardown = false;
-  #repair: Repair | undefined;
+  /** Is set if the job has been retried. */
+  repair: Repair | undefined;
   readonly #host: StepHost;
   #loading: Promise<void> | undefined;
   readonly #rows = new Map<string, StepRow>();
@@ -95,7 +96,7 @@ export class Journal {
 
   /** Whether a retry of the job has to let the child of this row run again. */
   reopensChild(row: StepRow): boolean {
-    return row.child !== undefined && awaitsRepair(row, this.#repair);
+    return row.child !== undefined && awaitsRepair(row, this.repair);
   }
 
   #newRow(name: string, kind: StepRow["kind"]): StepRow {
@@ -130,7 +131,7 @@ export class Journal {
     const { run, lingerMs = 0, repair, skipsBackoff } = head;
     this.run = run;
     this.lingerMs = lingerMs;
-    this.#repair = repair;
+    this.repair = repair;
     const rows = await readSteps(this.#host.keys, run);
     if (repair && rows.some(({ child }) => child)) await this.#awaitTeardown(rows);
     return rows.map((row) => {
@@ -176,15 +177,19 @@ export class Journal {
   /** The first run gets its outcome from the row too, so it sees what a replay will see. */
   outcomeOf(row: StepRow): Outcome {
     if (row.thrown && row.state !== "done") return { row, error: restoredError(row.thrown) };
-    const encoded = row.value === true ? this.#large.get(row.name) : row.value;
-    this.#large.delete(row.name);
-    const reason = row.child && resultIn(encoded).resultError;
-    if (!row.child || !reason) return { row, value: encoded === undefined ? undefined : decodePayload(encoded) };
-    this.#host.reports.missingResult(
-      { queue: row.child.queue, id: childId({ run: this.run, order: row.order }) },
-      reason,
+    const value = this.copyOfValue(row, (queue, reason) =>
+      this.#host.reports.missingResult({ queue, id: childId({ run: this.run, order: row.order }) }, reason),
     );
-    return { row, value: undefined };
+    this.#large.delete(row.name);
+    return { row, value };
+  }
+
+  /** `onMissing` is called for a child whose result could not be stored. */
+  copyOfValue({ name, value, child }: StepRow, onMissing?: (queue: string, reason: string) => void): unknown {
+    const encoded = value === true ? this.#large.get(name) : value;
+    const reason = child && resultIn(encoded).resultError;
+    if (child && reason) onMissing?.(child.queue, reason);
+    return reason || encoded === undefined ? undefined : decodePayload(encoded);
   }
 
   /** Gives a row its position. Call this in the function of the commit that writes the row. */
@@ -227,17 +232,22 @@ export class Journal {
       const data = writePart(t, partKey(name, "undo"), undo.data);
       row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent };
     }
-    if (this.#repair?.orders.includes(row.order)) row.repair = this.#repair.id;
+    if (this.repair) row.repair = this.repair.id;
     t.put<StepRow>(stepKey(name), storedForm(row));
     this.#rows.set(row.name, row);
+    this.writeHead(t);
+    return row;
+  }
+
+  writeHead(t: StoreTransaction, repair: Repair | undefined = this.repair): void {
+    const { job } = this.#host;
     t.put<Head>(headKey(job), {
       run: this.run,
       sentAt: job.sentAt,
       state: "open",
       lingerMs: this.lingerMs || undefined,
-      repair: this.#repair,
+      repair,
     });
-    return row;
   }
 
   /** Like `write`, and sends the compensation of the row at once. */

@@ -52,6 +52,7 @@ async function plansFor(host: StepHost, run: string, given: readonly Reopening[]
     plans.push({ child, job: jobs.get(child.row.order) as NewJob, action: await actionFor(host, child) });
   const kept = plans.filter(({ action }) => action === "keep").map(({ child }) => child.row);
   const ends = await endedChildren(host.store, run, kept);
+  for (const { name } of kept) if (!("result" in (ends.get(name) ?? {}))) host.reports.keptChild(host.job, name);
   return plans.map((plan) => ({ ...plan, end: ends.get(plan.child.row.name) }));
 }
 

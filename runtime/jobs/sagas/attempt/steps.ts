@@ -4,12 +4,14 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
 import { propertyOf } from "../../../support/thrown-values.js";
 import type { NewJob } from "../../job-store.js";
-import type { SeenFailures } from "../failures.js";
+import { keptFailures, missedFailures, type SeenFailures } from "../failures.js";
 import { childId, type StepRow } from "../layout.js";
 import { type KnownSteps, withSteps } from "../sagas.js";
+import { mustUndo } from "../transitions.js";
 import { checkCall, checkChild, checkSleep, checkStep, checkStepName, checkWait } from "../validation.js";
 import { Actions } from "./actions.js";
 import { type Call, enclosingCall, requireOutsideCall } from "./call.js";
+import { DryRuns } from "./dry-runs.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
 import { Journal } from "./journal.js";
 import { SettlementOrder } from "./settlement-order.js";
@@ -24,7 +26,10 @@ type Run = (reached: Reached) => Promise<Outcome>;
 type Begun = { retries?: boolean; onOutcome?: () => void };
 
 export class Steps implements KnownSteps {
-  #blamed: string | undefined;
+  /** The steps whose final failures have ended the handler. */
+  #thrown: string[] = [];
+  /** The failures that no step depends on, although steps have begun after them. */
+  #independent: string[] = [];
   readonly #host: StepHost;
   readonly #journal: Journal;
   readonly #suspension: Suspension;
@@ -121,7 +126,10 @@ export class Steps implements KnownSteps {
   }
 
   failures(): SeenFailures {
-    return { blamed: this.#blamed, reached: this.#used, wentOn: this.#suspension.wentOnFrom };
+    const wentOn = this.#suspension.wentOnFrom;
+    for (const name of this.#independent) wentOn.set(name, false);
+    const blamed = this.#thrown.findLast((name) => this.#thrown.length === 1 || this.#independent.includes(name));
+    return { blamed, reached: this.#used, wentOn };
   }
 
   /** Call this when the job has succeeded. */
@@ -136,12 +144,33 @@ export class Steps implements KnownSteps {
 
   /** Returns whether the error that has ended the handler is the final failure of a step, or was caused by such a failure. */
   blame(thrown: unknown): boolean {
-    const stepOf = (error: unknown): string | undefined => this.#suspension.stepThatThrew(error);
-    const errors = propertyOf(thrown, "errors");
-    // `Promise.any` can still succeed while one of its errors is not final.
-    const cause = Array.isArray(errors) && errors.every(stepOf) ? errors[0] : propertyOf(thrown, "cause");
-    this.#blamed = stepOf(thrown) ?? stepOf(cause);
-    return this.#blamed !== undefined;
+    this.#thrown = this.#suspension.stepsThatThrew(thrown);
+    return this.#thrown.length > 0;
+  }
+
+  /**
+   * Call this before the job is dead-lettered for this error. Resolves with true if the job must run again instead, because its last retry
+   * has left out an older failure that turns out to be unhandled.
+   */
+  review(thrown: unknown): Promise<boolean> {
+    // Without the review, a retry only reopens fewer failures.
+    return this.#review(thrown).catch(() => false);
+  }
+
+  async #review(thrown: unknown): Promise<boolean> {
+    const [host, journal, { trace, doubtful, state }] = [this.#host, this.#journal, this.#suspension];
+    const { repair } = journal;
+    const isBlamed = this.blame(thrown);
+    if (state === "suspended" || (!repair && mustUndo(journal.known))) return false;
+    const runs = new DryRuns(host, journal, [...trace]);
+    this.#independent = await (isBlamed ? runs.thrownWith(this.#thrown, doubtful) : runs.awaitedByEnd(doubtful));
+    if (!repair) return false;
+    const missed = missedFailures(journal.known, repair, this.failures());
+    // The id stays, so that one retry reopens each step at most once.
+    const extended = { ...repair, orders: [...repair.orders, ...missed] };
+    if (missed.length > 0) await journal.inTurn((t) => journal.writeHead(t, extended));
+    else if (!isBlamed) host.reports.keptFailures(host.job, keptFailures(journal.known, repair), "has failed again");
+    return missed.length > 0;
   }
 
   /** Runs `job.transaction()` when all children are sent. A step that begins meanwhile waits, and is refused if the job is completed. */
@@ -180,7 +209,11 @@ export class Steps implements KnownSteps {
     const call = enclosingCall(this.#host);
     const outcome = call ? this.#runNested(name, kind, run, call) : this.#replayOrRun(name, kind, run, false);
     if (onOutcome) outcome.then(onOutcome, onOutcome);
-    return this.#suspension.watch(name, outcome, { isWait: kind in WAITING_METHODS, retries });
+    return this.#suspension.watch(name, outcome, {
+      isWait: kind in WAITING_METHODS,
+      retries,
+      isNested: call !== undefined,
+    });
   }
 
   /** Each attempt of a call reaches its steps again. It waits for a step that an earlier attempt has begun, which must not commit twice. */
@@ -199,9 +232,11 @@ export class Steps implements KnownSteps {
   async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, isNested: boolean): Promise<Outcome> {
     const name = checkStepName(given, this.#used);
     if (kind in WAITING_METHODS) requireOutsideCall(this.#host, `job.${WAITING_METHODS[kind]}("${name}")`);
+    // A stored step that this attempt refuses may still be the fallback of a failure, so it does not count as reached.
+    if (this.#suspension.state === "ending" || this.#host.whyNotRunning()) this.#used.delete(name);
     if (this.#suspension.state === "ending")
       throw new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
-    if (!isNested && !this.#host.whyNotRunning()) this.#suspension.noteProgress();
+    if (!isNested && !this.#host.whyNotRunning()) this.#suspension.noteProgress(name);
     if (this.#completing.size > 0) await Promise.allSettled(this.#completing);
     const reason = this.#host.whyNotRunning();
     if (reason) throw new AyesError("declined", reason);

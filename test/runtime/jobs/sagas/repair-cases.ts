@@ -2,6 +2,7 @@
 
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
+import { takeWarning } from "../warnings.js";
 import { type Cases, HOUR_MS, type Scene } from "./scene.js";
 
 type Handler = (job: Job) => unknown;
@@ -92,6 +93,36 @@ export const REPAIR_CASES: Cases = {
     t.same(charged.sort(), ["detached", "unhandled"]);
   },
 
+  async "nor can the children of such a child"(t, s) {
+    const root = (job: Job) => job.child("card", s.parts, null).catch(() => job.step("wallet", () => 1));
+    const card = (job: Job) => job.child("charge", s.leaves, null);
+    await s.queue.send(null, { id: "a" });
+    await settle(s, root, card, (job) => job.fail("down"));
+    t.same([(await s.get()).state, await s.leaves.retryAll()], ["done", 0]);
+  },
+
+  async "a dead letter that nobody may retry holds up no group, at any depth"(t, s) {
+    const root = async (job: Job) => {
+      const pay = (by: string) => job.child(by, s.leaves, by, { group: job.id });
+      if (job.id === "undone") await job.step("reserve", () => 1, s.undo());
+      if (job.id === "deep") return job.child("card", s.parts, job.id).catch(() => pay("wallet"));
+      if (job.id === "fallback") return pay("card").catch(() => pay("wallet"));
+      if (job.id === "failed") await pay("card").catch(() => job.step("wallet", () => 1));
+      if (job.id === "failed") job.fail("not shipped");
+      return pay("card").catch((error) => job.id === "ignored" || Promise.reject(error));
+    };
+    const middle = (job: Job) => job.child("card", s.leaves, "card", { group: `${job.data}` });
+    const leaf = (job: Job) => (job.data === "card" ? job.fail("down") : job.data);
+    const ids = ["deep", "failed", "fallback", "ignored", "undone", "unhandled"];
+    for (const id of ids) await s.queue.send(null, { id });
+    for (const _ of [1, 2]) await settle(s, root, middle, leaf);
+    t.same([await s.queue.result("deep"), await s.queue.result("fallback")], ["wallet", "wallet"]);
+    t.same(
+      (await s.leaves.list({ state: "failed" })).map(({ group }) => group),
+      ["unhandled"],
+    );
+  },
+
   async "a child that was undone starts anew, after its handler and its compensation have ended"(t, s) {
     const keys: string[] = [];
     const [started, mayEnd] = [deferred(), deferred()];
@@ -157,6 +188,7 @@ export const REPAIR_CASES: Cases = {
     await s.remote.retry("a");
     await settle(s, root, part);
     t.same([(await s.get()).state, shipped], ["failed", 1]);
+    t.match(await takeWarning(`${s.name} keeps the failure`), /child "part", because the child was compensated/);
   },
 
   async "the steps of a cancelled child are deleted with its parent"(t, s) {

@@ -33,12 +33,14 @@ const LEASES = [
 function childWith(state: JobSummary["state"] | undefined, head?: Head, isReported = false): ChildFacts {
   const child = { queue: "parts", parent: { queue: "sagas", id: "a" }, ...(isReported && { endedAt: 2 }) };
   const row = { name: "part", kind: "child", state: "waiting", order: 1, startedAt: 1, child } as const;
-  return { queue: "parts", id: "part", row, head, newest: state && ({ state } as JobSummary), isUndoing: false };
+  const newest = state && ({ state } as JobSummary);
+  return { queue: "parts", id: "part", row, head, newest, isUndoing: false, isBlocking: false };
 }
 
 const CHILDREN: Record<string, ChildFacts[]> = {
   "has succeeded": [childWith("done"), childWith(undefined, undefined, true)],
   "waits or runs": [childWith("waiting"), childWith("running", OPEN)],
+  "is dead-lettered, holds up a group, and may not be retried": [{ ...childWith("failed"), isBlocking: true }],
   "is dead-lettered": [childWith("failed"), childWith("failed", OPEN)],
   "is cancelled, and keeps its steps for a retry": [childWith("cancelled", { ...OPEN, parked: "cancelled" })],
   "is cancelled, but its saga has not ended": [childWith("cancelled", OPEN)],
