@@ -13,7 +13,7 @@ import { draftOf } from "../job-draft.js";
 import type { JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { BATCH_SIZE, chunksOf, commit } from "../key-requests.js";
 import { DAY_MS } from "../policy.js";
-import { Inbox, type ReceivedEvents } from "./inbox.js";
+import { earlyKey, Inbox, isReplacement, type ReceivedEvents } from "./inbox.js";
 import { type Head, headKey, internalId, type JobEvent, type JobName, readSteps, type StepRow } from "./layout.js";
 
 /** An event for a job without steps is kept until this long after the job is due. The job may never wait for it, or may not exist. */
@@ -78,6 +78,7 @@ export class Events {
     const sentAt = record?.sentAt ?? (head?.state === "open" ? head.sentAt : undefined);
     const saga = head?.sentAt === sentAt ? head : undefined;
     if (saga && saga.state !== "open") return [];
+    if (!saga && isReplacement(record)) t.del(earlyKey(job));
     const inbox = await Inbox.read(t, { ...job, sentAt });
     const isAwaited = ({ event }: Delivery) =>
       saga?.waitingFor?.some(({ kind, name }) => name === event.name && kind === kindFor(event));

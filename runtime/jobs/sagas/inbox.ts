@@ -6,7 +6,7 @@ import type { Value } from "../../api/operations.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { encodeValue } from "../../encoding/values.js";
 import { tryOr } from "../../support/thrown-values.js";
-import type { JobTransaction } from "../job-store.js";
+import type { JobRecord, JobTransaction } from "../job-store.js";
 import type { KeyReader } from "../key-requests.js";
 import { nameOf } from "../reports.js";
 import { headKey, isChild, type JobName } from "./layout.js";
@@ -38,6 +38,11 @@ function keysOf({ queue, id, sentAt }: Recipient): [own: string, ...early: strin
  */
 export async function leavesEarlyEvents(t: Pick<Writer, "read">, job: JobName): Promise<boolean> {
   return !isChild(job) && (await t.read([earlyKey(job), headKey(job)]))[0]?.value !== undefined;
+}
+
+/** Whether the job was sent with `replace`. A table knows that only until the first failure. A child that is sent again keeps its events. */
+export function isReplacement(job: JobRecord | undefined): boolean {
+  return job?.mayBeReplacement === true && job.errors.length === 0 && !isChild(job);
 }
 
 /** Needs no read. */

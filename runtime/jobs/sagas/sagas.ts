@@ -11,13 +11,13 @@ import { abortForLostLease } from "../../participants/database/jobs/job-tables.j
 import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
-import { commit } from "../key-requests.js";
+import { commit, readAll } from "../key-requests.js";
 import { variantsOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import { Ancestors } from "./ancestors.js";
 import { noteUnstarted, reportToParent } from "./children.js";
 import type { SeenFailures } from "./failures.js";
-import { earlyKey, leavesEarlyEvents } from "./inbox.js";
+import { earlyKey, isReplacement, leavesEarlyEvents, type Received } from "./inbox.js";
 import {
   belongsToSaga,
   headKey,
@@ -57,11 +57,13 @@ export class Sagas {
   readonly replacements: Replacements;
   readonly #store: JobStore;
   readonly #keys: KeyAccess;
+  readonly #reports: JobReports | undefined;
 
   constructor(store: JobStore, keys: KeyAccess, outages: Outages, reports?: JobReports) {
     const teardowns = new Teardowns(store, keys, outages);
     this.#store = store;
     this.#keys = keys;
+    this.#reports = reports;
     this.teardowns = teardowns;
     this.replacements = new Replacements({ keys, store, teardowns });
     this.ancestors = new Ancestors({ keys, store, teardowns });
@@ -126,7 +128,22 @@ export class Sagas {
 
   finish(given: readonly Ending[]): Promise<boolean[]> {
     const endings = given.map(sparingInternalJobs);
-    return endings.some(({ job }) => isChild(job)) ? this.#finishWithChildren(endings) : this.#finish(endings);
+    const finish = (): Promise<boolean[]> =>
+      endings.some(({ job }) => isChild(job)) ? this.#finishWithChildren(endings) : this.#finish(endings);
+    const failed = endings.flatMap(({ kind, job }) => (kind === "failed" && mayBeNewReplacement(job) ? job : []));
+    return failed.length > 0 ? this.dropEarlyEvents(failed).then(finish) : finish();
+  }
+
+  /** Call this before the first step or the first failure of a job. A replacement must not get the events of the job that it replaces. */
+  async dropEarlyEvents(claimed: readonly ClaimedJob[]): Promise<void> {
+    const jobs = claimed.filter(mayBeNewReplacement);
+    for (const [index, { key, value }] of (await readAll(this.#keys, jobs.map(earlyKey))).entries()) {
+      const { queue, id, sentAt } = jobs[index] as ClaimedJob;
+      const [record] = value ? await this.#store.reader.get(queue, [id]) : [];
+      if (record?.sentAt !== sentAt || !isReplacement(record)) continue;
+      await commit(this.#keys, (t) => t.del(key));
+      for (const { name } of value as Received[]) this.#reports?.droppedEvent(queue, id, name);
+    }
   }
 
   /** A child whose parent has ended is cancelled, however its handler has ended. It then counts as fenced off. */
@@ -192,6 +209,10 @@ export class Sagas {
     }
     throw refusal;
   }
+}
+
+function mayBeNewReplacement(job: ClaimedJob): boolean {
+  return job.hasHistory && job.attempt === 1 && !belongsToSaga(job);
 }
 
 function stopped({ job, keepMs }: Pick<Ending, "job" | "keepMs">): Ending {

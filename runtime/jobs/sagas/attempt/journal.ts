@@ -123,7 +123,7 @@ export class Journal {
 
   async #readRows(): Promise<StepRow[]> {
     const head = await this.#readHead();
-    if (!head) return [];
+    if (!head) return this.#host.sagas.dropEarlyEvents([this.#host.job]).then(() => []);
     if (head.state !== "open") {
       this.#host.fail(ALREADY_ENDED);
       throw new AyesError("declined", ALREADY_ENDED);

@@ -108,6 +108,22 @@ export const BOOKKEEPING_CASES: Cases = {
     t.same(approved, ["unused"]);
   },
 
+  async "an early event does not reach a replacement, whatever happens before its first step"(t, s) {
+    for (const id of ["replaced", "failing", "notified", "kept"]) {
+      await s.queue.notify(id, "approval", "early");
+      await s.queue.send(10, { id });
+      if (id !== "kept") await s.queue.send(9000, { id, replace: true });
+    }
+    t.equal(await s.remote.notify("notified", "approval", "own"), true);
+    const paid: string[] = [];
+    const pay = async (job: Job) => {
+      if (job.attempt === 1 && ["failing", "kept"].includes(job.id)) throw new Error("busy");
+      paid.push(`${job.id} ${await job.waitFor("approval")}`);
+    };
+    await s.queue.drain(pay, { backoffMs: 0, skipDelays: true });
+    t.same(paid.sort(), ["kept early", "notified own"]);
+  },
+
   async "the cause of a parent is the error of its child, at any depth"(t, s) {
     const root = (job: Job) => job.child("middle", s.parts, job.data);
     const middle = (job: Job) => job.child("leaf", s.leaves, job.data);
