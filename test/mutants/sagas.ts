@@ -5,9 +5,10 @@ import type { Mutant } from "./mutants.js";
 type Finder = Pick<Mutant, "test" | "workload">;
 
 const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
+const SHAPES: Finder = { test: "test/runtime/jobs/sagas/shapes.long.test.js" };
 
-function workload(rule: string): Finder {
-  return { workload: { setup: "sqlite", faults: [], operations: ["saga", "reuse"], rules: [rule] } };
+function workload(rule: string, operations = ["saga", "reuse"]): Finder {
+  return { workload: { setup: "sqlite", faults: [], operations, rules: [rule] } };
 }
 
 function planted(name: string, finder: Finder, file: string, find: string, put: string): Mutant {
@@ -80,6 +81,22 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "return !hasSucceeded(row);",
     "return false;",
   ),
+  planted(
+    "a step of another branch handles a failure",
+    workload("one-retry", ["outage"]),
+    "attempt/dry-runs",
+    "doubtful.length > 0",
+    "false",
+  ),
+  planted(
+    "a retry reopens the loser of a race",
+    SHAPES,
+    "attempt/dry-runs",
+    "reached[index] === stop",
+    "reached[index] >= stop",
+  ),
+  planted("a fallback during the clean-up handles nothing", SHAPES, "attempt/dry-runs", "isFree ? later : []", "later"),
+  planted("a refused step counts as reached", SHAPES, "attempt/steps", "this.#used.delete(name);", ";"),
   planted(
     "a child waits in the group of its ancestor",
     workload("bookkeeping"),

@@ -62,7 +62,7 @@ const commands = {
   },
 
   async offer(calls: Call[]): Promise<void> {
-    if (batches >= MAX_BATCHES || (calls[0]?.operation === "saga" && isSaturated())) return;
+    if (batches >= MAX_BATCHES || (["saga", "outage"].includes(calls[0]?.operation ?? "") && isSaturated())) return;
     batches += 1;
     await commands.perform(calls);
     batches -= 1;

@@ -110,6 +110,7 @@ export const OPERATIONS: Record<string, Operation> = {
       (await store.queue<Data>(targetOf(call).queue).get(targetOf(call).id))?.data.token ?? null,
   },
   saga: { weight: 12, draw: ({ sagas }) => [sagas.tree()], perform: sendTree },
+  outage: { weight: 4, draw: ({ sagas }) => [sagas.outage()], perform: sendTree },
   reuse: { weight: 6, draw: ({ sagas }) => [sagas.reuse()], perform: sendTree },
   close: {
     weight: 4,

@@ -36,7 +36,7 @@ export async function sendTree(call: Call, application: Application, workers: Wo
     application.pending.delete(script);
   };
   const sending = perform(command, name, application);
-  const weight = Number(plansIn(command.plan).length > 1);
+  const weight = Number(plansIn(command.plan).length > 1 || command.plan.shapes !== undefined);
   trees += weight;
   void sending
     .then(() => Promise.all(scripts.map(follow)), ignore)
@@ -102,7 +102,10 @@ class Operator {
 
   async #make({ kind, token, send }: Move, name: string): Promise<void> {
     const application = this.#application;
-    if (kind === "end-outage") return writeFileSync(repairFileOf(application, token), "");
+    if (kind === "end-outage") {
+      writeFileSync(repairFileOf(application, token), "");
+      return application.history.record({ type: "outage-ended", token: this.#root });
+    }
     if (kind === "runAll") await this.#listBackoff(token);
     // The model needs to know which failures were stored before a retry, and whether a job was running when it was replaced.
     for (const other of this.#plans.keys())

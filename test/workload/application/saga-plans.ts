@@ -3,7 +3,16 @@
 import type { Random } from "../../../cli/prove/simulation/random.js";
 import type { Call } from "../model/history.js";
 import { SAGA_QUEUES } from "../model/queues.js";
-import { type Action, actionsOf, type Command, EVENT, type Move, type Plan, plansIn } from "../model/saga-history.js";
+import {
+  type Action,
+  actionsOf,
+  type Command,
+  EVENT,
+  type Move,
+  type Plan,
+  plansIn,
+  type Shape,
+} from "../model/saga-history.js";
 
 const LEVELS = 3;
 const MOST_JOBS = 6;
@@ -11,15 +20,15 @@ const MOST_JOBS = 6;
 const CALLS_PER_ID = 3;
 
 type Draft = Pick<Call, "requests" | "command" | "scripts">;
-/** The chances that an action has a compensation, and that it fails. Only a tree without compensations can be retried. */
-type Style = { undo: number; failure: number };
+/** The chances that an action has a compensation, that it fails, and that a stage has a shape. Only a tree without compensations can be retried. */
+type Style = { undo: number; failure: number; shape: number };
 type Place = Pick<Plan, "token" | "queue" | "group">;
 
 export class SagaPlans {
   readonly #random: Random;
   #count = 0;
   #reuses = 0;
-  #style: Style = { undo: 0, failure: 0 };
+  #style: Style = { undo: 0, failure: 0, shape: 0 };
   #jobsLeft = 0;
 
   constructor(random: Random) {
@@ -31,8 +40,8 @@ export class SagaPlans {
     const script = random.pick(["repair", "repair", "stop", "stop", "stop", "wander"] as const);
     this.#style =
       script === "repair"
-        ? { undo: random.pick([0, 0, 0.15]), failure: 0.45 }
-        : { undo: random.pick([0.4, 0.9]), failure: random.pick([0, 0.2]) };
+        ? { undo: random.pick([0, 0, 0.15]), failure: 0.45, shape: 0.3 }
+        : { undo: random.pick([0.4, 0.9]), failure: random.pick([0, 0.2]), shape: 0.15 };
     this.#jobsLeft = MOST_JOBS - 1;
     const command = this.#send(`order-${this.#count + 1}`, (place) => this.#plan(place, []));
     const plans = plansIn(command.plan as Plan);
@@ -42,6 +51,14 @@ export class SagaPlans {
       wander: () => this.#wander(plans),
     }[script]();
     return { requests: [], command, scripts: [moves, ...this.#courtesies(plans).map((move) => [move])] };
+  }
+
+  /** A small tree without compensations, in which every stage has a shape. Its operator retries it once, after the outage. */
+  outage(): Draft {
+    this.#style = { undo: 0, failure: 0.55, shape: 1 };
+    this.#jobsLeft = this.#random.pick([0, 0, 2, 3]);
+    const command = this.#send(`order-${this.#count + 1}`, (place) => this.#plan(place, []));
+    return { requests: [], command, scripts: [this.#repair(plansIn(command.plan as Plan))] };
   }
 
   /** A job without children, whose id is sent again after the job has run, or was cancelled or removed. */
@@ -94,16 +111,53 @@ export class SagaPlans {
     const level = place.token.split(".").length;
     const plan: Plan = { ...place, stages: [], workMs: 0, ending: random.pick(["return", "commit"] as const) };
     const count = level === 1 ? random.whole(2, 3) : random.whole(0, 2);
-    for (let stage = 0; stage < count; stage += 1) {
-      const hasChildren = random.chance(chanceOfChildren(level, stage));
-      plan.stages.push(hasChildren ? this.#children(plan, [...waiting, place]) : this.#ownStage(plan));
-    }
+    for (let stage = 0; stage < count; stage += 1)
+      this.#addStage(plan, random.chance(chanceOfChildren(level, stage)) ? [...waiting, place] : undefined);
     // A job may be suspended while a loser of a race is open, although its handler is still working.
-    if (!actionsOf(plan).some(({ kind, isDetached }) => kind === "race" || isDetached))
+    if (!actionsOf(plan).some((action) => action.kind === "race" || mayBeLeft(action)))
       plan.workMs = random.pick(level === 1 ? [0, 0, 300] : [0, 900, 900]);
     if (random.chance(this.#style.failure)) plan.ending = random.pick(["fail", "fail", "throw", "cancel"] as const);
     if (level > 1 && random.chance(0.2)) plan.delayMs = 700;
     return plan;
+  }
+
+  /** The stage has children if it is given the jobs that are `waiting` for them. */
+  #addStage(plan: Plan, waiting: readonly Place[] | undefined): void {
+    if (this.#random.chance(this.#style.shape)) this.#addShapedStage(plan, waiting);
+    else plan.stages.push(waiting ? this.#children(plan, waiting) : this.#ownStage(plan));
+  }
+
+  #addShapedStage(plan: Plan, waiting: readonly Place[] | undefined): void {
+    const random = this.#random;
+    const prefix = `s${plan.stages.length}`;
+    const shape = this.#shape(prefix);
+    const actions = Array.from({ length: random.whole(2, 3) }, (_, index): Action => {
+      const name = `${prefix}b${index}`;
+      const place = { token: `${plan.token}.${name}`, queue: random.pick(SAGA_QUEUES) };
+      const isChild = waiting !== undefined && this.#jobsLeft-- > 0;
+      this.#jobsLeft = Math.max(0, this.#jobsLeft);
+      const action: Action = isChild
+        ? { kind: "child", name, ms: 0, child: this.#plan(place, shape.after ? [] : waiting) }
+        : this.#work(name);
+      if (!shape.after) return { ...action, ...(random.chance(0.7) && { next: stepNamed(`${name}-next`) }) };
+      // An action that is left behind has no compensation, because it may commit after the steps of later stages.
+      const { kind, ms, fails, child } = action;
+      return { kind, name, ms, isOptional: true, ...(fails && { fails }), ...(child && { child }) };
+    });
+    plan.shapes = { ...plan.shapes, [plan.stages.length]: shape };
+    plan.stages.push(actions);
+  }
+
+  #shape(prefix: string): Shape {
+    const random = this.#random;
+    const gather = random.pick(["all", "all", "allSettled", "allSettled", "race", "any"] as const);
+    // No step can follow `job.fail`, and a step between a failure and that call would make the saga unrepairable.
+    if (gather === "allSettled" && random.chance(0.5)) return { gather, error: "count", cleanUp: [] };
+    const error = random.pick(["rethrow", "rethrow", "wrap", "aggregate", "swallow"] as const);
+    const cleanUp = random.some([stepNamed(`${prefix}-mark`, 250), stepNamed(`${prefix}-tell`)], 0.85);
+    const hasOptions = error === "swallow" || gather === "race" || gather === "any";
+    const block = random.pick(["catch", "finally"] as const);
+    return { gather, error, block, cleanUp, ...(hasOptions && { after: stepNamed(`${prefix}-after`) }) };
   }
 
   #ownStage(plan: Plan): Action[] {
@@ -116,7 +170,7 @@ export class SagaPlans {
     if (kind === "sleep") return [{ kind, name, ms: random.pick([100, 700]) }];
     if (kind === "wait" && !actionsOf(plan).some((action) => action.kind === kind))
       return [{ kind, name: EVENT, ms: 1000 }];
-    if (kind === "backoff" && this.#style.failure > 0 && !actionsOf(plan).some(({ isDetached }) => isDetached))
+    if (kind === "backoff" && this.#style.failure > 0 && !actionsOf(plan).some(mayBeLeft))
       return [{ kind: "call", name, ms: 0, hasUndo, fails: true, hasLongBackoff: true }];
     return Array.from({ length: random.pick([1, 1, 2]) }, (_, index) => this.#work(`${name}w${index}`));
   }
@@ -156,8 +210,8 @@ export class SagaPlans {
     }
     if (random.chance(0.15)) action.fallback = this.#fallback(name);
     else if (random.chance(0.08)) action.isDetached = true;
-    // A dead letter holds up its group, so a child shares its group only if its failure also ends its siblings.
-    const group = action.fallback || action.isDetached ? `${token}-alone` : parent.token;
+    // A dead letter that may be retried holds up its group. So a child shares its group only if its parent reacts to its failure.
+    const group = action.isDetached ? `${token}-alone` : parent.token;
     const place = { token, queue: random.pick(SAGA_QUEUES), ...(random.chance(0.4) && { group }) };
     return { ...action, child: this.#plan(place, action.isDetached ? [] : waiting) };
   }
@@ -216,6 +270,15 @@ export class SagaPlans {
       afterMs: random.whole(0, 1200),
     }));
   }
+}
+
+function stepNamed(name: string, ms = 0): Action {
+  return { kind: "step", name, ms };
+}
+
+/** Whether the handler may go on while this action is open. */
+function mayBeLeft({ isDetached, isOptional }: Action): boolean {
+  return isDetached === true || isOptional === true;
 }
 
 /** A root always has children in its second stage, so that it has often something to undo before them. */

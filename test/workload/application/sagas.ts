@@ -3,8 +3,17 @@
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, JobOptions, StoreTransaction } from "../../../runtime/client.js";
+import type { Fact } from "../model/history.js";
 import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
-import { type Action, type Effect, INJECTED, OUTAGE, type Plan, rootTokenOf } from "../model/saga-history.js";
+import {
+  type Action,
+  type Effect,
+  INJECTED,
+  OUTAGE,
+  type Plan,
+  rootTokenOf,
+  type Shape,
+} from "../model/saga-history.js";
 import type { Application } from "./application.js";
 
 type Undone = { token: string; action: string };
@@ -13,14 +22,22 @@ const CALL_MS = 3000;
 const UNDO_MS = 30;
 const HOUR_MS = 3_600_000;
 const RATIONED_CHILDREN = 8;
+const PLAIN: Shape = { gather: "all", error: "rethrow", cleanUp: [] };
 
 let runs = 0;
 
 export function startSagaWorkers(application: Application): void {
   const { store, history } = application;
   const optionsOf = (queue: string) => ({ ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS });
+  let isClaim = false;
+  // A dry run replays the handler without a claim, and does nothing that the model has to know.
+  const handle = (job: Job<Plan>): Promise<void> => {
+    const run = new SagaRun(job, application, isClaim ? (fact) => history.record(fact) : () => undefined);
+    isClaim = false;
+    return run.handle();
+  };
   for (const queue of SAGA_QUEUES)
-    store.work<Plan>(queue, (job) => new SagaRun(job, application).handle(), optionsOf(queue));
+    store.work<Plan>(queue, handle, optionsOf(queue)).on("active", () => (isClaim = true));
   const undo = async ({ data: { token, action }, undoing, transaction }: Job<Undone>): Promise<void> => {
     history.record({ type: "undo-started", token, action });
     await sleep(UNDO_MS);
@@ -43,57 +60,87 @@ class SagaRun {
   readonly #job: Job<Plan>;
   readonly #application: Application;
   readonly #run: string;
+  readonly #record: (fact: Fact) => void;
+  /** The errors that every replay will throw too, with the names of their actions. */
+  readonly #finals = new Map<unknown, string>();
 
-  constructor(job: Job<Plan>, application: Application) {
+  constructor(job: Job<Plan>, application: Application, record: (fact: Fact) => void) {
     runs += 1;
+    this.#record = record;
     this.#job = job;
     this.#application = application;
     this.#run = `saga-run-${process.pid}-${runs}`;
   }
 
   async handle(): Promise<void> {
-    const [job, run, { history }] = [this.#job, this.#run, this.#application];
-    const { token, stages, workMs } = job.data;
-    history.record({ type: "saga-started", run, token, id: job.id });
-    const onAbort = (): void => history.record({ type: "signalled", run, code: Object(job.signal.reason).code });
+    const [job, run] = [this.#job, this.#run];
+    const { token, stages, shapes, workMs } = job.data;
+    this.#record({ type: "saga-started", run, token, id: job.id });
+    const onAbort = (): void => this.#record({ type: "signalled", run, code: Object(job.signal.reason).code });
     if (job.signal.aborted) onAbort();
     else job.signal.addEventListener("abort", onAbort);
     try {
-      for (const stage of stages) await Promise.all(stage.map((action) => this.#settle(action)));
+      for (const [index, stage] of stages.entries()) await this.#stage(stage, shapes?.[index] ?? PLAIN);
     } catch (thrown) {
       const { message: error, code } = Object(thrown);
-      history.record({ type: "saga-ended", run, ending: "error", error, code });
+      this.#record({ type: "saga-ended", run, ending: "error", error, code });
       // No further attempt can succeed. The model reports this code.
       if (code === "invalid") job.fail(thrown);
       throw thrown;
     }
     if (workMs > 0) {
       await sleep(workMs);
-      history.record({ type: "worked", run });
+      this.#record({ type: "worked", run });
     }
     const failure = ["fail", "throw"].includes(job.data.ending) ? this.#failureOf("end") : null;
     const ending = failure === undefined ? "commit" : job.data.ending;
-    history.record({ type: "saga-ended", run, ending });
+    this.#record({ type: "saga-ended", run, ending });
     if (ending === "throw") throw failure;
     if (ending === "fail") job.fail(failure);
     if (ending === "cancel") job.cancel("declined");
     if (ending === "commit") await job.transaction((t) => count(t, { token, name: "end" }));
   }
 
+  async #stage(actions: readonly Action[], shape: Shape): Promise<void> {
+    const { gather, error, block, cleanUp, after } = shape;
+    const failures = await failuresOf(
+      gather,
+      actions.map((action) => this.#settle(action)),
+    );
+    // The next attempt repeats an action whose failure is not final, so the handler must not go on from it.
+    for (const failure of failures) if (!this.#finals.has(failure)) throw failure;
+    if (block === "finally" || failures.length > 0) for (const step of cleanUp) await this.#settle(step);
+    if (failures.length > 0 && error !== "swallow") this.#throw(failures, shape);
+    if (!after) return;
+    this.#record({ type: "reached", run: this.#run, action: after.name, failed: [...this.#finals.values()] });
+    await this.#settle(after);
+  }
+
+  /** The message names the outage only if nothing else has failed. */
+  #throw(failures: Error[], { gather, error, block }: Shape): never {
+    const reason = failures.every(({ message }) => message.includes(OUTAGE)) ? OUTAGE : "refused";
+    const message = `${reason} in ${gather}, with ${block ?? "no block"} and ${error}`;
+    if (error === "count") this.#job.fail(message);
+    if (error === "aggregate") throw new AggregateError(failures, message);
+    throw error === "wrap" ? new Error(message, { cause: failures[0] }) : failures[0];
+  }
+
   async #settle(action: Action): Promise<void> {
-    const { history } = this.#application;
     const settled = { type: "settled", run: this.#run, action: action.name } as const;
     try {
       const value = await this.#perform(action);
-      history.record({ ...settled, ...(action.kind === "wait" && typeof value === "string" && { value }) });
+      this.#record({ ...settled, ...(action.kind === "wait" && typeof value === "string" && { value }) });
     } catch (thrown) {
       const { message: error, code } = Object(thrown);
-      history.record({ ...settled, error, code });
+      this.#record({ ...settled, error, code });
       // A refusal can arrive after the signal. It must not end the handler, because the model reports the code "invalid".
       const isInterrupted = this.#job.signal.aborted && !action.isBlocked;
-      if (!action.fallback || isInterrupted || !isFinal(action, error, code)) throw thrown;
-      await this.#settle(action.fallback);
+      if (isInterrupted || !isFinal(action, error, code)) throw thrown;
+      this.#finals.set(thrown, action.name);
+      if (!action.fallback) throw thrown;
+      return this.#settle(action.fallback);
     }
+    if (action.next) await this.#settle(action.next);
   }
 
   async #perform(action: Action): Promise<unknown> {
@@ -104,7 +151,7 @@ class SagaRun {
     if (kind === "step") return this.#step(name, action);
     if (kind === "call") return this.#call(action);
     if (child) {
-      this.#application.history.record({ type: "reached", run: this.#run, action: name });
+      this.#record({ type: "reached", run: this.#run, action: name });
       const result = job.child(name, child.queue, child, { ...optionsOfPlan(child), undo: this.#undoOf(action) });
       return action.isDetached ? Promise.race([result, job.sleep(`${name} timeout`, ms)]) : result;
     }
@@ -125,7 +172,7 @@ class SagaRun {
   #call(action: Action): Promise<string> {
     const { name, ms, fails, undoIfFailed, hasLongBackoff } = action;
     const work = async ({ key }: { key: string }): Promise<string> => {
-      this.#application.history.record({ type: "asked", run: this.#run, action: name, key });
+      this.#record({ type: "asked", run: this.#run, action: name, key });
       await this.#work(action, ms);
       return name;
     };
@@ -145,12 +192,28 @@ class SagaRun {
     if (existsSync(repairFileOf(this.#application, this.#job.data.token))) return undefined;
     runs += 1;
     const error = `${OUTAGE} <${process.pid}-${runs}>`;
-    this.#application.history.record({ type: "injected", run: this.#run, action, error });
+    this.#record({ type: "injected", run: this.#run, action, error });
     return new Error(error);
   }
 
   #undoOf({ name, hasUndo }: Action): { queue: string; data: Undone } | undefined {
     return hasUndo ? { queue: UNDO_QUEUE, data: { token: this.#job.data.token, action: name } } : undefined;
+  }
+}
+
+/** Resolves with the errors that the handler gets from this way of awaiting the branches. */
+async function failuresOf(gather: Shape["gather"], branches: Promise<void>[]): Promise<Error[]> {
+  if (gather === "allSettled")
+    return (await Promise.allSettled(branches)).flatMap((end) => (end.status === "rejected" ? [end.reason] : []));
+  try {
+    await (gather === "all"
+      ? Promise.all(branches)
+      : gather === "race"
+        ? Promise.race(branches)
+        : Promise.any(branches));
+    return [];
+  } catch (error) {
+    return gather === "any" ? (error as AggregateError).errors : [error as Error];
   }
 }
 

@@ -3,7 +3,7 @@
 import type { Model } from "./model.js";
 import type { Finding, Rules } from "./rule.js";
 import { actionsOf, INJECTED, OUTAGE } from "./saga-history.js";
-import { firstOf, type Saga, sagasOf, type TimedCommand } from "./sagas.js";
+import { firstOf, rootsOf, type Saga, sagasOf, type TimedCommand } from "./sagas.js";
 
 const CAUSE_LENGTH = 120;
 
@@ -13,8 +13,21 @@ export const REPAIR_RULES: Rules = {
     for (const saga of sagasOf(model)) {
       yield* wrongRetries(saga);
       yield* reopenedFailures(saga);
+      yield* reopenedOptions(saga);
       if (hasFailedByOwnCancel(saga))
         yield [`saga ${saga.token} has failed for a child that nobody has cancelled`, saga];
+    }
+  },
+
+  /** Every generated handler either handles a failure and goes on, or ends with it. So no failure of the outage may outlast a retry. */
+  *"one-retry"(model) {
+    for (const root of rootsOf(model).filter((root) => root.stored?.state === "failed" && hasCause(root, Infinity))) {
+      const endedAt = firstOf(model.all("outage-ended").filter(({ token }) => token === root.token));
+      const retry = root.retries.find(({ from, outcome }) => from > endedAt && outcome === "committed");
+      // A child that was retried by hand during the outage can store its failure after the retry of the root.
+      const hasLateFailure = root.tree.some((job) => job !== root && job.retries.some(({ from }) => from <= endedAt));
+      if (retry && !hasLateFailure && !hasOperatorEnded(root) && !isBeyondRepair(root))
+        yield [`${retry.name} has not completed saga ${root.token} after its outage: ${causeOf(root)}`, root];
     }
   },
 
@@ -45,6 +58,19 @@ function* reopenedFailures(saga: Saga): Iterable<Finding> {
     const isDone = saga.events("settled", name).some(({ error }) => error === undefined);
     if (fallback && isDone && saga.effectsOf(fallback.name).length > 0)
       yield [`${name} of saga ${saga.token} has succeeded, although the handler had gone on from its failure`, saga];
+  }
+}
+
+/** A failure that was swallowed, or has lost a race, stays a failure once the step after its stage has committed. */
+function* reopenedOptions(saga: Saga): Iterable<Finding> {
+  for (const [index, { after }] of saga.mayRestart ? [] : Object.entries(saga.plan.shapes ?? {})) {
+    const runs = saga.events("settled", after?.name ?? "").flatMap(({ run, error }) => (error ? [] : run));
+    const starts = saga.events("reached", after?.name ?? "").filter(({ run }) => runs.includes(run));
+    for (const { name } of saga.plan.stages[Number(index)] ?? []) {
+      const isKept = starts.some(({ failed }) => failed?.includes(name));
+      if (isKept && saga.events("settled", name).some(({ error }) => error === undefined))
+        yield [`${name} of saga ${saga.token} has succeeded, although ${after?.name} had followed its failure`, saga];
+    }
   }
 }
 
@@ -120,6 +146,10 @@ function hasFailedFor(saga: Saga, child: Saga): boolean {
   return code === "job-failed" && isStored === true;
 }
 
-function hasCause({ stored }: Saga): boolean {
-  return stored?.error?.split("\n")[0]?.slice(0, CAUSE_LENGTH).includes(OUTAGE) ?? false;
+function causeOf({ stored }: Saga): string {
+  return stored?.error?.split("\n")[0] ?? "";
+}
+
+function hasCause(saga: Saga, length = CAUSE_LENGTH): boolean {
+  return causeOf(saga).slice(0, length).includes(OUTAGE);
 }

@@ -3,7 +3,7 @@
 import { contains, t } from "../../tap.js";
 import { check, historyOf, TREE_RULES } from "./check.js";
 import type { Answer, Event, Fact, Outcome, StoredJob } from "./history.js";
-import { type Action, type Command, type Effect, EVENT, OUTAGE, type Plan } from "./saga-history.js";
+import { type Action, type Command, type Effect, EVENT, OUTAGE, type Plan, type Shape } from "./saga-history.js";
 
 const PID = 1;
 const QUEUE = "sagas";
@@ -303,6 +303,21 @@ rejects("repair", "a refusal although there is nothing to undo", (s, isBad) =>
 rejects("repair", "the card after the wallet", (s, isBad) => {
   s.send(plan("a", CARD)).start("a").commit("a", "wallet").command({ kind: "retry" }).start("a");
   s.note("a", { type: "settled", action: "card", ...(!isBad && { error: "declined" }) });
+});
+
+rejects("repair", "a swallowed failure after the step that follows it", (s, isBad) => {
+  const shape: Shape = { gather: "any", error: "rethrow", cleanUp: [], after: step("book") };
+  s.send({ ...plan("a", step("card", { isOptional: true })), shapes: { 0: shape } }).start("a");
+  s.note("a", { type: "reached", action: "book", failed: isBad ? ["card"] : [] });
+  s.note("a", { type: "settled", action: "book" }).start("a").note("a", { type: "settled", action: "card" });
+});
+rejects("one-retry", "a failure that outlasts a retry, unless the outage does too", (s, isBad) => {
+  s.begin(PARENT).inOrder(
+    isBad,
+    () => s.command({ kind: "retry" }),
+    () => s.add({ type: "outage-ended", token: "a" }),
+  );
+  s.store("a", "failed", `${OUTAGE} in allSettled`);
 });
 
 rejects("bookkeeping", "a child behind its parent", (s, isBad) =>

@@ -16,6 +16,10 @@ export type Action = {
   pivot?: boolean;
   fails?: boolean;
   fallback?: Action;
+  /** A step of the same branch that follows a success. */
+  next?: Action;
+  /** The handler may go on without this action, because it is in a race, or the error of its stage is swallowed. */
+  isOptional?: boolean;
   undoIfFailed?: boolean;
   /** The backoff of this call lasts an hour, so only `runAll` ends it. */
   hasLongBackoff?: boolean;
@@ -24,6 +28,18 @@ export type Action = {
   isDetached?: boolean;
   /** The child has the queue and the group of an ancestor that waits for it, so it could never start. */
   isBlocked?: boolean;
+};
+
+/** How the handler awaits the actions of a stage, and what it does with their final failures. */
+export type Shape = {
+  gather: "all" | "allSettled" | "race" | "any";
+  /** `count` calls `job.fail` with a text. `wrap` gives the error as a cause. Only `swallow` handles the failure. */
+  error: "rethrow" | "wrap" | "aggregate" | "count" | "swallow";
+  block?: "catch" | "finally";
+  /** The steps of the block. */
+  cleanUp: Action[];
+  /** The step that follows a stage with optional actions. It depends on the failures that the handler has received by then. */
+  after?: Action;
 };
 
 /** `fail` and `throw` apply only during the outage. After it, the handler ends with `commit`. */
@@ -36,6 +52,8 @@ export type Plan = {
   group?: string;
   delayMs?: number;
   stages: Action[][];
+  /** By the index of the stage. The default is a plain `Promise.all`. */
+  shapes?: Record<number, Shape>;
   /** After its last stage, the handler works this long outside of any step, and ignores its signal. */
   workMs: number;
   ending: SagaEnding;
@@ -79,8 +97,8 @@ export const INJECTED = new RegExp(`${OUTAGE} <.*?>`);
 
 export type SagaFact =
   | { type: "saga-started"; run: string; token: string; id: string }
-  /** The handler is about to call `job.child`. */
-  | { type: "reached"; run: string; action: string }
+  /** The handler is about to call `job.child`, or to begin the step `after` of a stage, whose `failed` actions it knows. */
+  | { type: "reached"; run: string; action: string; failed?: string[] }
   | { type: "injected"; run: string; action: string; error: string }
   /** A saga has called another service with this idempotency key. */
   | { type: "asked"; run: string; action: string; key: string }
@@ -89,6 +107,8 @@ export type SagaFact =
   | { type: "worked"; run: string }
   /** `error` means that an action has ended the handler. A handler that is suspended never ends. */
   | { type: "saga-ended"; run: string; ending: SagaEnding | "error"; error?: string; code?: string }
+  /** `token` is that of the root. */
+  | { type: "outage-ended"; token: string }
   | { type: "undo-started"; token: string; action: string }
   /** The result of a `get` that began at `from`. */
   | { type: "seen"; token: string; id: string; from: number; state: StoredJob["state"]; error?: string | undefined }
@@ -99,8 +119,10 @@ export type SagaFact =
   /** `jobs` includes the compensations. Each effect occurs as often as it has committed. */
   | { type: "sagas"; jobs: StoredJob[]; effects: Effect[] };
 
-export function actionsOf({ stages }: Plan): Action[] {
-  return stages.flat().flatMap((action) => (action.fallback ? [action, action.fallback] : [action]));
+export function actionsOf({ stages, shapes = {} }: Plan): Action[] {
+  const ofStages = stages.flat().flatMap((action) => [action, action.fallback, action.next]);
+  const ofShapes = Object.values(shapes).flatMap(({ cleanUp, after }) => [...cleanUp, after]);
+  return [...ofStages, ...ofShapes].filter((action) => action !== undefined);
 }
 
 /** The plan and all plans below it. */

@@ -79,8 +79,9 @@ function hasFallenBack(saga: Saga, { fallback }: Action): boolean {
 }
 
 function isComplete(saga: Saga, action: Action): boolean {
-  const { kind, name, isDetached } = action;
-  if (hasFallenBack(saga, action) || isDetached) return true;
+  const { kind, name, isDetached, isOptional, next } = action;
+  if (hasFallenBack(saga, action) || isDetached || isOptional) return true;
+  if (next && !isComplete(saga, next)) return false;
   if (kind === "child") return saga.childOf(action)?.hasSucceeded !== false;
   if (kind === "call") return saga.events("asked", name).length > 0;
   return kind === "sleep" || kind === "wait" || saga.effectsOf(name).length > 0;
