@@ -117,6 +117,8 @@ export class SagaPlans {
     if (!actionsOf(plan).some((action) => action.kind === "race" || mayBeLeft(action)))
       plan.workMs = random.pick(level === 1 ? [0, 0, 300] : [0, 900, 900]);
     if (random.chance(this.#style.failure)) plan.ending = random.pick(["fail", "fail", "throw", "cancel"] as const);
+    // A handler that cancels its job matters only where there is something to undo.
+    if (random.chance(0.25 * this.#style.undo)) plan.ending = "cancel";
     if (level > 1 && random.chance(0.2)) plan.delayMs = 700;
     return plan;
   }
