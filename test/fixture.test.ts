@@ -28,7 +28,8 @@ t.test("a call outlasts the default deadline, unless the test opts out or names 
   );
 });
 
-t.test("invalid options are still refused", async (t) => {
+t.test("a call without options, and one with invalid options, reach the product unchanged", async (t) => {
+  t.same(await cluster.keys("a"), ["a"]);
   await t.rejects(cluster.get("a", "fast" as never), { code: "invalid" });
 });
 

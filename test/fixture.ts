@@ -4,7 +4,7 @@
  */
 
 import { PATIENCE_MS, poll, until } from "../cli/terminal/polling.js";
-import type { Method } from "../runtime/async/handled-promises.js";
+import { handled, type Method } from "../runtime/async/handled-promises.js";
 import * as product from "../runtime/client.js";
 import type { ServeOptions, Serving } from "../runtime/server/http/server.js";
 
@@ -66,15 +66,16 @@ function hasAllAnswers({ nodes }: product.Status): boolean {
 
 /** Wraps `open`, `connect` or `join`. Tests of upgrades also pass the functions of a released library. */
 export function generous<Opening extends (...args: never[]) => Promise<object>>(opening: Opening): Opening {
-  return (async (...args) => {
-    const store = (await opening(...args)) as product.Cluster;
-    extendDeadlines(store, OF_STORE);
-    extendDeadlines(store.files, OF_FILES);
-    wrap(store, "collection", (call, args) => extendDeadlines(call(...args) as object, OF_COLLECTION));
-    wrap(store, "work", (call, [queue, handler, ...rest]) => call(queue, generousHandler(handler), ...rest));
-    wrap(store, "queue", (call, args) => generousQueue(call(...args) as object));
-    return store;
-  }) as Opening;
+  return ((...args) => handled(opening(...args).then((store) => generousStore(store as product.Cluster)))) as Opening;
+}
+
+function generousStore(store: product.Cluster): object {
+  extendDeadlines(store, OF_STORE);
+  extendDeadlines(store.files, OF_FILES);
+  wrap(store, "collection", (call, args) => extendDeadlines(call(...args) as object, OF_COLLECTION));
+  wrap(store, "work", (call, [queue, handler, ...rest]) => call(queue, generousHandler(handler), ...rest));
+  wrap(store, "queue", (call, args) => generousQueue(call(...args) as object));
+  return store;
 }
 
 function generousQueue(queue: object): object {
@@ -90,6 +91,8 @@ function generousHandler(handler: unknown): unknown {
 function extendDeadlines(owner: object, positions: Positions): object {
   for (const [name, position] of Object.entries(positions)) {
     wrap(owner, name, (call, args) => {
+      // In `keys(prefix, limit)`, the second argument is a number.
+      if (name === "keys" && args[0]?.constructor !== Object) return call(...args);
       const options = args[position] === undefined ? {} : (args[position] as { deadlineMs?: unknown } | null);
       // Invalid options reach the product unchanged, so that it refuses them.
       if (options?.constructor === Object && options.deadlineMs === undefined)
