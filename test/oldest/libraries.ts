@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { Pool } from "pg";
 import { mysql, pglite, postgres, type Stores, sqlite } from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
+import { compilePgliteCheaply } from "../servers/pglite-flags.js";
 
 export const PACKAGE = new URL("../../../test/oldest/", import.meta.url);
 const isInstalled = existsSync(new URL("node_modules/better-sqlite3/build/Release/better_sqlite3.node", PACKAGE));
@@ -127,6 +128,7 @@ export type Query = (text: string) => Promise<Record<string, unknown>[]>;
 export const EMBEDDED: Record<string, (file: string) => Promise<Library & { query: Query }>> = {
   async "@electric-sql/pglite"() {
     const { PGlite } = await import(new URL("node_modules/@electric-sql/pglite/dist/index.js", PACKAGE).href);
+    compilePgliteCheaply();
     const db = new PGlite();
     return {
       adapter: pglite(db),

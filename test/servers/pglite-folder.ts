@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { PGlite, type PGliteOptions } from "@electric-sql/pglite";
 import { skipUnlessChosen } from "../requirements.js";
 import { archiveOf } from "./archives.js";
+import { compilePgliteCheaply } from "./pglite-flags.js";
 
 /** PGlite is a development dependency, so it is always installed. */
 export const NO_PGLITE = skipUnlessChosen("pglite");
@@ -20,6 +21,7 @@ let making: Promise<void> | undefined;
 
 /** Resolves with an empty database in memory. The caller closes it. */
 export async function newPglite(options: PGliteOptions = {}): Promise<PGlite> {
+  compilePgliteCheaply();
   const archive = await archiveOf(["PGlite", version], async (path) => {
     const db = await PGlite.create();
     writeFileSync(path, Buffer.from(await (await db.dumpDataDir("none")).arrayBuffer()));
@@ -30,6 +32,7 @@ export async function newPglite(options: PGliteOptions = {}): Promise<PGlite> {
 
 /** Resolves with a temporary folder that holds an empty database. The caller removes it. */
 export async function newPgliteFolder(): Promise<string> {
+  compilePgliteCheaply();
   if (!existsSync(MADE)) {
     making ??= make();
     await making;

@@ -10,6 +10,7 @@ import { createPool, type PoolOptions } from "mysql2/promise";
 import { Pool, type PoolConfig } from "pg";
 import { mysql, pglite, postgres, type SqliteDatabase, type Stores, sqlite } from "../../../runtime/client.js";
 import { ObjectStore, type Objects } from "../../examples/object-store.js";
+import { compilePgliteCheaply } from "../../servers/pglite-flags.js";
 import { openSqlite } from "../../servers/sqlite-file.js";
 
 /** Where the stores of a program are, by name. The one that `decides` does so for all. */
@@ -95,6 +96,7 @@ export async function openStores({
   }
   if (notes !== undefined) {
     const promising = { startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=10"] };
+    compilePgliteCheaply();
     const db = await PGlite.create(notes, decides === "notes" ? {} : promising);
     all.set(
       "notes",

@@ -1,6 +1,5 @@
 /** Statements in a transaction that the application has begun with a driver. The ORMs are in test/examples/projects/orms. */
 
-import { PGlite } from "@electric-sql/pglite";
 import Libsql from "libsql";
 import { createPool as mariadbPool } from "mariadb";
 import { createPool as callbackPool } from "mysql2";
@@ -11,6 +10,7 @@ import type { Connections } from "../../../../runtime/participants/database/conn
 import { GUARDED_ZERO } from "../../../../runtime/participants/mysql/jobs/job-tables.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
+import { newPglite } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
 import { connectionsOf } from "./connections-of.js";
@@ -96,7 +96,7 @@ for (const [name, Server, skip] of [
 }
 
 t.test("PGlite", async (t) => {
-  const db = new PGlite();
+  const db = await newPglite();
   t.teardown(() => db.close());
   await db.exec(CREATE);
   const connections = connectionsOf(pglite(db));

@@ -2,6 +2,7 @@
 
 import { PGlite, protocol, type Transaction } from "@electric-sql/pglite";
 import { type OpenedParticipant, pglite } from "../../../../runtime/client.js";
+import { compilePgliteCheaply } from "../../../servers/pglite-flags.js";
 import { TABLE } from "./postgres-entries.js";
 
 const WRITE = "insert into entries values ($1, $2) on conflict (name) do update set text = excluded.text";
@@ -9,6 +10,7 @@ const WRITE = "insert into entries values ($1, $2) on conflict (name) do update 
 /** Opens the one in this folder. */
 export async function openPglite(folder: string, promises = 100): Promise<PGlite> {
   const startParams = [...PGlite.defaultStartParams, "-c", `max_prepared_transactions=${promises}`];
+  compilePgliteCheaply();
   const db = new PGlite(folder, { startParams });
   await db.exec(TABLE);
   return db;
