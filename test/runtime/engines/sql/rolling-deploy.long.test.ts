@@ -1,31 +1,37 @@
-/** A process of the release e813e223 and one of this checkout share a database, as they do during a rolling deploy. */
+/** A process of an earlier release and one of this checkout share a database, as they do during a rolling deploy. */
 
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
+import { generous } from "../../../fixture.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 
-const PATIENT = { deadlineMs: 60_000 };
 const ORDERS = 60;
+const releasing = Promise.all(NO_HISTORY ? [] : [released(), released("0.3.0")]);
 
 for (const kind of KINDS) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
-    const old = await released();
+    const [old, previous] = (await releasing) as [typeof current, typeof current];
     // Each statement uses up a number, as a refused commit does.
     const gap =
       kind === "PostgreSQL"
         ? "select nextval('ayes_changes_number_seq')"
         : "begin; insert ignore into ayes_changes (txn, changes, made) values ('', '', 0); rollback";
     const server = await startSqlServer(t, kind);
-    for (const [name, releases] of Object.entries({ released: [old, current], current: [current, old] })) {
-      await t.test(`the ${name} version has created the tables`, async (t) => {
+    const pairs = {
+      "e813e223 has created the tables": [old, current],
+      "e813e223 joins this version's tables": [current, old],
+      "0.3.0 has created the tables": [previous, current],
+    };
+    for (const [name, releases] of Object.entries(pairs)) {
+      await t.test(name, async (t) => {
         const database = await server.database();
         const shops: current.Group<current.Stores>[] = [];
         for (const release of releases) {
-          const shop = await release.join({ db: database.store({}, false, release) });
+          const shop = await generous(release.join)({ db: database.store({}, false, release) });
           t.teardown(() => shop.close());
-          await shop.put("sold", 0, PATIENT);
+          await shop.put("sold", 0);
           shops.push(shop);
         }
         // Each version starts from a position of the other one.
@@ -38,13 +44,13 @@ for (const kind of KINDS) {
           };
           return following();
         });
-        for (const shop of shops) shop.work("mails", (job) => job.transaction((t) => t.add("mailed", 1), PATIENT));
+        for (const shop of shops) shop.work("mails", (job) => job.transaction((t) => t.add("mailed", 1)));
         const sell = async (shop: (typeof shops)[number]) => {
           for (let order = 0; order < ORDERS; order += 1) {
             await shop.transaction(async (t) => {
               t.add("sold", 1);
               t.send("mails", order);
-            }, PATIENT);
+            });
             if (order % 6 === 0) await database.query(gap);
           }
         };

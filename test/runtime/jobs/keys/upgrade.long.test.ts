@@ -1,16 +1,15 @@
-/** The release e813e223 and this checkout on one cluster or etcd. `jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
+/** Earlier releases and this checkout on one cluster or etcd. `jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
 
-import * as current from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, generous, open, serve } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
-import { testUpgrades } from "./upgrades.js";
+import { testRollingDeploy, testUpgrades } from "./upgrades.js";
 
 const URLS: Record<string, (t: Test) => Promise<string>> = {
   async "a cluster"(t) {
-    const cluster = await current.open({ temporary: true, replicas: 1 });
-    const serving = await serve(cluster, { port: 0, chaos: false });
+    const cluster = await open({ temporary: true, replicas: 1 });
+    const serving = await serve(cluster);
     t.teardown(() => serving.close().then(cluster.close));
     return serving.url;
   },
@@ -21,9 +20,14 @@ const URLS: Record<string, (t: Test) => Promise<string>> = {
   },
 };
 
+const [first, previous] = NO_HISTORY ? [] : await Promise.all([released(), released("0.3.0")]);
+
 for (const [name, start] of Object.entries(URLS)) {
-  t.test(name, { skip: NO_HISTORY || (name === "etcd" && NO_ETCD) }, async (t) => {
-    const [url, old] = await Promise.all([start(t), released()]);
-    await testUpgrades(t, { old: () => old.connect(url), current: () => current.connect(url), sharesJobs: true });
+  const skip = NO_HISTORY || (name === "etcd" && NO_ETCD);
+  const releasesAt = (url: string, old: typeof first) => ({
+    old: () => generous((old as NonNullable<typeof first>).connect)(url),
+    current: () => connect(url),
   });
+  t.test(name, { skip }, async (t) => testUpgrades(t, { ...releasesAt(await start(t), first), sharesJobs: true }));
+  t.test(`${name}, next to 0.3.0`, { skip }, async (t) => testRollingDeploy(t, releasesAt(await start(t), previous)));
 }

@@ -1,4 +1,4 @@
-/** Upgrades from the release e813e223, for every engine. */
+/** Upgrades from the releases e813e223 and 0.3.0, for every engine. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -14,11 +14,14 @@ export type Releases = { old(): Promise<Store>; current(): Promise<Store>; share
 type Pair = Omit<Releases, "old"> & { old: Store; shop: Store };
 
 const HOUR_MS = 3_600_000;
-const PATIENT = { deadlineMs: 60_000 };
+const SIDE_BY_SIDE = [
+  "the release runs plain jobs, or leaves them in their table",
+  "in a rolling deploy, each job commits once",
+] as const;
 
 export async function testUpgrades(t: Test, releases: Releases): Promise<void> {
   const old = await releases.old();
-  await old.put("first", 1, PATIENT);
+  await old.put("first", 1);
   const shop = await releases.current();
   try {
     const pair = { ...releases, old, shop };
@@ -28,6 +31,15 @@ export async function testUpgrades(t: Test, releases: Releases): Promise<void> {
   } finally {
     await Promise.all([old.close(), shop.close()]);
   }
+}
+
+/** The previous release stores jobs as this checkout does, so only the cases in which both run side by side apply. */
+export async function testRollingDeploy(t: Test, releases: Omit<Releases, "sharesJobs">): Promise<void> {
+  await using old = await releases.old();
+  await old.put("first", 1);
+  await using shop = await releases.current();
+  const pair = { ...releases, old, shop, sharesJobs: true };
+  for (const name of SIDE_BY_SIDE) await t.test(name, (t) => CASES[name](t, pair));
 }
 
 async function idOf(sending: Promise<FunctionResult<string>>): Promise<string> {
@@ -68,7 +80,7 @@ async function storeEveryState(old: Store, queue: string) {
   return { failed, head, retrying, behind, waiting, delayed: await send("delayed", { delayMs: HOUR_MS }) };
 }
 
-const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
+const CASES = {
   async "stored jobs are found, changed and run, before and after a worker has started"(t, { old, current }) {
     for (const hasWorked of [false, true]) {
       const name = `stored-${hasWorked}`;
@@ -112,7 +124,7 @@ const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
     const queue = shop.queue("orphans");
     t.match(await queue.counts(), { running: 1 });
     await using _ = queue.work(({ attempt }) => attempt, { backoffMs: 0 });
-    t.equal(await queue.result("01ARZ3NDEKTSV4RRFFQ69G5FAV", PATIENT), 2);
+    t.equal(await queue.result("01ARZ3NDEKTSV4RRFFQ69G5FAV"), 2);
   },
 
   async "a new job waits for its group, whose first job a worker was running when it died"(t, { old, shop }) {
@@ -127,16 +139,16 @@ const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
         since: Date.now(),
         program: "DEAD",
       });
-    }, PATIENT);
+    });
     const queue = shop.queue("headless");
     const cancelled = await idOf(queue.send("cancelled", { group: "g" }));
     const last = await idOf(queue.send("third", { group: "g" }));
     const other = await idOf(queue.send("other group", { group: "h" }));
     const seen: unknown[] = [];
     await using _ = queue.work(({ data }) => void seen.push(data), { backoffMs: 0 });
-    await queue.result(other, PATIENT);
+    await queue.result(other);
     await queue.cancel(cancelled);
-    await queue.result(last, PATIENT);
+    await queue.result(last);
     t.strictSame(seen, ["other group", "first", "second", "third"]);
   },
 
@@ -184,11 +196,11 @@ const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
 
   async "in a rolling deploy, each job commits once"(t, { old, shop }) {
     const work = (release: Store) =>
-      release.work<string>("rolling", (job) => job.transaction((t) => t.add(job.data, 1), PATIENT));
+      release.work<string>("rolling", (job) => job.transaction((t) => t.add(job.data, 1)));
     const send = async (release: Store, name: string): Promise<void> => {
       for (const number of numbers(40)) {
         const options = [{}, { id: `${name} ${number}` }, { group: name }, { delayMs: 20 }][number % 4];
-        await release.transaction((t) => t.send("rolling", `rolled/${name}/${number}`, options), PATIENT);
+        await release.transaction((t) => t.send("rolling", `rolled/${name}/${number}`, options));
       }
     };
     const oldWorker = work(old);
@@ -201,4 +213,4 @@ const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
     t.strictSame([...new Set(await commits())], [1]);
     t.match(await shop.queue("rolling").counts(), { waiting: 0, running: 0, failed: 0 });
   },
-};
+} satisfies Record<string, (t: Test, pair: Pair) => Promise<void>>;
