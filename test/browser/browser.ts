@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import type { Test } from "../tap.js";
 
 /** The one without a window first: it takes half of the time. */
@@ -18,8 +19,6 @@ const FLAGS = [
   "--disable-component-update",
   "--disable-sync",
 ];
-/** Far more than anything takes, also on a machine that does many other things. */
-const PATIENCE_MS = 60_000;
 
 /** Ends with the test. Where there is none the test is skipped, but never in CI. */
 export async function browserFor(t: Test): Promise<Browser | undefined> {

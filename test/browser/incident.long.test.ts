@@ -1,6 +1,7 @@
 /** An operator handles an outage from the dashboard alone. */
 
-import { join, sqlite } from "../../runtime/client.js";
+import { sqlite } from "../../runtime/client.js";
+import { join } from "../fixture.js";
 import { t } from "../tap.js";
 import "../runtime/jobs/warnings.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";

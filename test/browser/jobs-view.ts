@@ -1,7 +1,8 @@
 /** The pages for jobs on a cluster: what they tell apart, and what operators do there. */
 
 import { until } from "../../cli/terminal/polling.js";
-import { connect, type Store } from "../../runtime/client.js";
+import type { Store } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";
@@ -12,7 +13,7 @@ const TIME = String.raw`\d\d:\d\d:\d\d`;
 export async function jobsAreLookedAfter(t: Test, visit: Visit): Promise<void> {
   // Failed attempts are reported as warnings.
   process.removeAllListeners("warning");
-  await using shop = await connect(visit.url);
+  await using shop = await defaultDeadlines.connect(visit.url);
   await fill(shop, visit.url);
   await statesAreToldApart(t, visit);
   await selectionIsChanged(t, visit, shop);

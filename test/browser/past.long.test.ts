@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../runtime/api/cluster/recording.js";
-import { open } from "../../runtime/client.js";
 import { historyOfFolder } from "../../runtime/engines/cluster/history/folder-history.js";
 import { historyOfRecording } from "../../runtime/engines/cluster/history/recorded-history.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import { servePast } from "../../runtime/server/http/server.js";
+import { defaultDeadlines } from "../fixture.js";
 import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
@@ -22,7 +22,7 @@ t.teardown(() => rmSync(root, { recursive: true, force: true }));
 /** Three commits, then one that its coordinator decided and could tell nobody. */
 async function crashed(data: string): Promise<{ entries: RecordingEntry[]; blocked: string }> {
   const entries: RecordingEntry[] = [];
-  const cluster = await open({ data, chaos: true, record: (entry) => entries.push(entry) });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, record: (entry) => entries.push(entry) });
   await cluster.put("a", 1);
   await cluster.put(HOSTILE, HOSTILE, { id: `${HOSTILE}-1` });
   await cluster.put("a", 3);

@@ -5,7 +5,7 @@ import { join, sep } from "node:path";
 import { copy, endsOf } from "../../cli/statements/families/files/copy.js";
 import { Transfer } from "../../cli/statements/families/files/transfer.js";
 import type { TransactionFolder } from "../../runtime/api/folders.js";
-import { open } from "../../runtime/client.js";
+import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, type Test, t } from "../tap.js";
 import { type Contents, contentsOf, make } from "./folders.js";
@@ -30,8 +30,6 @@ const NOT_ON_WINDOWS = [
   "a/Com1.tar.gz",
 ];
 const ESCAPES = ["..\\outside", "a\\b", "C:file", "file:stream"];
-/** A transaction here flushes up to twenty files and their folders. */
-const PATIENT = { deadlineMs: 120_000 };
 let count = 0;
 
 function localFolder(t: Test, contents: Contents, disk?: Disk): string {
@@ -53,7 +51,7 @@ async function attached(dir: string) {
   const change = async (folder: TransactionFolder, paths: string[]): Promise<void> => {
     for (const path of paths) await (path.startsWith("-") ? folder.delete(path.slice(1)) : folder.write(path, "new"));
   };
-  return (...paths: string[]) => cluster.transaction((t) => change(t.folder(name), paths), PATIENT);
+  return (...paths: string[]) => cluster.transaction((t) => change(t.folder(name), paths));
 }
 
 /** Stores these files in the cluster, each with its path as its content, and returns their folder. */
@@ -61,7 +59,7 @@ async function stored(...paths: string[]): Promise<string> {
   count += 1;
   await cluster.transaction(async (t) => {
     for (const path of paths) await t.files.write(`site-${count}/${path}`, path);
-  }, PATIENT);
+  });
   return `ayes:site-${count}/`;
 }
 

@@ -1,9 +1,9 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
-import { connect, join, open, type Store, type Stores } from "../../runtime/client.js";
+import type { Store, Stores } from "../../runtime/client.js";
 import { JOB_TABLES } from "../../runtime/participants/database/jobs/layout.js";
 import { layoutOf } from "../../runtime/participants/database/layout.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../fixture.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
 import type { PostgresServer } from "../servers/postgres-server.js";
 import type { Address, Client, ClientOptions, Library } from "./client.js";
@@ -72,27 +72,27 @@ export async function startApplication(
     const { database, user } = parts[keys];
     const login = configuration.privileges === "documented without job tables" ? user : database.address.user;
     const own = await kept("the pool of the observer", plainClient(database, login));
-    const observer = await kept("the observer", join({ [keys]: own.store() }));
-    return { configuration, parts, observer, shop: await kept("the shop", join(stores)) };
+    const observer = await kept("the observer", defaultDeadlines.join({ [keys]: own.store() }));
+    return { configuration, parts, observer, shop: await kept("the shop", defaultDeadlines.join(stores)) };
   }
   if (entry === "etcd") {
     const url = (await servers.etcd()).url(servers.newName());
     return {
       configuration,
       parts,
-      observer: await kept("the observer", connect(url)),
-      shop: await kept("the shop", connect(url, { stores })),
+      observer: await kept("the observer", defaultDeadlines.connect(url)),
+      shop: await kept("the shop", defaultDeadlines.connect(url, { stores })),
     };
   }
   const cluster = await kept(
     "the cluster",
-    open({ temporary: true, replicas: 1, ...(entry === "open" && { stores }) }),
+    defaultDeadlines.open({ temporary: true, replicas: 1, ...(entry === "open" && { stores }) }),
   );
   const { url } = await kept(
     "the HTTP server",
     serve(cluster as Parameters<typeof serve>[0], { port: 0, chaos: false }),
   );
-  const connected = await kept("the connection", connect(url, entry === "connect" ? { stores } : {}));
+  const connected = await kept("the connection", defaultDeadlines.connect(url, entry === "connect" ? { stores } : {}));
   const [shop, observer] = entry === "open" ? [cluster, connected] : [connected, cluster];
   return { configuration, parts, observer, shop };
 }
@@ -147,7 +147,8 @@ async function migrate({ entry, keys, role, privileges }: Configuration, databas
   try {
     if (keys === "first" && privileges === "documented") await layoutOf(owner.store())?.migrate({});
     else if (keys === "first") await makeKeyTables("first", owner);
-    else if (entry === "join" || role !== "prepares") await (await join({ first: owner.store() })).close();
+    else if (entry === "join" || role !== "prepares")
+      await (await defaultDeadlines.join({ first: owner.store() })).close();
   } finally {
     await owner.close();
   }
@@ -157,7 +158,7 @@ async function migrate({ entry, keys, role, privileges }: Configuration, databas
 }
 
 async function makeKeyTables(side: Side, client: Client): Promise<void> {
-  const alone = await join({ [side]: client.store() }, { aborts: "throw" });
+  const alone = await defaultDeadlines.join({ [side]: client.store() }, { aborts: "throw" });
   await alone.put("release", 1).finally(() => alone.close());
 }
 

@@ -1,13 +1,12 @@
 /** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
 
-import { open } from "../../runtime/client.js";
 import { openCluster } from "../../runtime/engines/cluster/open.js";
 import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
 import { connectRemote } from "../../runtime/engines/remote/engine.js";
 import { openSqlEngine } from "../../runtime/engines/sql/engine.js";
-import { serve } from "../../runtime/server/http/server.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
+import { open, serve } from "../fixture.js";
 import { exportOf } from "../runtime/engines/cluster/expiry/dates.js";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
@@ -35,7 +34,7 @@ const KINDS: Record<string, Kind> = {
     has: [...OF_CLUSTERS, "jobStore"],
     async open(t) {
       const cluster = await open({ temporary: true, replicas: 2 });
-      const serving = await serve(cluster, { port: 0, chaos: false });
+      const serving = await serve(cluster);
       t.teardown(() => serving.close().then(cluster.close));
       return connectRemote(serving.url);
     },

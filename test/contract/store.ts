@@ -1,14 +1,13 @@
 /** What every `Store` promises, wherever its keys are. */
 
 import type { AyesError, Transaction } from "../../runtime/client.js";
+import { GENEROUS } from "../fixture.js";
 import type { Tried } from "../runtime/jobs/shops.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { storeCalls } from "./store-calls.js";
 
 /** Keys that every store writes in one transaction. */
 const AT_ONCE = 100;
-/** The machine may be busy. */
-const PATIENT = { deadlineMs: 60_000 };
 
 const RULES: [name: string, rule: Tried][] = [];
 const rule = (name: string, tried: Tried) => void RULES.push([name, tried]);
@@ -81,7 +80,7 @@ rule("functions of two programs lose no update", async (t, [shop, other]) => {
       const { entries } = await t.scan({ prefix: "line/" });
       t.put(`line/${entries.length}`, entries.length);
       t.add("lines", 1);
-    }, PATIENT);
+    }, GENEROUS);
     t.equal(outcome, "committed");
   };
   await Promise.all(Array.from({ length: 12 }, (_, index) => work(index % 2 ? shop : other)()));
@@ -94,7 +93,7 @@ rule("no two functions rest on what the other one changes", async (t, [shop, oth
   const leave = (store: typeof shop, own: string, others: string) =>
     store.transaction(async (t: Pick<Transaction, "get" | "put">) => {
       if ((await t.get(others)).value !== "gone") t.put(own, "gone");
-    }, PATIENT);
+    }, GENEROUS);
   for (let round = 0; round < 5; round += 1) {
     const [one, two] = [`call/${round}/1`, `call/${round}/2`];
     await Promise.all([leave(shop, one, two), leave(other, two, one)]);
@@ -118,7 +117,7 @@ rule("a watch sees each transaction once, in order, also after a pause", async (
   t.match((await watch.next()).value, { txn, changes });
   await other.del("w/a");
   t.match((await watch.next()).value, { changes: [{ key: "w/a", value: undefined }] });
-  const add = (store: typeof shop) => store.transact([{ op: "add", key: "w/sum", delta: 1 }], PATIENT);
+  const add = (store: typeof shop) => store.transact([{ op: "add", key: "w/sum", delta: 1 }], GENEROUS);
   const added = await Promise.all(Array.from({ length: 12 }, (_, index) => add(index % 2 ? shop : other)));
   t.ok(added.every(({ outcome }) => outcome === "committed"));
   const all = Array.from({ length: 12 }, (_, index) => index + 1);

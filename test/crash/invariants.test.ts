@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import { open } from "../../runtime/client.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { violations } from "./invariants.js";

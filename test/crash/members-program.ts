@@ -1,6 +1,6 @@
 /** A program that changes the members of its cluster under load, and dies by SIGKILL before the n-th rename on its disk. */
 
-import { open } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { DiskSteps } from "./folders/disk-steps.js";
 import { report } from "./kill-loop.js";
 
@@ -9,7 +9,7 @@ if (data === "") process.exit(0); // Started by somebody who takes it for a test
 const CLIENTS = 4;
 
 const steps = new DiskSteps(data);
-const cluster = await open({ data, hosts: hosts === "threads" ? "threads" : "processes" });
+const cluster = await defaultDeadlines.open({ data, hosts: hosts === "threads" ? "threads" : "processes" });
 let stopped = false;
 
 async function client(name: number): Promise<void> {

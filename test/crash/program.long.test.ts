@@ -3,7 +3,7 @@
 import { strayProcesses } from "../../cli/prove/torture/audit.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
-import { open } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -22,7 +22,7 @@ for (const hosts of sample(["processes", "threads"] as const)) {
       const results = await killAfterCommits(COMMITS, [data, hosts, name], { TMPDIR: sockets });
       for (const [txn, result] of results) history.set(txn, result);
     }
-    const cluster = await open({ data, hosts, settings: { inquireAfterMs: 100, resendAfterMs: 100 } });
+    const cluster = await defaultDeadlines.open({ data, hosts, settings: { inquireAfterMs: 100, resendAfterMs: 100 } });
     t.teardown(() => cluster.close());
     t.same(await violations(cluster, history), [], "every invariant holds in the running cluster");
     await cluster.close();

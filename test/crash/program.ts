@@ -1,8 +1,8 @@
 /** A program that embeds a cluster and says on its standard output what it was told, until it is killed. */
 
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { open } from "../../runtime/client.js";
 import { newUnusedId } from "../../runtime/encoding/ids.js";
+import { defaultDeadlines } from "../fixture.js";
 import { report } from "./kill-loop.js";
 import { operationsOf } from "./load.js";
 
@@ -13,7 +13,7 @@ const CLIENTS = 16;
 const KEYS = 24;
 
 const named = how === "3pc" ? ({ protocol: how } as const) : {};
-const cluster = await open({ data, hosts: hosts === "threads" ? "threads" : "processes" });
+const cluster = await defaultDeadlines.open({ data, hosts: hosts === "threads" ? "threads" : "processes" });
 const random = randomFrom(name.length);
 let begun = 0;
 

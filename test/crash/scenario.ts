@@ -7,7 +7,7 @@ import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { open } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import type { Test } from "../tap.js";
 import { violations } from "./invariants.js";
@@ -39,7 +39,7 @@ const COMMITS = 20;
  */
 export async function survives(t: Test, { protocol = "2pc", ...options }: Ground, blows: readonly Blow[]) {
   const data = temporaryFolder(t);
-  const cluster = await open({ data, chaos: true, settings: QUICK, ...options });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK, ...options });
   t.teardown(() => cluster.close());
   const load = new Load(cluster, { seed: t.fullname.length, protocol });
   for (const blow of blows) await t.test(blow.name, (t) => outlives(t, cluster, load, blow));

@@ -7,7 +7,7 @@ import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { readStores, type StoreContents } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
+import { open } from "../fixture.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";

@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from "node:util";
 import { Random } from "../../cli/prove/simulation/random.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { connect, open } from "../../runtime/client.js";
-import { type Serving, serve } from "../../runtime/server/http/server.js";
+import type { Serving } from "../../runtime/server/http/server.js";
+import { connect, open, serve, settled } from "../fixture.js";
 import { DEEDS, SHARED, scan, sessions } from "./deeds.js";
 import { type Door, Person } from "./person.js";
 
@@ -19,7 +19,7 @@ export async function day(seed: number): Promise<string[]> {
   const random = new Random(seed, "day");
   const { late, ...options } = planOf(random);
   const cluster = await open({ temporary: true, chaos: true, ...options });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const links: Cluster[] = [];
   try {
     if (late) await cluster.delay(...late);
@@ -90,7 +90,7 @@ async function eveningOf(cluster: Cluster, people: readonly Person[]): Promise<s
   });
   const counted = people.reduce((sum, person) => sum + person.counted, 0);
   const shared = Number((await cluster.get(SHARED)).value ?? 0);
-  await until("nothing is undecided", async () => (await cluster.status()).inDoubt.length === 0);
+  await settled(cluster);
   const { nodes } = await cluster.status();
   const failed = nodes.filter(({ restarts, state }) => restarts > 0 || state !== "up").map(({ id }) => id);
   const { whole, differences } = await cluster.verify();

@@ -1,8 +1,5 @@
 /** Turns the end of a call into a word that a judge can compare. */
 
-/** No call of a program comes near this deadline, however busy the machine is. */
-export const PATIENT = { deadlineMs: 120_000 };
-
 /** Resolves with the string that the call has read, with the code of its error or abort, or with `ok`. */
 export async function answerOf(call: Promise<unknown>): Promise<string> {
   try {

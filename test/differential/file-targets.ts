@@ -10,7 +10,8 @@ import { Session } from "../../cli/statements/session.js";
 import { fileReader } from "../../cli/terminal/values.js";
 import { viewOf } from "../../cli/terminal/view.js";
 import type { Cluster, FileSource, Transaction, TransactionFiles, TransactionFolder } from "../../runtime/client.js";
-import { answerOf, PATIENT } from "./answers.js";
+import { GENEROUS } from "../fixture.js";
+import { answerOf } from "./answers.js";
 import { summary, type Tree, treeOf } from "./file-judge.js";
 import type { Call, SourcePlan, Step } from "./file-programs.js";
 import { contentOf, SOURCE_FAILED, Sources } from "./file-sources.js";
@@ -27,7 +28,7 @@ export function clusterFiles(cluster: Cluster, prefix: string): Target {
   const alone = (call: Call, sources: Sources): Promise<unknown> => {
     const stalled = new AbortController();
     const source = (plan: SourcePlan) => sources.make(plan, () => stalled.abort());
-    return filesCall(cluster.files, prefix, call, source, { ...PATIENT, signal: stalled.signal });
+    return filesCall(cluster.files, prefix, call, source, { signal: stalled.signal });
   };
   return {
     async run(step) {
@@ -117,10 +118,10 @@ async function transaction(cluster: Cluster, step: Step, callsOf: (t: Transactio
     answers = await makeCalls(step, sources, (call) => makeOne(make, call));
     if (step.transaction === "abort") t.abort("the program says so");
     if (step.transaction !== "retry") return;
-    if (attempts === 1) await cluster.put("rival", 1, PATIENT);
+    if (attempts === 1) await cluster.put("rival", 1);
     t.put("bystander", 1);
   };
-  const ending = await answerOf(cluster.transaction(work, { ...PATIENT, signal: stalled.signal }));
+  const ending = await answerOf(cluster.transaction(work, { signal: stalled.signal }));
   await sources.close();
   return { answers, ending: ending === "ok" ? "committed" : ending };
 }
@@ -153,7 +154,7 @@ export function prompt(cluster: Cluster, dir: string, prefix: string): Target {
   mkdirSync(dir, { recursive: true });
   return {
     async run({ calls, transaction }) {
-      if (transaction) await type(`begin --deadline ${PATIENT.deadlineMs}`);
+      if (transaction) await type(`begin --deadline ${GENEROUS.deadlineMs}`);
       const answers: string[] = [];
       for (const call of calls) {
         const printed = await type(statementOf(call, prefix, join(dir, "local"), transaction === undefined));

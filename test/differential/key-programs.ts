@@ -4,7 +4,6 @@ import { deepStrictEqual } from "node:assert";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import fc, { type Arbitrary } from "fast-check";
 import type { Result, Store } from "../../runtime/client.js";
-import { PATIENT } from "./answers.js";
 
 const KINDS = [
   "put",
@@ -54,7 +53,7 @@ function start(store: Store, name: string, { kind, key: id, haste }: KeyCall, va
   const key = `${name}/${id}`;
   const cancel = new AbortController();
   if (haste === "cancelled") void setImmediate().then(() => cancel.abort());
-  const options = haste === "hurried" ? { deadlineMs: 2 } : { ...PATIENT, signal: cancel.signal };
+  const options = haste === "hurried" ? { deadlineMs: 2 } : { signal: cancel.signal };
   switch (kind) {
     case "put":
       return store.put(key, value, options);
@@ -114,7 +113,7 @@ export async function runKeyProgram(store: Store, name: string, calls: readonly 
   }
   const results = await Promise.all(endings);
   const states = statesAfter(calls, results);
-  const stored = await store.read([`${name}/a`, `${name}/b`], PATIENT);
+  const stored = await store.read([`${name}/a`, `${name}/b`]);
   const found = JSON.stringify(stored.map(({ value }) => value));
   const possible = new Set(states.map((state) => JSON.stringify([state.get("a"), state.get("b")])));
   if (possible.has(found)) return;

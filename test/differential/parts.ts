@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Arbitrary } from "fast-check";
 import type { Pool } from "pg";
-import { type Cluster, connect, join as joinDatabases, open, postgres, type Store } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { type Cluster, postgres, type Store } from "../../runtime/client.js";
+import { connect, join as joinDatabases, open, serve } from "../fixture.js";
 import { FileJudge, type Place } from "./file-judge.js";
 import { EVERYTHING, filePrograms, type Step, simplerSteps } from "./file-programs.js";
 import { attachedFolder, clusterFiles, prompt, type Target } from "./file-targets.js";
@@ -35,7 +35,7 @@ export async function openParts(pool?: Pool): Promise<Parts> {
   // An early inquiry can abort a commit whose other replica has stalled. The judge expects only the retries that a program asks for.
   const opened = await open({ data: join(dir, "data"), replicas: 2, settings: { inquireAfterMs: 15_000 } });
   await opened.folders.attach("site", site);
-  const serving = await serve(opened, { port: 0, chaos: false });
+  const serving = await serve(opened);
   const connected: Cluster = await connect(serving.url);
   const joined = pool && (await joinDatabases({ db: postgres(pool) }));
   const files = (programs: Arbitrary<Step[]>, place: Place, target: (prefix: string, dir: string) => Target): Part =>

@@ -2,8 +2,8 @@
 
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
-import { open } from "../../runtime/client.js";
 import { freePorts } from "../contract/ports.js";
+import { defaultDeadlines } from "../fixture.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -63,10 +63,10 @@ t.test("the register", { skip: unless.skip ?? NO_ETCD }, async (t) => {
   const etcd = await EtcdServer.start(1);
   t.teardown(() => etcd.stop());
   const data = `${folder}/data`;
-  const first = await open({ data, register: etcd.url("lost") });
+  const first = await defaultDeadlines.open({ data, register: etcd.url("lost") });
   await first.put("order", "tea");
   await first.close();
-  const later = await open({ data, register: etcd.url("shop") });
+  const later = await defaultDeadlines.open({ data, register: etcd.url("shop") });
   // All votes must arrive within the deadline, or the transaction aborts.
   t.match(
     await later.put("order", "milk", { deadlineMs: 10_000 }),
@@ -79,7 +79,7 @@ t.test("the register", { skip: unless.skip ?? NO_ETCD }, async (t) => {
   });
   t.ok(typed.length > 0);
   compare(t, typed, typeAll(folder, typed));
-  const moved = await open({ data: `${folder}/moved` });
+  const moved = await defaultDeadlines.open({ data: `${folder}/moved` });
   t.teardown(() => moved.close());
   t.match(await moved.get("order"), { value: "milk" });
   t.match(await moved.put("order", "coffee"), { outcome: "committed" });

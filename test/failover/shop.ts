@@ -1,7 +1,8 @@
 /** An application over two databases. Each attempt of an order writes its name to a row in both databases, to a key and to a job. */
 
 import { poll } from "../../cli/terminal/polling.js";
-import { type Group, join, open, type Participant } from "../../runtime/client.js";
+import type { Group, Participant } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import type { Client, Database } from "./replicated.js";
 
 /** `failing` is the database with the standby. With `open`, the cluster holds the keys. */
@@ -36,14 +37,17 @@ export class Shop {
     for (const name of NAMES) await databases[name].query("create table sold (attempt varchar(100))");
     if (keys !== "cluster") {
       // The keys stay in the database that has their tables.
-      await using alone = await join({ [keys]: databases[keys].store("decides") });
+      await using alone = await defaultDeadlines.join({ [keys]: databases[keys].store("decides") });
       await alone.put("opened", true);
     }
     const storeOf = (name: keyof Databases) => databases[name].store(name === decides ? "decides" : "prepares");
     const stores = { failing: storeOf("failing"), other: storeOf("other") };
     // The servers do not flush, and Ayes warns of that and of every lost connection.
     const log = () => undefined;
-    const ayes = entry === "join" ? await join(stores, { log }) : await open({ temporary: true, stores, log });
+    const ayes =
+      entry === "join"
+        ? await defaultDeadlines.join(stores, { log })
+        : await defaultDeadlines.open({ temporary: true, stores, log });
     const shop = new Shop(ayes as Ayes, databases);
     await shop.#watch.started;
     void shop.#follow();

@@ -4,8 +4,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import Database from "libsql";
-import { join, sqlite } from "../../runtime/client.js";
+import { sqlite } from "../../runtime/client.js";
 import { ROOT } from "../documents/pages.js";
+import { defaultDeadlines } from "../fixture.js";
 
 /** Most of these constants are private, so they are read from the source. The first group of each match counts. */
 const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]>> = {
@@ -53,7 +54,7 @@ function matchesIn(path: string, pattern: RegExp): string {
 async function tables(): Promise<string[][]> {
   const folder = mkdtempSync(joinPath(tmpdir(), "ayes-format-"));
   const connect = (): Database.Database => new Database(joinPath(folder, "app.db"));
-  const app = await join({ db: sqlite(connect) }, { aborts: "throw" });
+  const app = await defaultDeadlines.join({ db: sqlite(connect) }, { aborts: "throw" });
   await app.put("key", 1);
   await app.send("mails", 1);
   await app.close();

@@ -3,7 +3,7 @@
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expiryIn, isExpiry } from "../../actors/data/expiry.js";
-import { type Cluster, open } from "../../runtime/client.js";
+import type { Cluster } from "../../runtime/client.js";
 import { readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { verifyFolder } from "../../runtime/engines/cluster/maintenance/verify.js";
@@ -11,6 +11,7 @@ import { startParticipant } from "../../runtime/server/replica-server.js";
 import type { Progress } from "../../storage/guard.js";
 import { openEnvironment, transact } from "../../storage/lmdb/environment.js";
 import { ExpiryMigration } from "../../storage/lmdb/expiry-migration.js";
+import { open } from "../fixture.js";
 import { exportOf, setDate } from "../runtime/engines/cluster/expiry/dates.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";

@@ -3,9 +3,9 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { open } from "../../runtime/client.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
+import { open } from "../fixture.js";
 import { rerun } from "../runtime/engines/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";

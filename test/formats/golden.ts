@@ -7,9 +7,9 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
 import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
 import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
+import { defaultDeadlines } from "../fixture.js";
 import type { Test } from "../tap.js";
 
 /** A folder for each version. They are data, so they are where the sources are. */
@@ -22,7 +22,7 @@ const FAR_MS = 5 * 365 * 24 * 3_600_000;
 
 /** Leaves something of every kind in it, one transaction undecided. Never changed: another version gets a folder of its own. */
 export async function fill(data: string, backup: string): Promise<void> {
-  const cluster = await open({ data, replicas: 1, chaos: true });
+  const cluster = await defaultDeadlines.open({ data, replicas: 1, chaos: true });
   await cluster.transact([{ op: "put", key: "plain", value: { text: "ä", list: [1, null, true] } }], { id: "mine" });
   await cluster.transact([
     { op: "put", key: ["parts", -1.5, "b"], value: Buffer.from("bytes") },
@@ -81,7 +81,7 @@ export async function expectFolder(t: Test, home: string): Promise<void> {
     data,
     readFolders(data).map((folder) => ({ ...folder, dir: site })),
   );
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   t.match(await cluster.folders.list(), [{ name: "site", state: "ready", undo: { files: 5 }, conflicts: undefined }]);
   t.equal((await cluster.get("deployed")).value, true);
   t.same(texts(), { a: "new", b: "new", c: "new" });

@@ -2,15 +2,15 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { open } from "../../runtime/client.js";
 import { DiskSteps } from "../crash/folders/disk-steps.js";
+import { defaultDeadlines } from "../fixture.js";
 
 const [data = "", dir = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.
 
 for (const name of ["a", "b", "c", "gone"]) writeFileSync(join(dir, name), "old");
 const steps = new DiskSteps(dir);
-const cluster = await open({ data, replicas: 1 });
+const cluster = await defaultDeadlines.open({ data, replicas: 1 });
 await cluster.folders.attach("site", dir);
 let renames = 0;
 steps.arm((_step, name) => {

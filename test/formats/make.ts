@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { open } from "../../runtime/client.js";
 import { VERSION } from "../../runtime/support/version.js";
+import { defaultDeadlines } from "../fixture.js";
 import { describeFormats } from "./description.js";
 import { FORMATS, fill, leaveFolder, pack } from "./golden.js";
 import { leaveRecording } from "./recording.js";
@@ -20,6 +20,6 @@ await fill(data, join(target, "backup.ayes"));
 pack(data, join(target, "data.json.gz"));
 rmSync(data, { recursive: true });
 leaveFolder(join(target, "folder.json.gz"));
-await leaveRecording(open, join(target, "recording.gz"));
+await leaveRecording(defaultDeadlines.open, join(target, "recording.gz"));
 writeFileSync(join(target, "formats.txt"), await describeFormats());
 console.log(target);

@@ -2,7 +2,8 @@
 
 import { join as joinPath } from "node:path";
 import Database from "libsql";
-import { join, open, type Store, sqlite } from "../../runtime/client.js";
+import { type Store, sqlite } from "../../runtime/client.js";
+import { join, open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { FORMATS, unpack } from "./golden.js";

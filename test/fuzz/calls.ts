@@ -1,13 +1,14 @@
 /** Hostile calls over the link of a client: each is answered, with a result or with what was wrong. */
 
 import fc, { type Arbitrary } from "fast-check";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
 import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
 import { dial } from "../../runtime/engines/remote/dial.js";
 import { isReply } from "../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../runtime/network/frames.js";
-import { type Serving, serve } from "../../runtime/server/http/server.js";
+import type { Serving } from "../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../fixture.js";
 import { type Campaign, demand, type Finding } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
 import { anyJson, KEYS } from "./hostile.js";
@@ -18,8 +19,6 @@ export type Batch = { kind: "calls"; calls: Call[]; around: unknown };
 
 /** What takes long, waits, touches this computer's folders, or rules how all others end. */
 const LEFT_OUT: ReadonlySet<Method> = new Set(["changes", "repair", "verify", "attachFolder", "validate"]);
-/** A call without an answer by then never gets one. */
-const PATIENCE_MS = 60_000;
 const TIDY_EVERY = 500;
 const OURS = /^(assertion|corrupt-|damaged-|storage-failed)/;
 
@@ -63,8 +62,8 @@ export class CallDesk {
   }
 
   static async open(): Promise<CallDesk> {
-    const cluster = await open({ temporary: true, replicas: 2 });
-    return new CallDesk(cluster, await serve(cluster, { port: 0, chaos: false }));
+    const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2 });
+    return new CallDesk(cluster, await serve(cluster));
   }
 
   async judge({ calls, around }: Batch): Promise<void> {

@@ -3,9 +3,9 @@
 import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import fc, { type Arbitrary } from "fast-check";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../fixture.js";
 import { type Campaign, type Finding, search } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
 import { anyText } from "./hostile.js";
@@ -15,8 +15,6 @@ import { type Document, type Request, requestsOf } from "./http-requests.js";
 const AT_ONCE = 10;
 /** Of a stream that does not end by itself so much is read. */
 const STREAM_MS = 30;
-/** Whoever is not answered by now never will be. */
-const PATIENCE_MS = 60_000;
 /** What others have set and kept goes after so many batches. */
 const TIDY_EVERY = 50;
 
@@ -24,7 +22,7 @@ const TIDY_EVERY = 50;
 type Head = { head: string };
 
 export async function fuzzHttp(campaign: Campaign): Promise<Finding | undefined> {
-  const cluster = await open({ temporary: true, replicas: 2, chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, chaos: true });
   const serving = await serve(cluster, { port: 0, chaos: true });
   const agent = new Agent({ keepAlive: true, maxSockets: AT_ONCE });
   try {

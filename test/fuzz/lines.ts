@@ -11,7 +11,7 @@ import { Session } from "../../cli/statements/session.js";
 import { COMMANDS, type Statement } from "../../cli/statements/statement.js";
 import { Problem } from "../../cli/terminal/problem.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { type Campaign, demand, type Finding, search } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
 import { anyJsonText, anyText, KEYS } from "./hostile.js";
@@ -62,7 +62,7 @@ const anyLine: Arbitrary<string> = fc.oneof(
 );
 
 export async function fuzzLines(campaign: Campaign): Promise<Finding | undefined> {
-  const cluster = await open({ temporary: true, replicas: 2 });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2 });
   try {
     let lines = 0;
     const check = async (line: string) => {

@@ -2,8 +2,8 @@
 
 import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
-import { open } from "../../runtime/client.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
+import { defaultDeadlines } from "../fixture.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -14,7 +14,11 @@ t.test("it is cut off, and runs on", async (t) => {
   const proxy = await FaultProxy.to(Number(new URL(participant.url).port));
   const told: LogEntry[] = [];
   const place = `127.0.0.1:${proxy.options.port}`;
-  const cluster = await open({ data: `${folder}/a`, participants: { B: place }, log: (entry) => told.push(entry) });
+  const cluster = await defaultDeadlines.open({
+    data: `${folder}/a`,
+    participants: { B: place },
+    log: (entry) => told.push(entry),
+  });
   t.teardown(async () => {
     await cluster.close();
     await participant.close();

@@ -3,10 +3,10 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
-import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { dialPatiently } from "../../runtime/network/connection.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
+import { open } from "../fixture.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { connect } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
+import { defaultDeadlines } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { credentialsIn } from "./service.js";
@@ -45,7 +45,7 @@ async function* slowly(pieces: number): AsyncGenerator<Uint8Array> {
 }
 
 async function connected(t: { teardown(end: () => unknown): void }): Promise<Cluster> {
-  const cluster = await connect(`http://127.0.0.1:${port}`);
+  const cluster = await defaultDeadlines.connect(`http://127.0.0.1:${port}`);
   t.teardown(() => cluster.close());
   return cluster;
 }
@@ -71,7 +71,7 @@ t.test("a content that one has damaged is read from the other, and mended", asyn
   const cluster = await connected(t);
   truncateSync(join(folder, "B/nodes/B/contents", DIGEST), MIB);
   t.ok(BYTES.equals(await (await cluster.files.read("a.bin", { replica: "B" })).bytes()));
-  const link = await connect(`https://${places.B}`, credentialsIn(join(folder, "certs/A")));
+  const link = await defaultDeadlines.connect(`https://${places.B}`, credentialsIn(join(folder, "certs/A")));
   t.teardown(() => link.close());
   await until("B is whole again", async () => (await link.verify()).whole);
   t.ok(BYTES.equals(await (await link.files.read("a.bin")).bytes()), "B reads it by itself");

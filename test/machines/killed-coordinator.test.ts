@@ -2,10 +2,10 @@
 
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
-import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
+import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { startsWith, t } from "../tap.js";
 

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { connect } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
+import { defaultDeadlines } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { credentialsIn } from "./service.js";
@@ -46,7 +46,7 @@ async function kill(id: string): Promise<void> {
 }
 
 async function ask<Answer>(url: string, question: (cluster: Cluster) => Promise<Answer>): Promise<Answer> {
-  const cluster = await connect(url, credentialsIn(join(folder, "certs/A")));
+  const cluster = await defaultDeadlines.connect(url, credentialsIn(join(folder, "certs/A")));
   return question(cluster).finally(() => cluster.close());
 }
 
@@ -58,7 +58,7 @@ const phaseAt = async (id: "B" | "C", txn: string) =>
 /** Begins a transaction, and waits until both participants have come to this phase of it. */
 async function begin(txn: string, value: number, how: { protocol?: "3pc"; phase?: string } = {}) {
   const { protocol = "2pc", phase = "prepared" } = how;
-  const cluster = await connect(COORDINATOR);
+  const cluster = await defaultDeadlines.connect(COORDINATOR);
   const asked = cluster.put("balance", value, { id: txn, protocol, retry: false });
   const done = asked.then(({ outcome }) => outcome).finally(() => cluster.close());
   for (const id of IDS) await until(`${id} has ${phase}`, async () => (await phaseAt(id, txn)) === phase);
@@ -114,7 +114,7 @@ t.test(
 
 t.test("a participant that dies before its vote aborts the transaction", async (t) => {
   process.kill(running.get("C")?.pid ?? 0, "SIGSTOP");
-  const cluster = await connect(COORDINATOR);
+  const cluster = await defaultDeadlines.connect(COORDINATOR);
   t.teardown(() => cluster.close());
   const asked = cluster.put("balance", 3, { id: "TX3", retry: false, deadlineMs: 60_000 });
   await until("B has voted", async () => (await phaseAt("B", "TX3")) === "prepared");

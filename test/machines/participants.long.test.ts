@@ -5,12 +5,12 @@ import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../runtime/api/log.js";
-import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { checkParticipants } from "../../runtime/engines/cluster/machines/options.js";
 import { type BackupEntry, readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { requireProof } from "../../runtime/validation/machine-addresses.js";
+import { defaultDeadlines } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 
@@ -48,7 +48,7 @@ await Promise.all([start("B"), start("C")]);
 
 t.test("they commit, and each tells what it knows", async (t) => {
   await t.rejects(knownTo("B"), /is waiting for its coordinator to connect/);
-  const cluster = await open({ data, participants: places });
+  const cluster = await defaultDeadlines.open({ data, participants: places });
   t.match(await cluster.transact([{ op: "put", key: "balance", value: 1000 }], { id: "TX1" }), {
     outcome: "committed",
   });
@@ -84,7 +84,7 @@ t.test("they commit, and each tells what it knows", async (t) => {
 });
 
 t.test("what needs all replicas on one machine is refused in words", async (t) => {
-  const cluster = await open({ data, participants: places });
+  const cluster = await defaultDeadlines.open({ data, participants: places });
   t.teardown(() => cluster.close());
   t.match(await cluster.files.write("a.txt", "small"), { outcome: "committed" });
   t.equal(await (await cluster.files.read("a.txt")).text(), "small");
@@ -102,14 +102,14 @@ t.test("what needs all replicas on one machine is refused in words", async (t) =
 });
 
 t.test("a pause between the phases is added to every deadline", async (t) => {
-  const cluster = await open({ data, participants: places, delayMs: 2000 });
+  const cluster = await defaultDeadlines.open({ data, participants: places, delayMs: 2000 });
   t.teardown(() => cluster.close());
   const add = (value = 0) => Number(value) + 1;
   t.match(await cluster.update("paused", add, { deadlineMs: 1900 }), { outcome: "committed", value: 1 });
 });
 
 t.test("a participant that is away stops writes, and is found again", async (t) => {
-  const cluster = await open({ data, participants: places });
+  const cluster = await defaultDeadlines.open({ data, participants: places });
   t.teardown(() => cluster.close());
   await stop("B");
   await until("it is missed", async () => (await stateOf(cluster, "B")) === "down");
@@ -126,7 +126,7 @@ t.test("a participant that is away stops writes, and is found again", async (t) 
 
 t.test("a coordinator opens while a participant is away, and while both are", async (t) => {
   await Promise.all([stop("B"), stop("C")]);
-  const cluster = await open({ data, participants: places });
+  const cluster = await defaultDeadlines.open({ data, participants: places });
   t.teardown(() => cluster.close());
   t.equal(await stateOf(cluster, "B"), "down");
   await Promise.all([start("B"), start("C")]);
@@ -138,15 +138,20 @@ t.test("a coordinator opens while a participant is away, and while both are", as
 });
 
 t.test("a participant serves only its own cluster, with its own name and data", async (t) => {
-  const another = open({ data: `${folder}/another`, participants: places });
+  const another = defaultDeadlines.open({ data: `${folder}/another`, participants: places });
   await t.rejects(another, { code: "foreign-store", message: /belongs to another cluster/ });
   const misnamed = { B: places.C ?? "", C: places.B ?? "" };
-  await t.rejects(open({ data: `${folder}/misnamed`, participants: misnamed }), {
+  await t.rejects(defaultDeadlines.open({ data: `${folder}/misnamed`, participants: misnamed }), {
     message: /the participant at this address is ., not/,
   });
-  await t.rejects(open({ data, participants: { ...places, D: places.C ?? "" } }), { code: "wrong-cluster" });
+  await t.rejects(defaultDeadlines.open({ data, participants: { ...places, D: places.C ?? "" } }), {
+    code: "wrong-cluster",
+  });
   await stop("B");
-  await t.rejects(open({ data: `${folder}/B` }), { code: "wrong-cluster", message: /ayes participant/ });
+  await t.rejects(defaultDeadlines.open({ data: `${folder}/B` }), {
+    code: "wrong-cluster",
+    message: /ayes participant/,
+  });
   await t.rejects(startParticipant({ id: "C", listen: "127.0.0.1:0", data: `${folder}/B` }), { code: "wrong-cluster" });
   await t.rejects(startParticipant({ id: "B", listen: "127.0.0.1:0", data }), { code: "wrong-cluster" });
   await start("B");
@@ -154,10 +159,10 @@ t.test("a participant serves only its own cluster, with its own name and data", 
 
 t.test("a coordinator that comes back with an older log is refused", async (t) => {
   cpSync(data, `${folder}/copy`, { recursive: true });
-  const newer = await open({ data, participants: places });
+  const newer = await defaultDeadlines.open({ data, participants: places });
   t.match(await newer.put("balance", 2), { outcome: "committed" });
   await newer.close();
-  const older = open({ data: `${folder}/copy`, participants: places });
+  const older = defaultDeadlines.open({ data: `${folder}/copy`, participants: places });
   await t.rejects(older, { code: "stale-store", message: /the data folder of coordinator c1 is an outdated copy/ });
 });
 
@@ -166,7 +171,7 @@ t.test("a participant that has lost its folder gets a copy of another one", asyn
   await start("B", "emptied");
   const damages: string[] = [];
   const log = ({ event, says }: LogEntry) => event === "node-damaged" && damages.push(says);
-  const cluster = await open({ data, participants: places, log });
+  const cluster = await defaultDeadlines.open({ data, participants: places, log });
   t.teardown(() => cluster.close());
   const [, lost] = (await cluster.status()).nodes;
   t.match(lost, { id: "B", state: "gave-up", reason: /participant B has lost its data/, next: /ayes repair B/ });
@@ -182,7 +187,7 @@ t.test("a participant that has lost its folder gets a copy of another one", asyn
 });
 
 t.test("another machine takes the place of one that is lost, and the lost one is not heard again", async (t) => {
-  const cluster = await open({ data, participants: places });
+  const cluster = await defaultDeadlines.open({ data, participants: places });
   const before = { ...places };
   const replace = (at?: string) => cluster.nodes.replace("B", { at });
   await t.rejects(replace("127.0.0.1:1"), {
@@ -204,7 +209,7 @@ t.test("another machine takes the place of one that is lost, and the lost one is
   const old = await startParticipant({ id: "B", listen: before.B ?? "", data: `${folder}/emptied`, log });
   t.teardown(() => old.close());
   await until("C refuses it", () => said.some((line) => /^neighbour-refuses .*C expects B at/.test(line)));
-  const again = await open({ data, participants: before, log });
+  const again = await defaultDeadlines.open({ data, participants: before, log });
   t.ok(said.some((line) => line.startsWith("participant-moved B was replaced and is now at")));
   t.teardown(() => again.close());
   t.match(await again.get("balance", { replica: "B" }), { value: 4 }, "an address that was given up is not used again");

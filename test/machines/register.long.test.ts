@@ -2,10 +2,10 @@
 
 import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { connect } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
+import { defaultDeadlines } from "../fixture.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -25,7 +25,7 @@ t.test("its participants agree with it in the end", { skip: NO_ETCD }, async (t)
   async function coordinated(...words: string[]) {
     const about = ["--participants", places, "--data", "a", "--port", "0", "--chaos", ...words];
     const server = await startAyes(folder, ["coordinator", "--register", etcd.url("lab"), ...about]);
-    const cluster = await connect(server.ready.trim().slice("ready ".length));
+    const cluster = await defaultDeadlines.connect(server.ready.trim().slice("ready ".length));
     const kill = async () => {
       await server.kill();
       await cluster.close();

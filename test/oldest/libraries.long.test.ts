@@ -1,8 +1,9 @@
 /** The oldest version of each library that `peerDependencies` allows commits, rolls back, and survives a lost connection. */
 
 import { readFileSync } from "node:fs";
-import { poll } from "../../cli/terminal/polling.js";
-import { join, type Queue } from "../../runtime/client.js";
+import { PATIENCE_MS, poll } from "../../cli/terminal/polling.js";
+import type { Queue } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { skipUnlessChosen } from "../requirements.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -11,7 +12,6 @@ import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE,
 
 /** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
 const SUBSTITUTES: Record<string, string> = { "@prisma/client 5.0.0": "5.11.0" };
-const PATIENCE_MS = 60_000;
 const NEVER = new Promise(() => undefined);
 const DECLINED = new Error("the card was declined");
 
@@ -60,7 +60,7 @@ function startWorker(
 async function check(t: Test, library: Library, query: Query, disconnect?: () => Promise<unknown>): Promise<void> {
   t.teardown(() => library.close());
   await library.transaction(async (tx) => library.run(tx, "create table orders (id varchar(40))"));
-  await using app = await join({ db: library.adapter }, { aborts: "throw", log: () => undefined });
+  await using app = await defaultDeadlines.join({ db: library.adapter }, { aborts: "throw", log: () => undefined });
   const mails = app.queue<string>("mails");
   const insert = (tx: unknown, id: string): unknown => library.run(tx, `insert into orders values ('${id}')`);
   const inAyes = (id: string, last?: () => unknown): Promise<unknown> =>

@@ -8,10 +8,9 @@ import { fileURLToPath } from "node:url";
 import { validate } from "dockerfile-utils";
 import { parse } from "yaml";
 import { createProgram } from "../../cli/program.js";
-import { open } from "../../runtime/client.js";
 import { addToken } from "../../runtime/server/access/token-desk.js";
-import { serve } from "../../runtime/server/http/server.js";
 import { newAuthority, serverCertificate } from "../contract/certificates.js";
+import { open, serve } from "../fixture.js";
 import { t } from "../tap.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -65,7 +64,7 @@ t.test(
     t.equal(await health({ AYES_PORT: port }), 1, "it serves TLS only");
     await serving.close();
     t.equal(await health(environment), 1);
-    const plain = await serve(cluster, { port: 0, chaos: false });
+    const plain = await serve(cluster);
     t.teardown(() => plain.close());
     t.equal(await health({ AYES_PORT: String(plain.port) }), 0);
   },

@@ -47,7 +47,7 @@ for (const [name, ending] of Object.entries(ENDINGS)) {
     t.not(files.length, 0, "the running server has dynamic shared memory");
 
     child.stdin.end();
-    await t.resolves(until("the segment is removed", () => segmentsOf(pid).length === 0, 30_000));
-    await t.resolves(until("the files are removed", () => !files.some(existsSync), 30_000));
+    await t.resolves(until("the segment is removed", () => segmentsOf(pid).length === 0));
+    await t.resolves(until("the files are removed", () => !files.some(existsSync)));
   });
 }

@@ -3,12 +3,12 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { open } from "../../runtime/client.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { dropReserve } from "../../storage/lmdb/space.js";
 import type { Storage } from "../../storage/storage.js";
+import { open } from "../fixture.js";
 import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 

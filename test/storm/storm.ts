@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { open } from "../../runtime/client.js";
+import { defaultDeadlines } from "../fixture.js";
 import { type Holdings, holdings } from "./holdings.js";
 
 export type StormOptions = {
@@ -26,7 +26,7 @@ const WARM_SHARE = 0.2;
 
 export async function storm({ hosts, restarts, folder, progress }: StormOptions): Promise<Storm> {
   const data = join(folder, "data");
-  const reopen = () => open({ data, hosts, replicas: 2, chaos: true });
+  const reopen = () => defaultDeadlines.open({ data, hosts, replicas: 2, chaos: true });
   const load = new Load(await reopen());
   let early: Holdings | undefined;
   let done = 0;

@@ -7,16 +7,15 @@ import { fileURLToPath } from "node:url";
 import { deal } from "../../../cli/statements/client.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import type { Summary } from "../../../cli/statements/tally.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 const STREAMS = fileURLToPath(new URL("../../../../test/cli/streams/", import.meta.url));
 const folder = temporaryFolder(t);
-const cluster = await open({ temporary: true });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const cluster = await defaultDeadlines.open({ temporary: true });
+const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();
   await cluster.close();
@@ -156,7 +155,7 @@ t.test("a mistake in any file: all are named, and nothing runs", async (t) => {
   t.match(await ayesRun(["--clients", "2", good, "nowhere"]), { code: 2, err: /nowhere.*no such file/ });
   t.match(await ayesRun(["--summary", good]), { code: 2, err: /requires --clients/ });
   t.match(await ayesRun(["--clients", "0", good]), { code: 2, err: /1 to 1000/ });
-  const gone = await serve(cluster, { port: 0, chaos: false });
+  const gone = await serve(cluster);
   await gone.close();
   t.match(await ayesRun(["--clients", "2", good], { url: gone.url }), { code: 3, out: "" });
 });

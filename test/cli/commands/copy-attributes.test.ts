@@ -19,8 +19,7 @@ import { Landing } from "../../../cli/statements/families/files/landing.js";
 import { Outbox } from "../../../cli/statements/families/files/outbox.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
@@ -28,7 +27,7 @@ import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);
 const cluster = await open({ temporary: true, replicas: 1 });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();
   await cluster.close();

@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
-import { type Cluster, connect } from "../../../runtime/client.js";
+import type { Cluster } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { type Contents, contentsIn, contentsOf, make } from "../folders.js";
@@ -15,7 +16,7 @@ import { Shell } from "../shell.js";
 
 const folder = temporaryFolder(t);
 const shell = new Shell(t, folder);
-const cluster = await connect(await shell.up());
+const cluster = await defaultDeadlines.connect(await shell.up());
 t.teardown(() => cluster.close());
 
 /** All files of it say which one it is, and no two have the same files. */

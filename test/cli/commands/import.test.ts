@@ -5,8 +5,7 @@ import { Importer } from "../../../cli/commands/import/importer.js";
 import { type FoundObject, objectsIn } from "../../../cli/commands/import/objects.js";
 import { jsonLine } from "../../../cli/statements/json.js";
 import { jsonLines } from "../../../cli/statements/reply.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
@@ -125,7 +124,7 @@ t.test("of an endless array one object is read after the other", async (t) => {
 
 t.test("an empty file and a final row with a sum are imported with a warning", async (t) => {
   const folder = temporaryFolder(t);
-  const server = await serve(cluster, { port: 0, chaos: false });
+  const server = await serve(cluster);
   t.teardown(() => server.close());
   const run = (text: string, ...flags: string[]) => {
     writeFileSync(`${folder}/input`, text);

@@ -7,7 +7,8 @@ import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
-import { join, type Store, sqlite } from "../../../runtime/client.js";
+import { type Store, sqlite } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
@@ -125,7 +126,7 @@ t.test("in etcd", { skip: NO_ETCD }, async (t) => everySubcommand(t, await place
 t.test("in SQLite", { skip: NO_SQLITE }, (t) =>
   everySubcommand(t, {
     url: "sqlite://shop.db",
-    open: () => join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
+    open: () => defaultDeadlines.join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
   }),
 );
 
@@ -148,7 +149,7 @@ for (const kind of ["PostgreSQL", "MySQL"] as const) {
     const tables = await query("select table_name from information_schema.tables where table_name like 'ayes%'");
     t.same(tables, [], "neither a read nor a mistake creates tables");
     const readOnlyUrl = () => query(GRANTS[kind]).then(() => url.replace(/\/\/\w+@/, "//reader@"));
-    await everySubcommand(t, { url, open: () => join({ db: store() }), readOnlyUrl });
+    await everySubcommand(t, { url, open: () => defaultDeadlines.join({ db: store() }), readOnlyUrl });
     await query(WITHOUT_JOBS[kind]);
     const partial = await runAyes(folder, ["jobs", "--url", url.replace(/\/\/\w+@/, "//reader@")]);
     t.match(partial, { code: 0, err: /may not read the table ayes_jobs/ });

@@ -3,7 +3,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join, type Stores, sqlite } from "../../../runtime/client.js";
+import { type Stores, sqlite } from "../../../runtime/client.js";
+import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { firstJob } from "../../runtime/participants/postgres/layout/databases.js";
 import { KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../servers/sql-servers.js";

@@ -3,7 +3,8 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
-import { join, postgres } from "../../../runtime/client.js";
+import { postgres } from "../../../runtime/client.js";
+import { join } from "../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { temporaryFolder } from "../../storage/folder.js";

@@ -5,9 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { topHeader, topLine, topText } from "../../../cli/commands/top.js";
 import { between, type Sample } from "../../../cli/statements/rates.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
 import { silentUrl } from "../../contract/ports.js";
+import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
@@ -48,7 +47,7 @@ t.test("rates, latencies, aborts by reason, costs and who is in doubt, from two 
 t.test("as a program: lines, JSON, and nobody there", async (t) => {
   const shell = new Shell(t, folder);
   const cluster = await open({ temporary: true });
-  const served = await serve(cluster, { port: 0, chaos: false });
+  const served = await serve(cluster);
   t.teardown(async () => {
     await served.close();
     await cluster.close();

@@ -11,13 +11,12 @@ import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Session } from "../../../cli/statements/session.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
 t.test("on a cluster", async (t) => {
   const cluster = await open({ temporary: true, trace: true });
-  const served = await serve(cluster, { port: 0, chaos: false });
+  const served = await serve(cluster);
   t.teardown(async () => {
     await served.close();
     await cluster.close();
@@ -77,7 +76,7 @@ t.test("on a cluster", async (t) => {
   t.match(await run(txn, { limit: 3 }), { code: 2, err: /Remove the filter or the transaction id/ });
   t.match(await run(undefined, { svg: file }), { code: 2, err: /--svg requires a transaction id/ });
   t.match(await run(txn, { svg: "/no/such/folder/x.svg" }), { code: 2, err: /cannot write/ });
-  const gone = await serve(cluster, { port: 0, chaos: false });
+  const gone = await serve(cluster);
   await gone.close();
   t.match(await run(txn, { url: gone.url }), { code: 3 });
   const session = new Session(embedded(cluster), fileReader(undefined));

@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { until } from "../../../cli/terminal/polling.js";
-import { type Cluster, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import type { Cluster } from "../../../runtime/client.js";
+import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
@@ -16,7 +16,7 @@ async function opened(): Promise<Cluster> {
 
 t.test("it says that it waits, goes on, and ends when it would wait for ever", async (t) => {
   const [own, other] = [await opened(), await opened()];
-  const first = await serve(own, { port: 0, chaos: false });
+  const first = await serve(own);
   const { port, url } = first;
   const shell = spawn(process.execPath, [MAIN, "watch", "--json", "--url", url, "--since", "begin"]);
   t.teardown(() => shell.kill());

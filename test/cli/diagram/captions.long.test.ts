@@ -9,7 +9,7 @@ import { sceneAt } from "../../../cli/diagram/scene.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 import { errorsIn } from "./frames.js";
 
@@ -117,7 +117,7 @@ async function crashes(t: Test, cluster: Cluster, at: CrashPoint): Promise<void>
 
 for (const protocol of ["2pc", "3pc"] satisfies ProtocolName[]) {
   t.test(protocol, async (t) => {
-    const cluster = await open({
+    const cluster = await defaultDeadlines.open({
       temporary: true,
       chaos: true,
       trace: true,

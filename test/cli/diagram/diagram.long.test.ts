@@ -5,7 +5,8 @@ import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
-import { type Cluster, open } from "../../../runtime/client.js";
+import type { Cluster } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const;
@@ -17,7 +18,12 @@ async function diagram(cluster: Cluster, txn: string): Promise<Diagram> {
 for (const protocol of PROTOCOLS) {
   t.test(`${protocol}: exactly the messages and forced writes of the journal, element by element`, async (t) => {
     const lines: JournalLine[] = [];
-    const cluster = await open({ temporary: true, protocol, trace: true, journal: (line) => lines.push(line) });
+    const cluster = await defaultDeadlines.open({
+      temporary: true,
+      protocol,
+      trace: true,
+      journal: (line) => lines.push(line),
+    });
     t.teardown(() => cluster.close());
     await cluster.put("other", 1);
     const { txn } = await cluster.transact([
@@ -70,7 +76,7 @@ function sorted(items: readonly object[]): string[] {
 }
 
 t.test("why it was aborted, and who won", async (t) => {
-  const cluster = await open({ temporary: true, trace: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, trace: true });
   t.teardown(() => cluster.close());
   await cluster.validate("n2", { rule: "no-next" });
   const { txn, outcome } = await cluster.put("a", 1);
@@ -97,7 +103,7 @@ t.test("why it was aborted, and who won", async (t) => {
 });
 
 t.test("a coordinator that dies with its decision blocks the others, which is told; and how it ends", async (t) => {
-  const cluster = await open({ temporary: true, trace: true, chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, trace: true, chaos: true });
   t.teardown(() => cluster.close());
   await cluster.crash("c1", { at: "after-decision", restart: false });
   const put = cluster.put("a", 1, { id: "stuck", deadlineMs: 120_000 });
@@ -135,7 +141,7 @@ t.test("a coordinator that dies with its decision blocks the others, which is to
 });
 
 t.test("what nobody looked on at is told by the logs", async (t) => {
-  const cluster = await open({ temporary: true });
+  const cluster = await defaultDeadlines.open({ temporary: true });
   t.teardown(() => cluster.close());
   const { txn } = await cluster.put("a", 1);
   const trace = await cluster.tracing.trace(txn);

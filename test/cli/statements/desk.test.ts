@@ -3,8 +3,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { statementDesk } from "../../../cli/statements/desk.js";
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });

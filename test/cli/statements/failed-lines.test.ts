@@ -8,7 +8,7 @@ import { runLines } from "../../../cli/statements/script.js";
 import { Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
-import { open } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });

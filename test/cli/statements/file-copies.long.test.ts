@@ -8,17 +8,16 @@ import { copyWithin } from "../../../cli/statements/families/files/copy.js";
 import { downloadFile, downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFile, uploadFolder } from "../../../cli/statements/families/files/upload.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);
 const data = join(folder, "data");
-const cluster = await open({ data, replicas: 2 });
-const serving = await serve(cluster, { port: 0, chaos: false });
-const other = await connect(serving.url);
+const cluster = await defaultDeadlines.open({ data, replicas: 2 });
+const serving = await serve(cluster);
+const other = await defaultDeadlines.connect(serving.url);
 t.teardown(async () => {
   await other.close();
   await serving.close();

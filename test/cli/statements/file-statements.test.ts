@@ -11,14 +11,13 @@ import { Runner } from "../../../cli/statements/runner.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { Bodies } from "../../../cli/statements/steps.js";
 import { fileReader } from "../../../cli/terminal/values.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
 const folder = temporaryFolder(t);
 const cluster = await open({ temporary: true, replicas: 2 });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 const other = await connect(serving.url);
 t.teardown(async () => {
   await other.close();

@@ -8,7 +8,8 @@ import { type Request, Session } from "../../../cli/statements/session.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { View } from "../../../cli/terminal/view.js";
-import { type Cluster, open } from "../../../runtime/client.js";
+import type { Cluster } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "" };

@@ -15,7 +15,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { fileReader, meaning } from "../../../cli/terminal/values.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { open } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const cluster: Cluster = await open({ temporary: true, replicas: 2, chaos: true });

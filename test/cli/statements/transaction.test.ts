@@ -7,12 +7,11 @@ import { Printer } from "../../../cli/statements/printer.js";
 import { exitCode, type Reply } from "../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 const other = await connect(serving.url);
 t.teardown(async () => {
   await other.close();

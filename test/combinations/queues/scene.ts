@@ -2,6 +2,7 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { inspect, isDeepStrictEqual } from "node:util";
+import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
 import { TIMED_OUT, within } from "../../../runtime/async/deadline.js";
 import { AyesError, type Queue, type Stores, type StoreTransaction, type Value } from "../../../runtime/client.js";
 import type { Application, Shop } from "../application.js";
@@ -30,7 +31,6 @@ export const TEA = "tea 🍵";
 export const HOUR_MS = 3_600_000;
 
 const EXHAUSTED_MS = 5;
-const PATIENCE_MS = 40_000;
 
 let scenes = 0;
 

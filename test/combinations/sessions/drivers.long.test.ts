@@ -1,7 +1,7 @@
 /** Runs the session cases of the drivers, and what those cases leave out: the numbers that jobs and watches read. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import { join } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { t } from "../../tap.js";
 import { type Client, HAS_LIBRARIES } from "../client.js";
@@ -17,7 +17,7 @@ t.test("jobs and watches", { skip: NO_POSTGRES || !HAS_LIBRARIES }, async (t) =>
   for (const [index, [name, library]] of Object.entries(POSTGRES_DRIVERS).entries()) {
     await t.test(name, async (t) => {
       const client = (await library({ address: server.options, connections: 2, decides: true })) as Client;
-      const app = await join({ db: client.store() }, { log: () => undefined });
+      const app = await defaultDeadlines.join({ db: client.store() }, { log: () => undefined });
       t.teardown(() => app.close().then(() => client.close()));
       const mails = app.queue<number>(`mails${index}`);
       await mails.send(200, { delayMs: 1, priority: 200 });

@@ -3,8 +3,7 @@
  * on a new pool of one connection. The rows, the errors, the notifications and the session afterwards must be the same.
  */
 
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import type { Test } from "../../tap.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../client.js";
@@ -20,7 +19,7 @@ export function testSessions(t: Test, subject: Subject, shard: number, shards: n
   t.test("sessions", { skip }, async (t) => {
     const stage = await subject.start();
     t.teardown(() => stage.stop());
-    const cluster = await open({ temporary: true, replicas: 1, log: () => undefined });
+    const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, log: () => undefined });
     t.teardown(() => cluster.close());
     const server = await serve(cluster as Parameters<typeof serve>[0], { port: 0, chaos: false });
     t.teardown(() => server.close());

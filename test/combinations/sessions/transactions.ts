@@ -1,10 +1,11 @@
 /** Runs the steps of a case in a plain transaction of its library, or through Ayes on the path of the case. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import { connect, join, type Store, type Stores } from "../../../runtime/client.js";
+import type { Store, Stores } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
+import { defaultDeadlines } from "../../fixture.js";
 import type { Client } from "../client.js";
 import { type Case, READ_KEY, type Stage, type Step } from "./subject.js";
 
@@ -54,7 +55,9 @@ export async function runThroughAyes(scene: Scene): Promise<Report & { written: 
   // The servers do not flush, and some settings make Ayes warn.
   const log = (): void => undefined;
   const isCluster = one.path.endsWith("for a cluster");
-  await using app: App = await (isCluster ? connect(scene.clusterUrl, { stores, log }) : join(stores, { log }));
+  await using app: App = await (isCluster
+    ? defaultDeadlines.connect(scene.clusterUrl, { stores, log })
+    : defaultDeadlines.join(stores, { log }));
   await app.put(`${name}/text`, "no number", { deadlineMs: OPTIONS.deadlineMs });
   const hasJob = async (): Promise<boolean> => (await jobsOf(app, `${name}-mails`, 10)).length > 0;
   if (one.path === "send with { transaction }") {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import type { ClaimedJob } from "../../../runtime/jobs/job-store.js";
 import type { FlatStore } from "./flat-store.js";
-import { dataOf, HOUR_MS, numbers, PATIENCE_MS, type Rules } from "./scene.js";
+import { dataOf, HOUR_MS, numbers, type Rules } from "./scene.js";
 
 export const CLAIM_RULES: Rules = {
   "jobs are claimed once, oldest first, with their data": async (t, s) => {
@@ -186,7 +186,6 @@ export const CLAIM_RULES: Rules = {
     await until(
       "the limit is used",
       async () => (await Promise.all([s.store, s.other, s.store, s.other].map(claim))) && held.length >= 3,
-      PATIENCE_MS,
     );
     t.equal(held.length, 3);
     t.match(await s.request(limit, s.other), { jobs: { length: 0 }, isWithheld: true });
@@ -236,12 +235,12 @@ export const CLAIM_RULES: Rules = {
       schedules: count("schedules"),
     };
     t.teardown(s.other.subscribe(s.queue, events));
-    await until("all events came", () => Object.values(heard).every(Boolean), PATIENCE_MS);
+    await until("all events came", () => Object.values(heard).every(Boolean));
     for (const round of numbers(2)) {
       t.strictSame(await s.claim({}, s.other), []);
       const before = heard.ready;
       await s.send(round);
-      await until("the job is reported", () => heard.ready > before, PATIENCE_MS);
+      await until("the job is reported", () => heard.ready > before);
       t.strictSame(dataOf([await s.claimOne({}, s.other)]), [round]);
     }
   },

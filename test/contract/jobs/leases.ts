@@ -6,7 +6,7 @@ import { poll } from "../../../cli/terminal/polling.js";
 import type { ClaimedJob, Ending } from "../../../runtime/jobs/job-store.js";
 import { LEASE_LOST } from "../../../runtime/participants/database/jobs/job-tables.js";
 import type { FlatStore } from "./flat-store.js";
-import { dataOf, HOUR_MS, KEEP_MS, numbers, PATIENCE_MS, type Rules, type Scene } from "./scene.js";
+import { dataOf, HOUR_MS, KEEP_MS, numbers, type Rules, type Scene } from "./scene.js";
 
 const LEASE_MS = 400;
 
@@ -14,7 +14,6 @@ function awaitExpired(s: Scene, store: FlatStore): Promise<ClaimedJob[]> {
   return poll(
     async () => (await store.expired(s.queue, () => false)).jobs,
     (jobs) => jobs.length > 0,
-    PATIENCE_MS,
   );
 }
 
@@ -189,7 +188,7 @@ export const LEASE_RULES: Rules = {
       await s.store.renew([held]);
       return (await s.store.expired(s.queue, ({ id }) => id === held.id)).jobs;
     };
-    t.match(await poll(check, (jobs) => jobs.length > 0, PATIENCE_MS), { length: 1, 0: { id: forgotten.id } });
+    t.match(await poll(check, (jobs) => jobs.length > 0), { length: 1, 0: { id: forgotten.id } });
   },
 
   "a lease of fixed length is found by its name, and a new process sees that it has expired": async (t, s) => {

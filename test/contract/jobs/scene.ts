@@ -25,8 +25,6 @@ import { type FlatStore, flatStore } from "./flat-store.js";
 
 export const KEEP_MS = 60_000;
 export const HOUR_MS = 3_600_000;
-/** How long a rule waits for something that must happen. */
-export const PATIENCE_MS = 15_000;
 export const FULL_POOL = "had no free connection in its pool";
 
 export type Rules = Record<string, (t: Test, scene: Scene) => Promise<void>>;
@@ -147,7 +145,6 @@ export class Scene {
     const [job] = await poll(
       () => this.claim({ limit: 1, ...options }, store),
       (jobs) => jobs.length > 0,
-      PATIENCE_MS,
     );
     if (!job) throw new Error("no job could be claimed");
     return job;

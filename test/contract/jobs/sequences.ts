@@ -6,7 +6,7 @@ import { poll } from "../../../cli/terminal/polling.js";
 import type { ClaimedJob, Ending, JobChange, NewJob } from "../../../runtime/jobs/job-store.js";
 import { rounds } from "../../sample.js";
 import { type ModelJob, QueueModel } from "./model.js";
-import { HOUR_MS, numbers, PATIENCE_MS, type Rules, type Scene } from "./scene.js";
+import { HOUR_MS, numbers, type Rules, type Scene } from "./scene.js";
 
 const STEPS = 80;
 /** Few ids and groups make the calls meet. */
@@ -116,7 +116,7 @@ class Sequence {
       const limit = wanted.length < due.length ? wanted.length - claimed.length : 100;
       return claimed.push(...(await this.#scene.claim({ limit, leaseMs: HOUR_MS }, store)));
     };
-    await poll(claimMore, (count) => count >= wanted.length, PATIENCE_MS);
+    await poll(claimMore, (count) => count >= wanted.length);
     for (const job of wanted) this.#model.claim(job);
     const lines = (jobs: readonly (ClaimedJob | ModelJob)[]) =>
       jobs.map(({ id, attempt, data }) => `${id} ${attempt} ${data}`).sort();

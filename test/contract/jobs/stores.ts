@@ -1,11 +1,10 @@
 /** The contract of `JobStore`, for all implementations. Each kind starts one server, and each rule has a queue of its own. */
 
-import { open } from "../../../runtime/client.js";
 import type { Engine } from "../../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../../runtime/engines/etcd/engine.js";
 import { connectRemote } from "../../../runtime/engines/remote/engine.js";
 import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { DATABASES, type Database } from "../../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
@@ -34,7 +33,7 @@ const KINDS: Record<string, Kind> = {
   "a cluster": {
     async start(t) {
       const cluster = await open({ temporary: true, replicas: 1 });
-      const serving = await serve(cluster, { port: 0, chaos: false });
+      const serving = await serve(cluster);
       t.teardown(() => serving.close().then(cluster.close));
       return () => connectRemote(serving.url);
     },

@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { type OpenOptions, open } from "../../../runtime/client.js";
+import type { OpenOptions } from "../../../runtime/client.js";
 import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { BackupLoad, flawsIn } from "./backup-load.js";
 
 export type Round = { kills: number; acknowledged: number; flaws: string[] };
@@ -21,7 +22,7 @@ const LEAST = 20;
 /** One cluster, so many backups. */
 export async function* backupRounds(rounds: number, options: OpenOptions): AsyncGenerator<Round> {
   const folder = mkdtempSync(join(tmpdir(), "ayes-backups-"));
-  const cluster = await open({ ...options, data: join(folder, "data"), chaos: true });
+  const cluster = await defaultDeadlines.open({ ...options, data: join(folder, "data"), chaos: true });
   const load = new BackupLoad(cluster);
   try {
     await load.begin();
@@ -44,7 +45,7 @@ async function backedUp(place: string, cluster: Cluster, load: BackupLoad): Prom
     await killer.end();
   }
   await restore(`${place}.ayes`, place, { replicas: 2 }, { what: "restore", done: 0, of: 0 });
-  const restored = await open({ data: place });
+  const restored = await defaultDeadlines.open({ data: place });
   try {
     const flaws = await flawsIn(restored, acknowledged);
     const { whole } = await restored.verify();

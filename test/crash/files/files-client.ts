@@ -1,6 +1,6 @@
 /** A client of a cluster that uploads a file without end, until it is killed. */
 
-import { connect } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 
 const [url = "", path = ""] = process.argv.slice(2);
 if (url === "") process.exit(0); // Started by somebody who takes it for a test.
@@ -12,5 +12,5 @@ async function* endless() {
   }
 }
 
-const cluster = await connect(url);
+const cluster = await defaultDeadlines.connect(url);
 await cluster.files.write(path, endless());

@@ -2,7 +2,7 @@
 
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";

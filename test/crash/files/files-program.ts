@@ -1,6 +1,6 @@
 /** A program that looks whether its files are as they must be, says what it found, and writes until it is killed. */
 
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { report } from "../kill-loop.js";
 import { fileViolations, type Said, STORIES, type Story, tell, versions } from "./file-load.js";
 
@@ -10,7 +10,7 @@ export type Line = { found: string[]; versions: Record<Story, number> } | Said;
 const [data = "", hosts = "", files = "0"] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.
 
-const cluster = await open({
+const cluster = await defaultDeadlines.open({
   data,
   hosts: hosts === "threads" ? "threads" : "processes",
   settings: { inquireAfterMs: 50, resendAfterMs: 50 },

@@ -10,9 +10,8 @@ import { SmallDisk } from "../../../cli/prove/torture/disk.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../runtime/api/operations.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 
@@ -22,7 +21,7 @@ const LARGE = 300_000;
 
 async function started(t: Test, data = temporaryFolder(t)) {
   const nodes = ["n1", "n2", "n3"].map((node) => join(data, "nodes", node));
-  const cluster = await open({ data, chaos: true, settings: { resendAfterMs: 100 } });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: { resendAfterMs: 100 } });
   t.teardown(() => cluster.close());
   const staged = () => nodes.flatMap((node) => readdirSync(stagedFolder(node)));
   const kept = () => nodes.flatMap((node) => readdirSync(contentsFolder(node)));
@@ -54,7 +53,7 @@ function held(bytes: Buffer): { source: AsyncIterable<Uint8Array>; go(): void } 
 
 t.test("a client that is killed, and one whose connection is closed, leave nothing of their uploads", async (t) => {
   const { cluster, staged, kept } = await started(t);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { NODE_OPTIONS: _, ...env } = process.env;
   const client = spawn(process.execPath, [CLIENT, serving.url, "vanished"], { env, stdio: "inherit" });
@@ -63,7 +62,7 @@ t.test("a client that is killed, and one whose connection is closed, leave nothi
   client.kill("SIGKILL");
   await once(client, "exit");
   await until("nothing is left of it", () => staged().length === 0);
-  const link = await connect(serving.url);
+  const link = await defaultDeadlines.connect(serving.url);
   const id = await link.traffic.beginUpload();
   await link.traffic.upload(id, randomBytes(3 * MEGABYTE));
   await until("the next one is under way", () => staged().length === 3);
@@ -76,9 +75,9 @@ t.test("a client that is killed, and one whose connection is closed, leave nothi
 
 t.test("of two clients' uploads of one name each is whole, and the last to commit is there", async (t) => {
   const { cluster, staged, kept } = await started(t);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
-  const other = await connect(serving.url);
+  const other = await defaultDeadlines.connect(serving.url);
   t.teardown(() => other.close());
   const [slow, quick] = [randomBytes(3 * MEGABYTE), randomBytes(3 * MEGABYTE)];
   const { source, go } = held(slow);
@@ -131,7 +130,7 @@ t.test("a replica that dies in the middle of an upload and is back has it, too",
 
 t.test("a disk that becomes full in the middle of an upload", async (t) => {
   const data = temporaryFolder(t);
-  await (await open({ data })).close();
+  await (await defaultDeadlines.open({ data })).close();
   const disk = SmallDisk.under(join(data, "nodes", "n3"));
   if (typeof disk === "string") {
     t.comment(disk);

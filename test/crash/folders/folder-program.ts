@@ -1,6 +1,6 @@
 /** A program that changes a folder and a key together, again and again, and is killed at a step of the disk or by its parent. */
 
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { report } from "../kill-loop.js";
 import { DiskSteps } from "./disk-steps.js";
 import { filesOf, flawsOf } from "./folder-load.js";
@@ -9,7 +9,11 @@ const [data = "", dir = "", step = "", replicas = "3"] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.
 
 const steps = new DiskSteps(dir);
-const cluster = await open({ data, replicas: Number(replicas), settings: { inquireAfterMs: 50, resendAfterMs: 50 } });
+const cluster = await defaultDeadlines.open({
+  data,
+  replicas: Number(replicas),
+  settings: { inquireAfterMs: 50, resendAfterMs: 50 },
+});
 const [folder] = await cluster.folders.list();
 if (!folder) await cluster.folders.attach("site", dir);
 const generation = Number((await cluster.get("generation")).value ?? 0);

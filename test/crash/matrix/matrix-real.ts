@@ -6,7 +6,7 @@ import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../../cli/prove/torture/stores.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Operation } from "../../../runtime/api/operations.js";
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 
 export type RealCell = {
   protocol: ProtocolName;
@@ -34,7 +34,7 @@ const LOOK_MS = 10;
 /** Goes through the cells of these cases on one cluster. `tell` hears of each. Throws when a promise is broken. */
 export async function realCells(data: string, tell: (cell: RealCell) => void, cases = CASES): Promise<RealCell[]> {
   const settings = { resendAfterMs: 100, inquireAfterMs: 100 };
-  const cluster = await open({ data, hosts: "processes", chaos: true, settings });
+  const cluster = await defaultDeadlines.open({ data, hosts: "processes", chaos: true, settings });
   const cells: RealCell[] = [];
   try {
     for (const { protocol, node, at } of cases) {

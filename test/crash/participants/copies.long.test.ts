@@ -3,7 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { join, postgres } from "../../../runtime/client.js";
+import { postgres } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { rounds } from "../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { t } from "../../tap.js";
@@ -18,7 +19,7 @@ t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
   const pool = new Pool(server.options);
   pool.on("error", () => undefined);
   await pool.query("create table orders (id text primary key)");
-  const shop = await join({ orders: postgres(pool) }, { aborts: "throw" });
+  const shop = await defaultDeadlines.join({ orders: postgres(pool) }, { aborts: "throw" });
   const watch = shop.watch({ prefix: ["sold"] });
   await watch.started;
   const seen: string[] = [];

@@ -1,7 +1,8 @@
 /** One of several copies of a shop on one database: it sells until it is killed, and says what was acknowledged. */
 
 import { Pool, type PoolConfig } from "pg";
-import { join, postgres } from "../../../runtime/client.js";
+import { postgres } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { report } from "../kill-loop.js";
 
 export type Copy = { name: string; options: PoolConfig };
@@ -10,7 +11,7 @@ const [told] = process.argv.slice(2);
 if (told === undefined) process.exit(0); // Started by somebody who takes it for a test.
 
 const { name, options } = JSON.parse(told) as Copy;
-const shop = await join({ orders: postgres(new Pool({ ...options, max: 4 })) }, { aborts: "throw" });
+const shop = await defaultDeadlines.join({ orders: postgres(new Pool({ ...options, max: 4 })) }, { aborts: "throw" });
 
 async function sell(seller: string): Promise<never> {
   for (let number = 0; ; number += 1) {

@@ -3,7 +3,7 @@
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type Judge, type Stores } from "../../../runtime/client.js";
+import type { Judge, Stores } from "../../../runtime/client.js";
 import { EtcdJudge } from "../../../runtime/engines/etcd/decision-log.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../../runtime/network/etcd/client.js";
@@ -11,6 +11,7 @@ import { listPrepared } from "../../../runtime/participants/method-names.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { nextRandom } from "../../random.js";
 import { newPgliteFolder } from "../../servers/pglite-folder.js";
 import { Child } from "../kill-loop.js";
@@ -227,7 +228,7 @@ export class StoreLane {
       const judge = new EtcdJudge(etcd);
       return { judge, scope: await judge.scope(), close: async () => etcd.close() };
     }
-    const cluster = await connect(url);
+    const cluster = await defaultDeadlines.connect(url);
     return { judge: cluster.decisions, scope: (await cluster.status()).cluster, close: () => cluster.close() };
   }
 }

@@ -5,16 +5,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
-import {
-  AyesError,
-  type Cluster,
-  connect,
-  join,
-  open,
-  type Stores,
-  type Transaction,
-} from "../../../runtime/client.js";
+import { AyesError, type Cluster, type Stores, type Transaction } from "../../../runtime/client.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { report } from "../kill-loop.js";
 import { type Contents, filesIn, nameOf, numberOf, openStores, type Places, textOf, WORKERS } from "./store-load.js";
 import { type Step, StoreSteps } from "./store-steps.js";
@@ -53,7 +46,7 @@ const loaded = await patiently(() => openStores(places));
 const steps = new StoreSteps(step, strike === "nothing" ? undefined : struck);
 const stores: Stores = Object.fromEntries([...loaded].map(([name, { store }]) => [name, steps.watch(name, store)]));
 const cluster = await patiently(openCluster);
-const group = cluster ?? (await patiently(() => join(stores)));
+const group = cluster ?? (await patiently(() => defaultDeadlines.join(stores)));
 if (seat === undefined) {
   await patiently(async () => {
     const left = await group.doubt.list();
@@ -90,11 +83,11 @@ async function patiently<T>(work: () => Promise<T>): Promise<T> {
 
 async function openCluster(): Promise<Cluster | undefined> {
   if (place === undefined) return undefined;
-  if ("url" in place) return connect(place.url, { stores });
+  if ("url" in place) return defaultDeadlines.connect(place.url, { stores });
   const { data, folder } = place;
   // Several replicas vote while databases promise; a single one decides alone.
   const replicas = places.notes === undefined ? 2 : 1;
-  const cluster = await open({ data, replicas, stores, settings });
+  const cluster = await defaultDeadlines.open({ data, replicas, stores, settings });
   if ((await cluster.folders.list()).length === 0) await cluster.folders.attach("site", folder);
   return cluster;
 }

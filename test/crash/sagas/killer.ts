@@ -58,7 +58,7 @@ async function check(way: Way, app: Store, payments: Payments, plans: readonly P
           .map(({ id }) => id)
           .join();
       // A prepared transaction of a dead worker commits when another process recovers it.
-      await until("the rows agree", async () => (await read()) === expected, 60_000).catch(async () =>
+      await until("the rows agree", async () => (await read()) === expected).catch(async () =>
         tally.violations.push(`the rows in ${name} are ${await read()}, not ${expected}`),
       );
     }

@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import { Client, Pool, type PoolConfig } from "pg";
-import { connect, join, postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type Store } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
 import { connectTo, type Place } from "./place.js";
@@ -36,26 +37,26 @@ async function opened(): Promise<Way> {
   const data = mkdtempSync(joinPath(tmpdir(), "ayes-shop-"));
   const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
   const close = () => end().then(() => rmSync(data, { recursive: true }));
-  return { place: { databases, url, data }, observe: () => connect(url), close };
+  return { place: { databases, url, data }, observe: () => defaultDeadlines.connect(url), close };
 }
 
 async function connected(begin: () => Promise<Shop>): Promise<Way> {
   const { databases, end } = await start();
   const { url, close } = await begin();
-  return { place: { databases, url }, observe: () => connect(url), close: () => close().then(end) };
+  return { place: { databases, url }, observe: () => defaultDeadlines.connect(url), close: () => close().then(end) };
 }
 
 /** The jobs are in the database `orders`, because that database has the tables for keys first. */
 async function joined(settings: Omit<Place, "databases">): Promise<Way> {
   const { databases, end } = await start();
   const pool = new Pool(databases.orders);
-  const alone = await join({ orders: postgres(pool) }, { aborts: "throw" });
+  const alone = await defaultDeadlines.join({ orders: postgres(pool) }, { aborts: "throw" });
   await alone.put("release", 1);
   await alone.close().then(() => pool.end());
   const place = { databases, ...settings };
   const { pools, stores } = connectTo(place);
   const close = () => Promise.all(Object.values(pools).map((one) => one.end())).then(end);
-  return { place, observe: () => join(stores), close };
+  return { place, observe: () => defaultDeadlines.join(stores), close };
 }
 
 export const WAYS = {

@@ -1,8 +1,8 @@
 /** A worker of the sagas' kill loop. Each effect is a counter among the keys, and a row in each database. */
 
 import { count, workCheckouts } from "../../../cli/commands/demo/saga/checkout.js";
-import { connect, join, open, type Store } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import type { Store } from "../../../runtime/client.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { connectTo, type Place, reached } from "./place.js";
 
 const [json = "", paymentsUrl = ""] = process.argv.slice(2);
@@ -10,9 +10,9 @@ const place: Place = JSON.parse(json);
 const { stores } = connectTo(place);
 
 async function opened({ url, data }: Place): Promise<unknown> {
-  if (url === undefined) return join(stores);
-  if (data === undefined) return reached(() => connect(url, { stores }));
-  const cluster = await open({ data, replicas: 1, stores });
+  if (url === undefined) return defaultDeadlines.join(stores);
+  if (data === undefined) return reached(() => defaultDeadlines.connect(url, { stores }));
+  const cluster = await defaultDeadlines.open({ data, replicas: 1, stores });
   await serve(cluster, { port: Number(new URL(url).port), chaos: false });
   return cluster;
 }

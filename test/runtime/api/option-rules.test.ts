@@ -2,9 +2,9 @@
 
 import { OPEN_RULES } from "../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
-import { connect, join, open, pglite, postgres } from "../../../runtime/client.js";
+import { pglite, postgres } from "../../../runtime/client.js";
 import { warnOfOptions } from "../../../runtime/validation/options.js";
-import { GENEROUS } from "../../fixture.js";
+import { connect, GENEROUS, join, open } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 /** What is said of options of `open`. */

@@ -5,8 +5,8 @@ import { AyesError, explain } from "../../../runtime/api/errors.js";
 import type { Range } from "../../../runtime/api/operations.js";
 import { rangeText } from "../../../runtime/api/range-text.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
-import { open } from "../../../runtime/client.js";
 import { shownText } from "../../../runtime/encoding/user-keys.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });

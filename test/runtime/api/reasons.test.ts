@@ -4,9 +4,9 @@ import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { AyesError, isTransient, type Why } from "../../../runtime/api/errors.js";
-import { join, open } from "../../../runtime/client.js";
 import { LEASE_LOST } from "../../../runtime/participants/database/jobs/job-tables.js";
 import { readOnly, STANDBY } from "../../../runtime/participants/read-only.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { t } from "../../tap.js";
 
@@ -23,7 +23,7 @@ t.test("a reason survives a new wording, and is absent from JSON", async (t) => 
 });
 
 t.test("a function that aborts with the words of a lost lease keeps its job", async (t) => {
-  await using app = await open({ temporary: true, replicas: 1 });
+  await using app = await defaultDeadlines.open({ temporary: true, replicas: 1 });
   await app.send("mails", 1);
   const outcomes: string[] = [];
   await app.queue("mails").drain(async (job) => {
@@ -37,7 +37,10 @@ t.test("a transaction that a procedure has partly committed is not retried", { s
   const database = await (await startSqlServer(t, "MariaDB")).database();
   await database.query("create table sales (id serial)");
   await database.query("create procedure hasty() begin insert into sales values (); commit; end");
-  await using app = await join({ db: database.store({}, true) }, { aborts: "throw", log: () => undefined });
+  await using app = await defaultDeadlines.join(
+    { db: database.store({}, true) },
+    { aborts: "throw", log: () => undefined },
+  );
   const selling = app.transaction(async (tx) => (await tx.join("db")).query("call hasty()"), OPTIONS);
   await t.rejects(selling, { code: "abandoned", definite: false, message: /The rest was rolled back/ });
   t.same(await database.query("select id from sales"), [{ id: 1 }]);
@@ -46,7 +49,7 @@ t.test("a transaction that a procedure has partly committed is not retried", { s
 t.test("an import waits for a database that restarts", { skip: SKIP.PostgreSQL }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
   const database = await server.database();
-  await using app = await join({ db: database.store({}, true) }, { log: () => undefined });
+  await using app = await defaultDeadlines.join({ db: database.store({}, true) }, { log: () => undefined });
   // The first write creates the tables, which can exceed the default deadline on a busy machine.
   t.match(await app.put("ready", true, { deadlineMs: 120_000 }), { outcome: "committed" });
   await server.process.killAll();

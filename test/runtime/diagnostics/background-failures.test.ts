@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
-import { type LogEntry, open } from "../../../runtime/client.js";
+import type { LogEntry } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
 t.test("expired keys that cannot be removed are logged", async (t) => {

@@ -3,12 +3,11 @@
 import { rangeVersion } from "../../../actors/data/key-order.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Key, Proposal } from "../../../runtime/api/operations.js";
-import { connect, open } from "../../../runtime/client.js";
 import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { verifyFolder } from "../../../runtime/engines/cluster/maintenance/verify.js";
-import { serve } from "../../../runtime/server/http/server.js";
 import { checkKey } from "../../../runtime/validation/keys.js";
 import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 

@@ -2,8 +2,9 @@
 
 import { Exporter } from "../../../cli/commands/export/exporter.js";
 import { askedBy } from "../../../cli/commands/import/line.js";
-import { open, type StoreTransaction } from "../../../runtime/client.js";
+import type { StoreTransaction } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 

@@ -3,13 +3,13 @@
 import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { BATCH_SIZE } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/worker/leases.js";
 import { flatStore } from "../../contract/jobs/flat-store.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 

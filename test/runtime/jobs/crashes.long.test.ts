@@ -2,8 +2,9 @@
 
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { join, postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type Store } from "../../../runtime/client.js";
 import { Child } from "../../crash/kill-loop.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { type Test, t } from "../../tap.js";
@@ -46,7 +47,7 @@ async function frozen(t: Test, app: Store, url: string): Promise<void> {
 async function inPostgres() {
   const server = await PostgresServer.start();
   const pool = new Pool(server.options);
-  const app = await join({ db: postgres(pool) });
+  const app = await defaultDeadlines.join({ db: postgres(pool) });
   const close = async () => {
     await app.close();
     await pool.end();

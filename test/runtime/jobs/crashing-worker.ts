@@ -2,14 +2,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { connect, join, postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type Store } from "../../../runtime/client.js";
 import { report } from "../../crash/kill-loop.js";
+import { defaultDeadlines } from "../../fixture.js";
 
 const [url = "", queue = "", leaseMs = ""] = process.argv.slice(2);
 const log = ({ event }: { event: string }) => report(event);
 const app: Store = url.startsWith("{")
-  ? await join({ db: postgres(new Pool(JSON.parse(url))) }, { log })
-  : await connect(url, { log });
+  ? await defaultDeadlines.join({ db: postgres(new Pool(JSON.parse(url))) }, { log })
+  : await defaultDeadlines.connect(url, { log });
 process.removeAllListeners("warning");
 
 app.queue(queue).work(

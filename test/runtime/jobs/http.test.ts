@@ -2,11 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
 import { planKey } from "../../../runtime/jobs/schedule-keys.js";
 import { addToken } from "../../../runtime/server/access/token-desk.js";
 import { PATHS } from "../../../runtime/server/http/cluster-app.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { open, serve } from "../../fixture.js";
 import { Answers } from "../../fuzz/http-answers.js";
 import type { Document } from "../../fuzz/http-requests.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -23,7 +22,7 @@ const client = (await addToken(data, { name: "client", role: "client" })).secret
 const reader = (await addToken(data, { name: "reader", role: "reader" })).secret;
 const scoped = (await addToken(data, { name: "scoped", role: "client", prefixes: ["shop/"] })).secret;
 const cluster = await open({ data, replicas: 1 });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();
   await cluster.close();

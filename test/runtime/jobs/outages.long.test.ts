@@ -4,8 +4,9 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { connect, join, postgres } from "../../../runtime/client.js";
+import { postgres } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
+import { defaultDeadlines, GENEROUS } from "../../fixture.js";
 import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { EtcdProxy } from "../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
@@ -13,11 +14,9 @@ import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { type Test, t } from "../../tap.js";
 import "./warnings.js";
 
-const PATIENT = { deadlineMs: 60_000 };
-
 async function joined(t: Test, options: object) {
   const pool = new Pool(options);
-  const app = await join({ db: postgres(pool) }, { aborts: "throw" });
+  const app = await defaultDeadlines.join({ db: postgres(pool) }, { aborts: "throw" });
   t.teardown(() => app.close({ deadlineMs: 0 }).then(() => pool.end()));
   return { pool, queue: app.queue<number>("mails") };
 }
@@ -45,7 +44,7 @@ for (const fault of ["cut", "stall"] as const) {
       proxied.work((job) => job.attempt, { maxAttempts: 1, leaseMs: 5000 });
       await until("the claim has committed", async () => (await direct.get(id))?.startedAt !== undefined);
       direct.work((job) => job.attempt, { maxAttempts: 1 });
-      t.equal(await direct.result(id, PATIENT), 1);
+      t.equal(await direct.result(id, GENEROUS), 1);
       t.same(proxy.sequence, []);
     },
   );
@@ -55,7 +54,7 @@ t.test("the answer to a claim is lost in etcd, which then stays unreachable", { 
   const server = await EtcdServer.start();
   const { proxy, url } = await EtcdProxy.before(server.url());
   t.teardown(() => server.stop().then(() => proxy.close()));
-  const app = await connect(url, { aborts: "throw" });
+  const app = await defaultDeadlines.connect(url, { aborts: "throw" });
   t.teardown(() => app.close());
   const queue = app.queue("mails");
   const id = await queue.send(1);
@@ -69,7 +68,7 @@ t.test("the answer to a claim is lost in etcd, which then stays unreachable", { 
   await until("the claim has committed", () => isLost);
   await sleep(15_000);
   proxy.fault = () => undefined;
-  t.equal(await queue.result(id, PATIENT), 1);
+  t.equal(await queue.result(id, GENEROUS), 1);
 });
 
 t.test("a result outlasts a long outage", { skip: NO_POSTGRES }, async (t) => {
@@ -87,7 +86,7 @@ t.test("a result outlasts a long outage", { skip: NO_POSTGRES }, async (t) => {
   await sleep(35_000);
   t.match(worker.health(), { ok: false, why: /cannot claim jobs/ });
   proxy.rule = rule;
-  t.equal(await direct.result(id, PATIENT), "kept");
+  t.equal(await direct.result(id, GENEROUS), "kept");
   await until("the worker is healthy again", () => worker.health().ok);
 });
 
@@ -126,5 +125,5 @@ t.test("a session that waits for a locked table is ended before it is replaced",
   t.ok(most <= 3, `at most the pool and the reserved connection wait, and ${most} did`);
   t.equal((await pool.query("select 1")).rowCount, 1, "the application can use its pool");
   await admin.query("commit");
-  t.equal(await queue.result(await queue.send(2), PATIENT), 2);
+  t.equal(await queue.result(await queue.send(2), GENEROUS), 2);
 });

@@ -2,7 +2,8 @@
 
 import { z } from "zod";
 import { deferred } from "../../../runtime/async/deferred.js";
-import { type Job, type LogEntry, open, type Queue } from "../../../runtime/client.js";
+import type { Job, LogEntry, Queue } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { DATABASES } from "./joined.js";

@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { join, postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type Store } from "../../../runtime/client.js";
 import { jobsOf, queuesOf } from "../../../runtime/jobs/inspection.js";
+import { join } from "../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { contains, type Test, t } from "../../tap.js";
 import { takeWarning, warningsWith } from "./warnings.js";

@@ -1,15 +1,15 @@
 /** Public names that were renamed: the new names work, and the deprecated ones work as before, without a warning. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Cluster, connect, open, type WorkOptions } from "../../../runtime/client.js";
+import type { Cluster, WorkOptions } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { warningsWith } from "./warnings.js";
 
 const opened = await open({ temporary: true, replicas: 1 });
-const serving = await serve(opened, { port: 0, chaos: false });
+const serving = await serve(opened);
 const connected = await connect(serving.url);
 const throwing = await connect(serving.url, { aborts: "throw" });
 t.teardown(async () => {

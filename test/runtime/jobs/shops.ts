@@ -1,7 +1,7 @@
 /** The ways to a store, each with two programs on the same keys: for tests of what works everywhere. */
 
-import { connect, join, open, type Store } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import type { Store } from "../../../runtime/client.js";
+import { connect, join, open, serve } from "../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import type { Test } from "../../tap.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
@@ -11,7 +11,7 @@ export type Shop = { programs: Programs; url: string; close(): Promise<void> };
 
 export async function inCluster(): Promise<Shop> {
   const cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const connected = await connect(serving.url);
   const close = async () => {
     await connected.close();

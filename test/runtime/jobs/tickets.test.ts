@@ -2,10 +2,9 @@
 
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, open } from "../../../runtime/client.js";
 import { type RunningRow, runningKey, signKey } from "../../../runtime/jobs/keys/layout.js";
 import { addToken } from "../../../runtime/server/access/token-desk.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
@@ -21,7 +20,7 @@ t.test("send, take, finish and fail", async (t) => {
     await secretOf("scoped", { prefixes: ["shop/"] }),
   ];
   const cluster = await open({ data, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const program = await connect(serving.url, { token: client });
   t.teardown(async () => {
     await program.close();

@@ -1,8 +1,8 @@
 /** The time of the day jumps: what is waited for goes on, and what is kept or shown goes by the new time. */
 
 import { poll, until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
 import { dateBy, PausableClock, SystemClock } from "../../../runtime/nodes/clock.js";
+import { open } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 const HOUR = 60 * 60 * 1000;

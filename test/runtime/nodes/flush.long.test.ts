@@ -6,9 +6,9 @@ import { readStores, storeViolations } from "../../../cli/prove/torture/stores.j
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
-import { open } from "../../../runtime/client.js";
 import { violations } from "../../crash/invariants.js";
 import { Load } from "../../crash/load.js";
+import { defaultDeadlines, settled } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
@@ -30,7 +30,13 @@ async function cluster(t: Test): Promise<{ data: string; cluster: Cluster; lines
     delete process.env.LD_PRELOAD;
   });
   const settings = { resendAfterMs: 2000, inquireAfterMs: 2000 };
-  const opened = await open({ data, hosts: "processes", chaos: true, settings, journal: (line) => lines.push(line) });
+  const opened = await defaultDeadlines.open({
+    data,
+    hosts: "processes",
+    chaos: true,
+    settings,
+    journal: (line) => lines.push(line),
+  });
   t.teardown(() => opened.close());
   return { data, cluster: opened, lines };
 }
@@ -55,7 +61,7 @@ t.test(
       const ms = await elapsed(slow.put("a", what, options));
       for (const node of nodes) afflict(data, node, "none");
       t.ok(ms >= wanted, `${what}: ${Math.round(ms)} ms are at least ${wanted}`);
-      await until("all are done", async () => (await slow.status()).inDoubt.length === 0);
+      await settled(slow);
     };
     await timed("one slow replica", ["n2"], SLOW_MS);
     await timed("a slow coordinator", ["c1"], SLOW_MS, DECIDED);
@@ -67,7 +73,7 @@ t.test("votes, decisions and acks leave only after their own flush", unless, asy
   const { data, cluster: slow, lines } = await cluster(t);
   for (const node of ["c1", ...REPLICAS]) afflict(data, node, SLOW_MS);
   await Promise.all([slow.put("a", 1, DECIDED), slow.put("b", 2, DECIDED), slow.put("c", 3)]);
-  await until("all are done", async () => (await slow.status()).inDoubt.length === 0);
+  await settled(slow);
   for (const node of ["c1", ...REPLICAS]) afflict(data, node, "none");
   let compared = 0;
   for (const [kind, forced] of [

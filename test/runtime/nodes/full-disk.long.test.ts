@@ -6,8 +6,8 @@ import { COPIES } from "../../../actors/disk-space.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
-import { open } from "../../../runtime/client.js";
 import { fileOf } from "../../../storage/lmdb/environment.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { fillUp, noDisk, smallDisk } from "../../small-disk.js";
 import { type Test, t } from "../../tap.js";
@@ -40,7 +40,7 @@ for (const [hosts, way] of sample([["threads", FILES] as const, ["processes", VA
   t.test(`a disk that a cluster in ${hosts} has filled`, { skip }, async (t) => {
     const data = join(disks[hosts] ?? "", "data");
     const kept = new Map<string, string>();
-    let cluster = await open({ data, hosts });
+    let cluster = await defaultDeadlines.open({ data, hosts });
     t.teardown(() => cluster.close());
     await fill(t, cluster, way, "a", kept);
 
@@ -65,7 +65,7 @@ for (const [hosts, way] of sample([["threads", FILES] as const, ["processes", VA
 
     await cluster.close();
     const giveBack = fillUp(disks[hosts] ?? "");
-    cluster = await open({ data, hosts });
+    cluster = await defaultDeadlines.open({ data, hosts });
     await compare(t, cluster, way, kept);
 
     const gone = [...kept.keys()].slice(2);
@@ -90,7 +90,7 @@ for (const [hosts, way] of sample([["threads", FILES] as const, ["processes", VA
 
 t.test("many keys are deleted at once, and by many at a time", { skip }, async (t) => {
   const disk = smallDisk(t, 10) ?? "";
-  const cluster = await open({ data: join(disk, "data"), replicas: 2 });
+  const cluster = await defaultDeadlines.open({ data: join(disk, "data"), replicas: 2 });
   t.teardown(() => cluster.close());
   const keys: string[] = [];
   for (let isFull = false; !isFull; ) {

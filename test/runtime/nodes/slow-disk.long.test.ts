@@ -7,7 +7,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines, settled } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
@@ -33,7 +33,7 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
   });
   const told: LogEntry[] = [];
   const hear = { journal: (line: JournalLine) => lines.push(line), log: (entry: LogEntry) => told.push(entry) };
-  const cluster = await open({ data, hosts: "processes", chaos: true, ...hear });
+  const cluster = await defaultDeadlines.open({ data, hosts: "processes", chaos: true, ...hear });
   t.teardown(() => cluster.close());
 
   await t.test("commits go on without a needless question, word or abort", async (t) => {
@@ -87,10 +87,6 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
     t.match(await last, { outcome: "committed" });
   });
 });
-
-async function settled(cluster: Cluster): Promise<void> {
-  await until("nothing is in doubt", async () => (await cluster.status()).inDoubt.length === 0);
-}
 
 /** Which states nodes are seen in until the end. */
 function watch(cluster: Cluster): { end(): Promise<string[]> } {

@@ -6,8 +6,8 @@
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../runtime/api/cluster/open-options.js";
-import { open } from "../../../runtime/client.js";
 import { startParticipant } from "../../../runtime/server/replica-server.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
@@ -36,7 +36,7 @@ const GROUNDS: readonly OpenOptions[] = [
 
 for (const ground of sample(GROUNDS)) {
   t.test(JSON.stringify(ground), async (t) => {
-    const cluster = await open({ temporary: true, chaos: true, settings: QUICK, ...ground });
+    const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, settings: QUICK, ...ground });
     t.teardown(() => cluster.close());
     const nodes = (await cluster.status()).nodes.map(({ id }) => id);
     const links = nodes.flatMap((one, place) => nodes.slice(place + 1).map((other) => [one, other] as const));

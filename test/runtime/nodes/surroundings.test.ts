@@ -5,14 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
 import { SLOTS, storageSlots } from "../../../runtime/nodes/hosts/storage-slots.js";
 import { SocketTransport } from "../../../runtime/nodes/transport/socket.js";
+import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
 const onUnix = { skip: process.platform === "win32" && "the test needs the files and folders of Unix" };
-const PATIENT = { deadlineMs: 60_000 };
 
 t.test("a node in a process rejoins after the temporary folder was removed", onUnix, async (t) => {
   const [data, temporary] = [join(temporaryFolder(t), "long".repeat(25)), temporaryFolder(t)];
@@ -30,7 +29,7 @@ t.test("a node in a process rejoins after the temporary folder was removed", onU
     await until("a node that runs listens again", () => existsSync(join(temporary, sockets, "n1")));
     await app.restart("c1");
     await until("all listen again", () => names.every((name) => existsSync(join(temporary, sockets, name))));
-    t.match(await app.put("a", 1, PATIENT), { outcome: "committed" });
+    t.match(await app.put("a", 1), { outcome: "committed" });
   } finally {
     await app.close();
   }
@@ -77,7 +76,7 @@ t.test("on macOS, a node thread enters its storage only while a semaphore is lef
   await app.restart("n1");
   const OTHER_THREAD = 1_000_000;
   for (let slot = 0; slot < SLOTS; slot += 1) slots.take(OTHER_THREAD + slot);
-  const written = app.put("a", 1, PATIENT);
+  const written = app.put("a", 1);
   t.equal(await Promise.race([written, sleep(300, "waiting")]), "waiting");
   slots.release(OTHER_THREAD);
   t.match(await written, { outcome: "committed" }, "one slot is enough");

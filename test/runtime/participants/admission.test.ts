@@ -1,6 +1,6 @@
 /** Functions that join stores in different orders, with fewer connections than functions. */
 
-import { join } from "../../../runtime/client.js";
+import { join } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { DecidingStore, type Entries, PlainStore } from "./memory-participant.js";
 

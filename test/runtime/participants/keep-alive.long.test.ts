@@ -1,13 +1,14 @@
 /** The deadline does not count the transfer of a file, so no database and no library may end the transaction during that time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { open, type Stores } from "../../../runtime/client.js";
+import type { Stores } from "../../../runtime/client.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../../combinations/client.js";
 import type { Database, Role } from "../../combinations/configurations.js";
 import { mysql2Client } from "../../combinations/mysql-clients.js";
 import { pgClient, prismaClient } from "../../combinations/postgres-clients.js";
 import { createDatabase } from "../../combinations/provisioning.js";
 import { Servers } from "../../combinations/servers.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_MYSQL } from "../../servers/mysql-server.js";
@@ -51,7 +52,7 @@ t.test("a row commits with an upload that outlasts the deadline", { skip }, asyn
     parts.push({ name: `db${parts.length}`, database, client });
   }
   const stores: Stores = Object.fromEntries(parts.map(({ name, client }) => [name, client.store()]));
-  await using app = await open({ temporary: true, replicas: 1, stores, log: () => undefined });
+  await using app = await defaultDeadlines.open({ temporary: true, replicas: 1, stores, log: () => undefined });
   const results = parts.map(async ({ name, database, client }) => {
     let uploads = 0;
     const { outcome } = await app.transaction(

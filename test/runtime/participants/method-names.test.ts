@@ -10,8 +10,6 @@ import {
   type CustomBranch,
   type CustomParticipant,
   type Ending,
-  join,
-  open,
   type Participant,
   type PreparedBranch,
   type PromisedBranch,
@@ -19,6 +17,7 @@ import {
   pglite,
 } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
+import { join, open } from "../../fixture.js";
 import { newPglite } from "../../servers/pglite-folder.js";
 import { t } from "../../tap.js";
 import { FaultyStore } from "./faulty-store.js";

@@ -38,7 +38,7 @@ async function heldServer(t: Test) {
       const [method, body] = methods[number] ? [methods[number], "tea"] : ["GET", ""];
       socket.write(`${method} /${number} HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
     }
-    await until("the server has parsed the requests", () => seen.parsed === parsed, 60_000);
+    await until("the server has parsed the requests", () => seen.parsed === parsed);
     return { socket, statuses: () => [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status) };
   };
   return { server, seen, send, release: () => released.resolve() };
@@ -52,7 +52,7 @@ t.test("requests beyond the limit wait, and then start in their order", async (t
   await send(1);
   t.equal(seen.started.pop(), 0, "another connection does not wait");
   release();
-  await until("all are answered", () => statuses().length === count, 60_000);
+  await until("all are answered", () => statuses().length === count);
   t.same(seen.started, numbers(count));
   t.same([...new Set(statuses())], ["200"]);
 });
@@ -62,7 +62,7 @@ t.test("only reads run concurrently on one connection", async (t) => {
   const connections = [await send(2, ["PUT", "PUT"]), await send(2, ["DELETE"]), await send(4, ["", "", "POST"])];
   t.same(seen.started, [0, 0, 0, 1]);
   release();
-  await until("all are answered", () => connections.flatMap(({ statuses }) => statuses()).length === 8, 60_000);
+  await until("all are answered", () => connections.flatMap(({ statuses }) => statuses()).length === 8);
   t.equal(seen.started.length, 8);
 });
 
@@ -81,7 +81,7 @@ t.test("a request is refused if too many wait, and a closed connection frees its
   t.equal(seen.started.length - before, 1 + PIPELINED.running);
   release();
   const isAnswered = () => late.statuses().length === 2 && next.statuses().length === PIPELINED.running + 2;
-  await until("all are answered", isAnswered, 60_000);
+  await until("all are answered", isAnswered);
   t.same(late.statuses(), ["200", "503"]);
   t.same([...new Set(next.statuses())], ["200"]);
 });

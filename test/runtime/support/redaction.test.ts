@@ -2,10 +2,10 @@
 
 import { loggerOf } from "../../../cli/terminal/logger.js";
 import { viewOf } from "../../../cli/terminal/view.js";
-import { connect, open } from "../../../runtime/client.js";
 import { redactUrls } from "../../../runtime/support/redaction.js";
 import { messageOf, reportOf } from "../../../runtime/support/thrown-values.js";
 import { CLOSED_URL, runAyes } from "../../cli/ayes.js";
+import { connect, open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, t } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";

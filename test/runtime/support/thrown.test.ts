@@ -1,8 +1,8 @@
 /** Any thrown value becomes a text that has its reason, and the conversion itself never throws. */
 
 import { asAyesError } from "../../../runtime/api/errors.js";
-import { open } from "../../../runtime/client.js";
 import { messageOf, reportOf, truncate } from "../../../runtime/support/thrown-values.js";
+import { defaultDeadlines } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
 import { takeWarning, warningsWith } from "../jobs/warnings.js";
@@ -51,7 +51,7 @@ t.test("a truncated text is well formed", async (t) => {
 
 t.test("callbacks of the application can throw anything", async (t) => {
   const log = (): Promise<void> => Promise.reject(new Error("the log is full"));
-  const cluster = await open({ temporary: true, replicas: 1, log });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, log });
   t.teardown(() => cluster.close());
   for (const [name, { make, shows }] of Object.entries(ODD_VALUES)) {
     const throwIt = (): never => {

@@ -4,8 +4,7 @@ import { z } from "zod";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ThrowingCluster } from "../../../runtime/api/cluster/throwing-cluster.js";
 import type { CollectionName, Schema } from "../../../runtime/api/collections.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 interface Order {
@@ -151,7 +150,7 @@ t.test("a schema checks what is written and read, and may change it", async (t) 
 
 t.test("over a connection, with results in place of exceptions", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const client: Cluster = await connect(serving.url);
   t.teardown(async () => {
     await client.close();

@@ -1,9 +1,8 @@
 /** How many keys there are, and one key changed by a function: embedded, over a connection, and with a token for prefixes. */
 
 import type { Key } from "../../../runtime/api/operations.js";
-import { connect, open } from "../../../runtime/client.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 /** More than are counted at once. */
@@ -11,7 +10,7 @@ const MANY = 12_000;
 
 const cluster = await open({ temporary: true, hosts: "processes", replicas: 1 });
 const threads = await open({ temporary: true, replicas: 1 });
-const serving = await serve(threads, { port: 0, chaos: false });
+const serving = await serve(threads);
 const link = await connect(serving.url);
 t.teardown(async () => {
   await link.close();

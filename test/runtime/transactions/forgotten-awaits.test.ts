@@ -1,6 +1,7 @@
 /** Functions that end before something that they were to write. */
 
-import { open, type Transaction } from "../../../runtime/client.js";
+import type { Transaction } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 

@@ -3,14 +3,13 @@
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
 
-const cluster = await open({ temporary: true, replicas: 2, chaos: true });
+const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: true });
-const link = await connect(serving.url);
+const link = await defaultDeadlines.connect(serving.url);
 t.teardown(async () => {
   await link.close();
   await serving.close();

@@ -1,6 +1,7 @@
 /** Functions that read many keys, or much at once. */
 
-import { open, type Transaction } from "../../../runtime/client.js";
+import type { Transaction } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 t.test("a function reads a range in few pages, and again after a conflict, however large it is", async (t) => {

@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage, executionAsyncResource } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { open } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const NESTED = { code: "invalid", message: /transactions cannot be nested/ };

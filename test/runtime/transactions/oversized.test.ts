@@ -1,7 +1,8 @@
 /** A transaction beyond a limit is refused while its input is read, and not after all of it is in memory. */
 
 import { LIMITS } from "../../../runtime/api/limits.js";
-import { open, type Transaction } from "../../../runtime/client.js";
+import type { Transaction } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const app = await open({ temporary: true, replicas: 1, aborts: "throw" });

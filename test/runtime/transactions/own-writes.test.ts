@@ -4,8 +4,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Json } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
-import { connect, open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../fixture.js";
 import { nextRandom } from "../../random.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
@@ -13,7 +12,7 @@ import { t } from "../../tap.js";
 const ROUNDS = 40;
 
 const cluster = await open({ temporary: true, replicas: 1 });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 const link = await connect(serving.url);
 t.teardown(async () => {
   await link.close();

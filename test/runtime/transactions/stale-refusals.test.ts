@@ -1,6 +1,7 @@
 /** A function that says no, or fails, on what has changed since runs again: its reason may not be true any more. */
 
-import { open, type Transaction } from "../../../runtime/client.js";
+import type { Transaction } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { PlainStore } from "../participants/memory-participant.js";
 

@@ -6,8 +6,8 @@ import { inspect } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../cli/terminal/polling.js";
-import { AyesError, type Cluster, connect, open, type Result, type ThrowingCluster } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { AyesError, type Cluster, type Result, type ThrowingCluster } from "../../../runtime/client.js";
+import { connect, open, serve } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 setFlagsFromString("--expose-gc");

@@ -1,16 +1,14 @@
 /** A watch of an up-set goes on while one replica after the other is away, and each knows all changes afterwards. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import { open } from "../../../runtime/client.js";
+import { defaultDeadlines, GENEROUS } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { QUICK } from "../engines/cluster/maintenance/damaged-cluster.js";
 
-const PATIENT = { deadlineMs: 120_000 };
-
 t.test("compacted under writes", async (t) => {
-  const cluster = await open({ temporary: true, membership: "up-set", settings: QUICK });
+  const cluster = await defaultDeadlines.open({ temporary: true, membership: "up-set", settings: QUICK });
   t.teardown(() => cluster.close());
-  await cluster.put("first", 0, PATIENT);
+  await cluster.put("first", 0, GENEROUS);
   const watch = cluster.watch({ since: "begin" });
   const seen: unknown[] = [];
   const watching = (async () => {
@@ -20,7 +18,7 @@ t.test("compacted under writes", async (t) => {
   let isOver = false;
   const writing = (async () => {
     for (let value = 1; !isOver; value += 1) {
-      const { outcome } = await cluster.put(`key-${value % 7}`, value, PATIENT);
+      const { outcome } = await cluster.put(`key-${value % 7}`, value, GENEROUS);
       if (outcome === "committed") written.push(value);
     }
   })();

@@ -1,7 +1,6 @@
 /** Watching goes on over crashes, restarts and lost connections, without a gap or a copy. */
 
-import { open } from "../../../runtime/client.js";
-import { serve } from "../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { linkedThroughProxy } from "../engines/remote/link-session.js";
 import { commits, opened, take } from "./watching.js";
@@ -40,7 +39,7 @@ t.test("nothing is missed and nothing comes twice while replicas crash, whicheve
 t.test("positions stay good over a restart; what is too old says what to do", async (t) => {
   const data = t.testdir();
   const settings = { retainedChanges: 20 };
-  const before = await open({ data, settings });
+  const before = await defaultDeadlines.open({ data, settings });
   const [old] = await commits(before, 30, "a");
   const watch = before.watch({ since: "begin" });
   const events = await take(watch, 30);
@@ -65,8 +64,8 @@ t.test("positions stay good over a restart; what is too old says what to do", as
 
 t.test("over a connection: it goes on by itself when that is lost, and when the server starts again", async (t) => {
   const data = t.testdir();
-  let cluster = await open({ data });
-  let serving = await serve(cluster, { port: 0, chaos: false });
+  let cluster = await defaultDeadlines.open({ data });
+  let serving = await serve(cluster);
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const watch = link.watch();
   await watch.started;
@@ -77,7 +76,7 @@ t.test("over a connection: it goes on by itself when that is lost, and when the 
   seen.push(...(await take(watch, 4)));
   await serving.close();
   await cluster.close();
-  cluster = await open({ data });
+  cluster = await defaultDeadlines.open({ data });
   serving = await serve(cluster, { port: serving.port, chaos: false });
   txns.push(...(await commits(cluster, 5, "c")));
   seen.push(...(await take(watch, 8)));

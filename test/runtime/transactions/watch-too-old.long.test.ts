@@ -4,8 +4,8 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { promisify } from "node:util";
-import { serve } from "../../../runtime/server/http/server.js";
 import { MAIN } from "../../cli/ayes.js";
+import { serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { linked } from "../engines/remote/link-session.js";
 import { aged, outlive, take } from "./watching.js";
@@ -17,7 +17,7 @@ const COMMITS = 60;
 
 t.test("embedded, over a connection, over HTTP and from the shell", async (t) => {
   const { cluster, position } = await aged(t);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   for (const replica of REPLICAS) await outlive(cluster, position, replica);
   const link = await linked(t, serving.url);
@@ -51,7 +51,7 @@ t.test("embedded, over a connection, over HTTP and from the shell", async (t) =>
 
 t.test("a consumer that does not read: little waits for it, and when it reads it is told", async (t) => {
   const { cluster } = await aged(t);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { host, port } = new URL(serving.url);
   const socket = connectSocket(Number(port), "127.0.0.1").pause();

@@ -1,6 +1,6 @@
 /** Watching: every commit once and in order, from now on or from a position; and what is refused. */
 
-import { open } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { commits, opened, take } from "./watching.js";
 

@@ -1,7 +1,8 @@
 /** What tests of watching share: a cluster, events to take, and commits that happen whatever befalls. */
 
 import type { OpenOptions } from "../../../runtime/api/cluster/open-options.js";
-import { type AyesError, type Cluster, open, type Watch, type WatchEvent } from "../../../runtime/client.js";
+import type { AyesError, Cluster, Watch, WatchEvent } from "../../../runtime/client.js";
+import { defaultDeadlines } from "../../fixture.js";
 import type { Test } from "../../tap.js";
 
 /** While a node is down. */
@@ -10,7 +11,7 @@ const MOST_TRIES = 5000;
 const LEAVE_WITHIN = 200;
 
 export async function opened(t: Test, options: OpenOptions = {}): Promise<Cluster> {
-  const cluster = await open({ temporary: true, chaos: true, ...options });
+  const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }
@@ -43,7 +44,7 @@ export async function commits(cluster: Cluster, count: number, name: string): Pr
 /** A cluster that keeps few changes, and a position from before its last start, which makes room for others. */
 export async function aged(t: Test, options: OpenOptions = {}): Promise<{ cluster: Cluster; position: string }> {
   const data = t.testdir();
-  const before = await open({ ...options, data });
+  const before = await defaultDeadlines.open({ ...options, data });
   const { position } = await before.changes();
   await commits(before, 12, "before");
   await before.close();

@@ -4,7 +4,7 @@ import { Agent, request } from "node:http";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
-import { connect } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 
 /** What a program may conclude about one of its writes. */
 export type Told = "committed" | "refused" | "unknown";
@@ -26,7 +26,7 @@ export class Crowd {
   }
 
   async begin(): Promise<void> {
-    for (let index = 0; index < 2; index += 1) this.#links.push(await connect(this.#url.origin));
+    for (let index = 0; index < 2; index += 1) this.#links.push(await defaultDeadlines.connect(this.#url.origin));
     this.#writers = Array.from({ length: WRITERS }, (_, writer) => {
       const link = this.#links[writer % 4];
       return this.#write(writer, (key) => (link ? byLink(link, key) : this.#byHttp(key)));

@@ -6,8 +6,9 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, renameSync 
 import { join } from "node:path";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Cluster, connect } from "../../../../runtime/client.js";
+import type { Cluster } from "../../../../runtime/client.js";
 import { killHard } from "../../../crash/kill-hard.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { MAIN, runAyes } from "../../ayes.js";
@@ -51,8 +52,8 @@ function surprises(): object[] {
 
 t.test("every answer is right, and the log tells what was done, and nothing else", async (t) => {
   let { server, url } = await start("0");
-  const operator = await connect(url);
-  const reader = await connect(url);
+  const operator = await defaultDeadlines.connect(url);
+  const reader = await defaultDeadlines.connect(url);
   const heard: string[] = [];
   const listening = listen(reader, heard);
   const crowd = new Crowd(url);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import { HistoryRecorder } from "../../../../cli/prove/history/history.js";
 import { parseLine } from "../../../../cli/prove/history/lines.js";
-import { open } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { type Span, timeline } from "./histories.js";

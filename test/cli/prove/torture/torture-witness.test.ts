@@ -4,7 +4,8 @@ import { join } from "node:path";
 import type { End } from "../../../../cli/prove/torture/clerk.js";
 import { readStores } from "../../../../cli/prove/torture/stores.js";
 import { Testimony, Witness } from "../../../../cli/prove/torture/witness.js";
-import { open, type WatchEvent } from "../../../../runtime/client.js";
+import type { WatchEvent } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
 import { historyOfFolder } from "../../../../runtime/engines/cluster/history/folder-history.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { holds } from "../../nodes/supervisor/steps.js";
 
@@ -15,7 +15,7 @@ t.teardown(() => rmSync(root, { recursive: true, force: true }));
 t.test("what was asked before is answered, and every replica has heard of it", async (t) => {
   for (const protocol of ["2pc", "3pc"] as const) {
     const data = join(root, protocol);
-    const cluster = await open({ data, protocol });
+    const cluster = await defaultDeadlines.open({ data, protocol });
     const asked = Array.from({ length: 40 }, (_, key) => cluster.put(`k${key}`, key));
     const closed = cluster.close();
     await t.rejects(async () => cluster.put("late", 1), { code: "closed" });
@@ -32,7 +32,7 @@ t.test("what was asked before is answered, and every replica has heard of it", a
 });
 
 t.test("a watcher, and whoever waits for a blocked transaction, keep no cluster open", async (t) => {
-  const cluster = await open({ data: join(root, "blocked"), chaos: true });
+  const cluster = await defaultDeadlines.open({ data: join(root, "blocked"), chaos: true });
   const watcher = cluster.watch({ prefix: "a" })[Symbol.asyncIterator]();
   const next = watcher.next().catch((error: unknown) => error);
   await cluster.crash("c1", { at: "after-decision", restart: false });
@@ -44,7 +44,7 @@ t.test("a watcher, and whoever waits for a blocked transaction, keep no cluster 
 });
 
 t.test("nor does what is held step by step", async (t) => {
-  const cluster = await open({ temporary: true, chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, chaos: true });
   await cluster.step({});
   const held = cluster.put("a", 1, { id: "t" });
   await holds(cluster, "c1: begin t");

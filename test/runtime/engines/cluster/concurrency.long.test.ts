@@ -3,15 +3,14 @@
 import { settle } from "../../../../cli/prove/torture/health.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
 import { violations } from "../../../crash/invariants.js";
 import { Load } from "../../../crash/load.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { rounds } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
-async function cluster(t: Test, options: Parameters<typeof open>[0] = {}): Promise<Cluster> {
-  const opened = await open({ temporary: true, ...options });
+async function cluster(t: Test, options: Parameters<typeof defaultDeadlines.open>[0] = {}): Promise<Cluster> {
+  const opened = await defaultDeadlines.open({ temporary: true, ...options });
   t.teardown(() => opened.close());
   return opened;
 }
@@ -93,7 +92,7 @@ t.test("an aborted id stays aborted, also for who asks again with it", async (t)
 t.test("an id that committed is never called aborted, also while its coordinator is down", async (t) => {
   const serving = await serve(one, { port: 0, chaos: true });
   t.teardown(() => serving.close());
-  const link = await connect(serving.url);
+  const link = await defaultDeadlines.connect(serving.url);
   t.teardown(() => link.close());
   for (const place of [one, link]) await place.put("a", 1, { id: "again" });
   await one.crash("c1", { restart: false });

@@ -2,14 +2,12 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../runtime/client.js";
+import { NO_RESENDS, open } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 const CLIENTS = 64;
 const ROUNDS = 40;
-/** Nobody asks or sends again because the machine is slow: that would be counted too. */
-const PATIENT = { resendAfterMs: 60_000, inquireAfterMs: 60_000 };
 /** Long enough for a message too many to be sent. */
 const SILENCE_MS = 50;
 
@@ -41,7 +39,7 @@ const protocol = "2pc";
 
 for (const replicas of sample([1, 3, 5], { first: 1 })) {
   t.test(`a commit on ${replicas} replicas sends 4n messages and forces 2n + 1 records`, async (t) => {
-    const cluster = await open({ temporary: true, replicas, settings: PATIENT });
+    const cluster = await open({ temporary: true, replicas, settings: NO_RESENDS });
     t.teardown(() => cluster.close());
     const commit = await costOf(cluster, 4 * replicas, async () => {
       t.match(await cluster.put("a", 1, { protocol }), { outcome: "committed" });
@@ -61,7 +59,7 @@ for (const replicas of sample([1, 3, 5], { first: 1 })) {
 t.test(
   "a program that counts the votes itself sends and gets 3n messages for a commit, which forces 2n records",
   async (t) => {
-    const cluster = await open({ temporary: true, replicas: 3, settings: PATIENT });
+    const cluster = await open({ temporary: true, replicas: 3, settings: NO_RESENDS });
     t.teardown(() => cluster.close());
     const commit = await costOf(cluster, 9, async () => {
       t.match(await cluster.put("a", 1), { outcome: "committed" });
@@ -71,7 +69,7 @@ t.test(
 );
 
 t.test("in one phase a commit sends 2 messages and forces 1 record", async (t) => {
-  const cluster = await open({ temporary: true, replicas: 1, settings: PATIENT });
+  const cluster = await open({ temporary: true, replicas: 1, settings: NO_RESENDS });
   t.teardown(() => cluster.close());
   const commit = await costOf(cluster, 2, async () => {
     t.match(await cluster.put("a", 1), { outcome: "committed" });

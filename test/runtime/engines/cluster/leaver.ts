@@ -1,15 +1,15 @@
 /** A program that ends by `process.exit` while its cluster, in threads, writes as much as it can. */
 
 import type { Operation } from "../../../../runtime/api/operations.js";
-import { open } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 
 const [data = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.
 
 const [KEYS, WRITERS] = [1000, 8];
 
-const cluster = await open({ data, replicas: 3 });
-const temporary = await open({ temporary: true, replicas: 1 });
+const cluster = await defaultDeadlines.open({ data, replicas: 3 });
+const temporary = await defaultDeadlines.open({ temporary: true, replicas: 1 });
 process.stdout.write(`${(await temporary.status()).data}\n`);
 await cluster.put("before", 1);
 

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { open } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
@@ -29,7 +29,7 @@ t.test("it ends in the middle of its writes", async (t) => {
     t.match(said, /^\/.*ayes-/);
     t.notOk(existsSync(said.trim()), "a temporary cluster is gone with its program");
   }
-  await using cluster = await open({ data: join(folder, "data") });
+  await using cluster = await defaultDeadlines.open({ data: join(folder, "data") });
   t.equal((await cluster.get("before")).value, 1, "what was acknowledged is there");
   t.equal((await cluster.verify()).whole, true);
 });

@@ -1,7 +1,7 @@
 /** What Prometheus is told is what was done: transactions by outcome and reason, phases, flushes, and nodes that restart. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
+import { NO_RESENDS, open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { holds, letGo } from "../../nodes/supervisor/steps.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
@@ -10,14 +10,11 @@ import { COMMITTED } from "./validators/ruled-cluster.js";
 const COMMITS = 7;
 const CONFLICTS = 2;
 const REPLICAS = 3;
-/** Time-outs so long that a slow machine repeats no message, which would be counted too. */
-const PATIENT = { resendAfterMs: 60_000, inquireAfterMs: 60_000 };
 
 t.test("metrics", async (t) => {
-  const cluster = await open({ temporary: true, replicas: REPLICAS, chaos: true, settings: PATIENT });
+  const cluster = await open({ temporary: true, replicas: REPLICAS, chaos: true, settings: NO_RESENDS });
   t.teardown(() => cluster.close());
   const seen = async () => readExposition(await cluster.metrics());
-  const settled = () => until("nothing is in doubt", async () => (await cluster.status()).inDoubt.length === 0);
 
   await t.test("count what was done", async (t) => {
     t.equal(sumOf(await seen(), "ayes_transactions_total"), 0, "every outcome begins at 0");
@@ -36,7 +33,7 @@ t.test("metrics", async (t) => {
     await cluster.step("off");
     t.match(await winner, COMMITTED);
     await cluster.get("k1");
-    await settled();
+    await settled(cluster);
 
     const exposed = await seen();
     t.equal(sumOf(exposed, "ayes_transactions_total", 'outcome="committed"'), COMMITS);
@@ -87,7 +84,7 @@ t.test("metrics", async (t) => {
     await cluster.crash("n1");
     await until("n1 is up again", async () => sumOf(await seen(), "ayes_node_state", 'node="n1"', 'state="up"') === 1);
     t.match(await cluster.put("after", 1), COMMITTED);
-    await settled();
+    await settled(cluster);
     const after = await seen();
     t.equal(sumOf(after, "ayes_transactions_total", 'outcome="committed"'), COMMITS + 2);
     t.equal(sumOf(after, "ayes_transactions_total", 'reason="conflict"'), CONFLICTS);

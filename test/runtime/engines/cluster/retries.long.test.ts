@@ -1,17 +1,17 @@
 /** Writes while nodes die and come back: what certainly did not happen is tried again, once, and nothing else is. */
 
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { LIMITS } from "../../../../runtime/api/limits.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 /** A deadline that no test here reaches: a put that resolves has not waited for it. */
-const PATIENT = { deadlineMs: 600_000 };
+const LONGEST = { deadlineMs: LIMITS.deadlineMs };
 
-const cluster = await open({ temporary: true, chaos: true });
+const cluster = await defaultDeadlines.open({ temporary: true, chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: true });
-const link = await connect(serving.url);
+const link = await defaultDeadlines.connect(serving.url);
 t.teardown(async () => {
   await link.close();
   await serving.close();
@@ -21,7 +21,7 @@ t.teardown(async () => {
 for (const [way, client] of sample(Object.entries({ embedded: cluster, linked: link }), { first: 1 })) {
   t.test(`${way}: a write during the restart of a node waits for it`, async (t) => {
     const key = `count ${way}`;
-    const add = () => client.transact([{ op: "add", key, delta: 1 }], PATIENT);
+    const add = () => client.transact([{ op: "add", key, delta: 1 }], LONGEST);
     await cluster.crash("n3");
     t.match(await add(), { outcome: "committed" }, "a replica is down");
     await cluster.crash("c1");
@@ -36,35 +36,35 @@ for (const [way, client] of sample(Object.entries({ embedded: cluster, linked: l
     }
     t.equal((await client.get(key)).value, 5, "each took effect once");
     await cluster.crash("n1");
-    t.match(await client.put(key, 1, PATIENT), { outcome: "committed" });
+    t.match(await client.put(key, 1, LONGEST), { outcome: "committed" });
     await cluster.crash("n1");
-    t.match(await client.del(key, PATIENT), { outcome: "committed" });
+    t.match(await client.del(key, LONGEST), { outcome: "committed" });
   });
 
   t.test(
     `${way}: a node that stays down, an id of one's own, and who wants one try only, end it at once`,
     async (t) => {
       await cluster.crash("n2", { restart: false });
-      t.match(await client.put("a", 1, PATIENT), { outcome: "aborted", why: { code: "unavailable", node: "n2" } });
+      t.match(await client.put("a", 1, LONGEST), { outcome: "aborted", why: { code: "unavailable", node: "n2" } });
       await cluster.restart("n2");
       await cluster.crash("c1", { at: "before-decision" });
-      const own = { ...PATIENT, id: `own ${way}` };
+      const own = { ...LONGEST, id: `own ${way}` };
       t.match(await client.put("a", 1, own), { outcome: "aborted", txn: own.id });
       t.match(await client.put("a", 1, own), { outcome: "aborted", txn: own.id }, "as it always will be");
       await cluster.crash("c1", { at: "before-decision" });
-      t.match(await client.put("a", 1, { ...PATIENT, retry: false }), { outcome: "aborted" });
+      t.match(await client.put("a", 1, { ...LONGEST, retry: false }), { outcome: "aborted" });
       await t.rejects(client.put("a", 1, { retry: 1 } as never), { code: "invalid", message: /retry must be/ });
     },
   );
 }
 
 t.test("of two clients at once the first one wins; a single client never loses", async (t) => {
-  const rivals = await Promise.all([cluster, link].map((client) => client.put("hot", 1, PATIENT)));
+  const rivals = await Promise.all([cluster, link].map((client) => client.put("hot", 1, LONGEST)));
   t.same(
     rivals.map(({ outcome }) => outcome).sort(),
     rivals.some(({ outcome }) => outcome === "aborted") ? ["aborted", "committed"] : ["committed", "committed"],
   );
-  const several: Cluster = await open({ temporary: true, coordinators: 3 });
+  const several: Cluster = await defaultDeadlines.open({ temporary: true, coordinators: 3 });
   t.teardown(() => several.close());
   const lost: unknown[] = [];
   for (let value = 0; value < 300; value += 1) {

@@ -1,8 +1,8 @@
 /** Three-phase commit between machines is off by default, and the refusal says how to turn it on and why it is off. */
 
 import { AyesError, explain } from "../../../../runtime/api/errors.js";
-import { open } from "../../../../runtime/client.js";
 import { startParticipant } from "../../../../runtime/server/replica-server.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { contains, t } from "../../../tap.js";
 

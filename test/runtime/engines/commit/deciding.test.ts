@@ -1,9 +1,9 @@
 /** A store that cannot promise decides for keys and files, embedded and over a connection. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
+import type { ThrowingCluster } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
@@ -15,7 +15,7 @@ function embedded(_: Test, stores: Joined): Promise<ThrowingCluster<Joined>> {
 
 async function connected(t: Test, stores: Joined): Promise<ThrowingCluster<Joined>> {
   const cluster = await open({ temporary: true, replicas: 2 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(async () => {
     await serving.close();
     await cluster.close();

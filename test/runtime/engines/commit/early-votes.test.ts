@@ -5,8 +5,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Cluster, connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import type { Cluster } from "../../../../runtime/client.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
@@ -31,7 +31,7 @@ async function embedded(t: Test): Promise<Scene> {
 async function connected(t: Test): Promise<Scene> {
   const stores = { orders: new PlainStore() };
   const cluster = await open({ temporary: true, replicas: HOLDERS });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const shop = await connect(serving.url, { stores });
   t.teardown(async () => {
     await shop.close();

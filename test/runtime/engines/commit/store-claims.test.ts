@@ -1,9 +1,9 @@
 /** A store decides for the replicas (STORE1): what the cluster tells its program, and people when that program is gone. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { StoreClaims } from "../../../../runtime/engines/cluster/commit/last-resource-decisions.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const DECIDER = "orders/0123456789abcdef";

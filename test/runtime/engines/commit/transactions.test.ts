@@ -3,9 +3,9 @@
 import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { AyesError, connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
+import { AyesError, type ThrowingCluster } from "../../../../runtime/client.js";
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
@@ -26,7 +26,7 @@ async function embedded(t: Test): Promise<Scene> {
 async function connected(t: Test): Promise<Scene> {
   const stores = { orders: new PlainStore(), stock: new PlainStore() };
   const cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const shop = await connect(serving.url, { aborts: "throw", stores });
   t.teardown(async () => {
     await shop.close();
@@ -279,7 +279,7 @@ t.test("a token for some keys cannot coordinate stores", async (t) => {
   t.teardown(() => cluster.close());
   const grant = { name: "orders", role: "client", prefixes: ["orders/"] } as const;
   const { secret: token } = await addToken((await cluster.status()).data, grant);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const joining = connect(serving.url, { token, stores: { orders: new PlainStore() } });
   await t.rejects(joining, { code: "forbidden" });

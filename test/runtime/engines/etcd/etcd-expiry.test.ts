@@ -2,9 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, type EtcdUrl } from "../../../../runtime/client.js";
+import type { EtcdUrl } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
+import { connect } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { t } from "../../../tap.js";
 

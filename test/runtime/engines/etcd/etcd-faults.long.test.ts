@@ -1,7 +1,8 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
+import type { EtcdUrl, Store } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
@@ -31,7 +32,7 @@ async function requireSums(t: Test, store: Store, key: string, meanwhile: () => 
 t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start(3);
   t.teardown(() => server.stop());
-  const shop = await connect(server.url() as EtcdUrl);
+  const shop = await defaultDeadlines.connect(server.url() as EtcdUrl);
   t.teardown(() => shop.close());
   const watch = shop.watch({ prefix: "led" });
   const first = await watch.started;
@@ -71,8 +72,8 @@ t.test("an answer is lost", { skip: NO_ETCD }, async (t) => {
   const port = Number(/:(\d+)\//.exec(server.url())?.[1]);
   const proxy = await FaultProxy.to(port);
   t.teardown(() => proxy.close());
-  const shop = await connect(`etcd://127.0.0.1:${proxy.options.port}/test`);
-  const other = await connect(server.url() as EtcdUrl);
+  const shop = await defaultDeadlines.connect(`etcd://127.0.0.1:${proxy.options.port}/test`);
+  const other = await defaultDeadlines.connect(server.url() as EtcdUrl);
   t.teardown(() => Promise.all([shop.close(), other.close()]));
   await shop.put("sum", 1);
   const cut = proxy.mute();
@@ -89,7 +90,7 @@ t.test("a program sleeps for longer than its lease", { skip: NO_ETCD }, async (t
   t.teardown(() => server.stop());
   const stores = { orders: new PlainStore(), stock: new PlainStore() };
   const { orders, stock } = stores;
-  const open = () => connect(server.url() as EtcdUrl, { stores });
+  const open = () => defaultDeadlines.connect(server.url() as EtcdUrl, { stores });
   const shop = await open();
   t.teardown(() => shop.close());
   const client = server.client();

@@ -2,7 +2,8 @@
 
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { connect, type EtcdUrl } from "../../../../runtime/client.js";
+import type { EtcdUrl } from "../../../../runtime/client.js";
+import { connect } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
 

@@ -1,6 +1,6 @@
 /** Connections to etcd that go silent without a reset, while new connections work. */
 
-import { connect } from "../../../../runtime/client.js";
+import { connect } from "../../../fixture.js";
 import { EtcdProxy } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { t } from "../../../tap.js";

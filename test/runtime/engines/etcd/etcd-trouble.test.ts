@@ -3,8 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, type EtcdUrl } from "../../../../runtime/client.js";
+import type { EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
+import { connect } from "../../../fixture.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";

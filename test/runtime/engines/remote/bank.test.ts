@@ -4,8 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const PROGRAM = fileURLToPath(new URL("bank.js", import.meta.url));

@@ -1,13 +1,14 @@
 /** A bank on the cluster at a URL: `open` makes its accounts, `audit` sums them up, and without a word it makes transfers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError, connect } from "../../../../runtime/client.js";
+import { AyesError } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 
 const AMOUNT = 60;
 const accounts = Array.from({ length: 10 }, (_, number) => ["accounts", number]);
 
 const [, , url = "", work] = process.argv;
-const bank = await connect(url, { aborts: "throw" });
+const bank = await defaultDeadlines.connect(url, { aborts: "throw" });
 
 async function transfer(source: (string | number)[], target: (string | number)[]): Promise<string> {
   try {

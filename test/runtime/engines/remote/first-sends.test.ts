@@ -4,21 +4,18 @@ import type { Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { open } from "../../../../runtime/client.js";
 import { newId, newIdNamed } from "../../../../runtime/encoding/ids.js";
 import type { Greeting, Reply } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { GENEROUS, open, serve } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 import { linked, rawLink } from "./link-session.js";
 
-const PATIENT = { deadlineMs: 60_000 };
-
 // An inquiry can abort a write whose other replica has stalled, and the raw connections below do not retry.
 const settings = { inquireAfterMs: 60_000 };
 const cluster = await open({ temporary: true, replicas: 2, coordinators: 1, settings });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();
   await cluster.close();
@@ -33,7 +30,7 @@ async function wasCounted(txn: string, of: Cluster = cluster): Promise<boolean> 
 }
 
 function addition(key: string, id: string): { method: string; args: unknown[] } {
-  return { method: "transact", args: [[{ op: "add", key, delta: 1 }], { id, ...PATIENT }] };
+  return { method: "transact", args: [[{ op: "add", key, delta: 1 }], { id, ...GENEROUS }] };
 }
 
 class Connection {
@@ -72,19 +69,19 @@ const COMMITTED = { ok: { outcome: "committed" } };
 
 t.test("the server counts the votes on a write with a new id", async (t) => {
   const link = await linked(t, serving.url);
-  t.ok(await wasCounted((await link.put("a", 1, PATIENT)).txn), "over connect");
+  t.ok(await wasCounted((await link.put("a", 1)).txn), "over connect");
   const response = await fetch(`${serving.url}/v1/keys/b?deadlineMs=60000`, { method: "PUT", body: "1" });
   t.ok(await wasCounted(((await response.json()) as { txn: string }).txn), "over HTTP");
-  t.notOk(await wasCounted((await link.put("c", 1, { ...PATIENT, id: newId() })).txn), "not with the caller's id");
-  t.notOk(await wasCounted((await link.put("d", 1, { ...PATIENT, protocol: "2pc" })).txn), "nor for a named protocol");
+  t.notOk(await wasCounted((await link.put("c", 1, { id: newId() })).txn), "not with the caller's id");
+  t.notOk(await wasCounted((await link.put("d", 1, { protocol: "2pc" })).txn), "nor for a named protocol");
 });
 
 t.test("a server that traces lets the coordinator lead", async (t) => {
   await using traced = await open({ temporary: true, replicas: 2, trace: true });
-  const server = await serve(traced, { port: 0, chaos: false });
+  const server = await serve(traced);
   t.teardown(() => server.close());
   const link = await linked(t, server.url);
-  t.notOk(await wasCounted((await link.put("a", 1, PATIENT)).txn, traced));
+  t.notOk(await wasCounted((await link.put("a", 1)).txn, traced));
 });
 
 t.test("a repeated send gets the outcome of the first one, on any connection", async (t) => {
@@ -98,9 +95,9 @@ t.test("a repeated send gets the outcome of the first one, on any connection", a
 t.test("an abort stays true when the id is sent again and could commit now", async (t) => {
   const [first, second] = [await Connection.open(t), await Connection.open(t)];
   const id = first.newId();
-  await cluster.put("aborted", "not a number", PATIENT);
+  await cluster.put("aborted", "not a number");
   t.match(await first.add("aborted", id), { ok: { outcome: "aborted" } });
-  await cluster.put("aborted", 0, PATIENT);
+  await cluster.put("aborted", 0);
   for (const connection of [first, second])
     t.match(await connection.add("aborted", id), { ok: { outcome: "aborted" } });
   t.equal((await cluster.get("aborted")).value, 0);
@@ -109,9 +106,9 @@ t.test("an abort stays true when the id is sent again and could commit now", asy
 t.test("a first send that arrives after its repetition is refused", async (t) => {
   const [first, second] = [await Connection.open(t), await Connection.open(t)];
   const id = first.newId();
-  await cluster.put("late", "not a number", PATIENT);
+  await cluster.put("late", "not a number");
   t.match(await second.add("late", id), { ok: { outcome: "aborted" } });
-  await cluster.put("late", 0, PATIENT);
+  await cluster.put("late", 0);
   t.match(await first.add("late", id), { error: { code: "gateway-lost" } });
   t.equal((await cluster.get("late")).value, 0);
 });
@@ -160,7 +157,7 @@ t.test("a request that is delayed on a lost connection cannot commit after its c
   });
   const link = await linked(t, proxy.url);
   const id = newId();
-  t.match(await link.put("delayed", 1, { ...PATIENT, id, retry: false }), { outcome: "unknown" });
+  t.match(await link.put("delayed", 1, { id, retry: false }), { outcome: "unknown" });
   proxy.rule = () => ({});
   t.match(await link.outcome(id), { outcome: "not-found" });
   const { server, chunk } = await delayed.promise;
@@ -170,5 +167,5 @@ t.test("a request that is delayed on a lost connection cannot commit after its c
     async () => server.closed || (await cluster.get("delayed")).value === 1,
   );
   t.match(await link.outcome(id), { outcome: "not-found" });
-  t.match(await link.put("delayed", 1, { ...PATIENT, id, retry: false }), { outcome: "committed" }, "a new send does");
+  t.match(await link.put("delayed", 1, { id, retry: false }), { outcome: "committed" }, "a new send does");
 });

@@ -5,9 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/network/frames.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { answeredStatus, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
-import { answeredStatus } from "../../answered-status.js";
 import { linked, rawLink, startLinks } from "./link-session.js";
 
 const PATIENCE_MS = 400;

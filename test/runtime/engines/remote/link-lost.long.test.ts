@@ -4,11 +4,10 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { contains, t } from "../../../tap.js";
 import { hasNoticed, linked, linkedThroughProxy, passing, rawLink, startLinks } from "./link-session.js";
 
@@ -59,8 +58,8 @@ t.test("calls made while there is no connection wait for the next one", async (t
 });
 
 t.test("another cluster behind the same address is not taken for the one that was lost", async (t) => {
-  const other = await open({ temporary: true, replicas: 1 });
-  const otherServing = await serve(other, { port: 0, chaos: false });
+  const other = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+  const otherServing = await serve(other);
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const watch = link.watch();
   await watch.started;
@@ -134,7 +133,7 @@ t.test("closing", async (t) => {
   await link.close();
   await t.rejects(link.put("a", 1), { code: "closed" });
 
-  const brief = await serve(cluster, { port: 0, chaos: false });
+  const brief = await serve(cluster);
   const last = await linked(t, brief.url);
   const answers = Array.from({ length: 100 }, (_, index) => last.put(`last:${index}`, index));
   // They left in one frame: with the first answer all of them are under way.
@@ -151,7 +150,7 @@ t.test("closing", async (t) => {
 
 t.test("a client that reads nothing does not keep a server from closing", async (t) => {
   await cluster.put("large", "x".repeat(1024 * 1024 - 2));
-  const brief = await serve(cluster, { port: 0, chaos: false });
+  const brief = await serve(cluster);
   const { socket, next } = await rawLink(t, brief.port);
   await next();
   socket.write(

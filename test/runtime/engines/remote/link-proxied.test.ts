@@ -1,8 +1,7 @@
 /** `connect` through a reverse proxy: under a path, while nothing answers behind it, and when it does not pass on the upgrade. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 
@@ -11,7 +10,7 @@ const BAD_GATEWAY =
 
 t.test("a reverse proxy", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   let refused = 0;
   let passes: "nothing" | "requests" | "all" = "requests";

@@ -1,24 +1,22 @@
 /** A server that is stopped in order and started again: calls over a link take longer, and none fails. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const WRITERS = 20;
 const RESTARTS = 3;
-const PATIENT = { deadlineMs: 60_000 };
 
 t.test("every call through a link is answered, over restarts of its server", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
-  let serving = await serve(cluster, { port: 0, chaos: false });
+  let serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { port, url } = serving;
   await using link = await connect(url);
   let [sum, over] = [0, false];
   const writers = Array.from({ length: WRITERS }, async (_, writer) => {
     while (!over) {
-      const { outcome } = await link.transact([{ op: "add", key: `sum/${writer}`, delta: 1 }], PATIENT);
+      const { outcome } = await link.transact([{ op: "add", key: `sum/${writer}`, delta: 1 }]);
       t.equal(outcome, "committed");
       sum += 1;
     }

@@ -5,10 +5,10 @@ import type { Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
-import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { FrameReader } from "../../../../runtime/network/frames.js";
-import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import type { Serving } from "../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -17,7 +17,7 @@ export type LinkSession = { cluster: Cluster; serving: Serving };
 
 /** Opens and serves a cluster until the test file ends. */
 export async function startLinks(): Promise<LinkSession> {
-  const cluster = await open({ temporary: true, replicas: 3, chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 3, chaos: true });
   const serving = await serve(cluster, { port: 0, chaos: true });
   t.teardown(async () => {
     await serving.close();

@@ -4,12 +4,9 @@ import { request } from "node:http";
 import { poll } from "../../../../cli/terminal/polling.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { GENEROUS, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { linked, passing, rawLink, startLinks } from "./link-session.js";
-
-/** For thousands of calls at once, on a machine that does other things besides. */
-const PATIENT = { deadlineMs: 60_000 };
 
 const { cluster, serving } = await startLinks();
 
@@ -72,22 +69,22 @@ t.test("an abort is a result, bad input a rejection, and both have words", async
 t.test("thousands of calls share one connection", async (t) => {
   const link = await linked(t, serving.url);
   const results = await Promise.all(
-    Array.from({ length: 2000 }, (_, index) => link.put(`many:${index}`, index, PATIENT)),
+    Array.from({ length: 2000 }, (_, index) => link.put(`many:${index}`, index, GENEROUS)),
   );
   t.ok(results.every(({ outcome }) => outcome === "committed"));
-  const reads = await Promise.all(Array.from({ length: 2000 }, (_, index) => link.get(`many:${index}`, PATIENT)));
+  const reads = await Promise.all(Array.from({ length: 2000 }, (_, index) => link.get(`many:${index}`, GENEROUS)));
   t.ok(reads.every(({ value }, index) => value === index));
   t.equal(new Set(results.map(({ txn }) => txn)).size, 2000);
   const large = "x".repeat(1024 * 1024 - 2);
   const writes = await Promise.all(
-    Array.from({ length: 24 }, (_, index) => link.put(`large:${index}`, large, PATIENT)),
+    Array.from({ length: 24 }, (_, index) => link.put(`large:${index}`, large, GENEROUS)),
   );
   t.same(
     writes.filter(({ outcome }) => outcome !== "committed"),
     [],
     "more in one turn than fits in a frame",
   );
-  const back = await Promise.all(Array.from({ length: 24 }, (_, index) => link.get(`large:${index}`, PATIENT)));
+  const back = await Promise.all(Array.from({ length: 24 }, (_, index) => link.get(`large:${index}`, GENEROUS)));
   t.ok(back.every(({ value }) => value === large));
 });
 
@@ -215,7 +212,7 @@ t.test("rules cross a link, functions do not", async (t) => {
 });
 
 t.test("faults pass only where they are allowed", async (t) => {
-  const quiet = await serve(cluster, { port: 0, chaos: false });
+  const quiet = await serve(cluster);
   t.teardown(() => quiet.close());
   const link = await linked(t, quiet.url);
   await t.rejects(link.crash("n1"), { code: "no-chaos" });

@@ -8,10 +8,9 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
-import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
-import { GENEROUS } from "../../../fixture.js";
+import { GENEROUS, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
@@ -61,7 +60,7 @@ t.test(
 );
 
 t.test("an outcome that cannot be asked for stays unknown", async (t) => {
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
   proxy.dropsResponses = true;
@@ -74,7 +73,7 @@ t.test("an outcome that cannot be asked for stays unknown", async (t) => {
 });
 
 t.test("a cluster that is gone is the reason, whatever a function was waiting for", async (t) => {
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
   proxy.close();
@@ -85,7 +84,7 @@ t.test("a cluster that is gone is the reason, whatever a function was waiting fo
 });
 
 t.test("a connection that breaks during the transfer of a file is a transient failure", async (t) => {
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const content = Buffer.alloc(100_000);

@@ -2,9 +2,9 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { connect } from "../../../../runtime/client.js";
 import { LINK_NAME, LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../../../runtime/network/frames.js";
+import { connect } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 type Call = { id: number; method: string; args: unknown[] };

@@ -2,14 +2,13 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { connect } from "../../../../runtime/client.js";
 import { changeTokens, readTokens } from "../../../../runtime/server/access/token-file.js";
+import { connect } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 import { GuardedCluster } from "../../server/access/guarded-cluster.js";
 import { hasNoticed } from "./link-session.js";
 
-const PATIENT = { deadlineMs: 120_000 };
 const { cluster, folder, serving, secrets } = await GuardedCluster.start();
 
 async function connected(t: Test, url: string): Promise<Cluster> {
@@ -21,9 +20,9 @@ async function connected(t: Test, url: string): Promise<Cluster> {
 /** Calls leave in order. So when a later write has committed, an earlier one that was sent has locked its key, and the read waits for it. */
 async function valueAfterLaterWrite(client: Cluster, key: string): Promise<unknown> {
   const isCommitted = async (): Promise<boolean> =>
-    (await client.put("later", 1, PATIENT).catch(() => undefined))?.outcome === "committed";
+    (await client.put("later", 1).catch(() => undefined))?.outcome === "committed";
   await until("a later write commits", isCommitted, 120_000);
-  return (await cluster.get(key, PATIENT)).value;
+  return (await cluster.get(key)).value;
 }
 
 t.test("a write that was refused for its token is not sent when the token is valid again", async (t) => {
@@ -31,7 +30,7 @@ t.test("a write that was refused for its token is not sent when the token is val
   const tokens = readTokens(folder);
   await changeTokens(folder, (all) => all.filter(({ name }) => name !== "client"));
   await hasNoticed(client);
-  await t.rejects(client.put("refused", 1, PATIENT), { code: "unauthenticated" });
+  await t.rejects(client.put("refused", 1), { code: "unauthenticated" });
   await changeTokens(folder, () => tokens);
   t.equal(await valueAfterLaterWrite(client, "refused"), undefined);
 });
@@ -44,8 +43,8 @@ t.test("a write that is cancelled during an outage is not sent afterwards", asyn
   proxy.cut();
   await hasNoticed(client);
   const controller = new AbortController();
-  const cancelled = client.put("cancelled", 1, { ...PATIENT, signal: controller.signal });
-  const kept = client.put("kept", 1, { ...PATIENT, signal: new AbortController().signal });
+  const cancelled = client.put("cancelled", 1, { signal: controller.signal });
+  const kept = client.put("kept", 1, { signal: new AbortController().signal });
   controller.abort();
   t.match(await cancelled, { outcome: "unknown", why: { code: "cancelled" } });
   proxy.rule = () => ({});

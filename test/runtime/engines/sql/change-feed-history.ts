@@ -2,11 +2,11 @@
 
 import type { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Group, join, type Stores, type Transaction } from "../../../../runtime/client.js";
+import type { Group, Stores, Transaction } from "../../../../runtime/client.js";
+import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
 import type { Database, Kind } from "../../../servers/sql-servers.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
-const PATIENT = { deadlineMs: 120_000 };
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 const LATE_MOST = 3;
 
@@ -34,14 +34,14 @@ export class History {
     this.#random = random;
     this.#keys = database.store({});
     const decider = deciding.store({}, true);
-    this.#open = () => join({ keys: this.#keys, decider, slow: this.#slow });
+    this.#open = () => defaultDeadlines.join({ keys: this.#keys, decider, slow: this.#slow });
   }
 
   async start(): Promise<void> {
-    await using first = await join({ keys: this.#keys });
+    await using first = await defaultDeadlines.join({ keys: this.#keys });
     await first.transact(
       KEYS.map((key) => ({ op: "put", key, value: 0 })),
-      PATIENT,
+      GENEROUS,
     );
     this.shops.push(await this.#open(), await this.#open());
   }
@@ -73,7 +73,7 @@ export class History {
 
   async #commit(): Promise<void> {
     const key = this.#freeKey();
-    const result = await this.#random.pick(this.shops).transact([{ op: "add", key, delta: 1 }], PATIENT);
+    const result = await this.#random.pick(this.shops).transact([{ op: "add", key, delta: 1 }], GENEROUS);
     if (result.outcome !== "committed") throw new Error(`an addition has not committed: ${JSON.stringify(result)}`);
     this.#count(key);
   }
@@ -94,7 +94,7 @@ export class History {
       t.add(key, 1);
     };
     // Another process overrules a transaction that stays prepared for long. Then it counts as aborted.
-    const ending = (this.shops[0] as Group<Stores>).transaction(work, { ...PATIENT, maxAttempts: 1 });
+    const ending = (this.shops[0] as Group<Stores>).transaction(work, { ...GENEROUS, maxAttempts: 1 });
     const isNew = ({ txn }: { txn: string }) => !earlier.includes(txn);
     await until("the keys are prepared", async () => !!vote && (await this.#keys.promised()).some(isNew));
     const end = async (commits: boolean) => {
@@ -137,13 +137,13 @@ export class History {
     const shop = this.#random.pick(this.shops);
     const ways = {
       now: async () => (await shop.changes()).position,
-      read: async () => (await shop.get("none", PATIENT)).position,
+      read: async () => (await shop.get("none", GENEROUS)).position,
       "read in a transaction": async () => {
         let position: string | undefined;
         await shop.transaction(async (t) => {
           await t.join("keys");
           position = (await t.get("none")).position;
-        }, PATIENT);
+        }, GENEROUS);
         return position;
       },
       "new process": async () => {

@@ -2,13 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, postgres, type Transaction } from "../../../../runtime/client.js";
+import { postgres, type Transaction } from "../../../../runtime/client.js";
+import { GENEROUS, join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
-
-/** The machine may be busy. */
-const PATIENT = { deadlineMs: 60_000 };
 
 t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start({ max_prepared_transactions: 0 });
@@ -60,7 +58,7 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
         },
         { deadlineMs },
       );
-    await t.resolves(older((t) => t.get("sold"), PATIENT.deadlineMs));
+    await t.resolves(older((t) => t.get("sold"), GENEROUS.deadlineMs));
     const scanning = older((t) => t.scan({ prefix: "sold" }), 1000);
     await t.rejects(scanning, { message: /the pool/ }, "a scan needs a second connection for its check");
   });
@@ -73,7 +71,7 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
       shop.transaction(async (t) => {
         await t.join("orders", { isolation: "repeatable read" });
         t.put("older", Number((await t.scan({ prefix: "older" })).entries[0]?.value ?? 0) + 1);
-      }, PATIENT);
+      });
     await Promise.all([count(), count(), count(), count()]);
     t.equal((await shop.get("older")).value, 4);
   });

@@ -2,14 +2,15 @@
 
 import { once } from "node:events";
 import { until } from "../../../../cli/terminal/polling.js";
-import { AyesError, type BranchId, join, open } from "../../../../runtime/client.js";
+import { AyesError, type BranchId } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 async function groupOf(t: Test) {
   const stores = { orders: new DecidingStore(), stock: new PlainStore() };
-  const both = await join(stores, { aborts: "throw" });
+  const both = await defaultDeadlines.join(stores, { aborts: "throw" });
   t.teardown(() => both.close());
   /** How often each function ran. */
   const runs = new Map<string, number>();
@@ -59,7 +60,7 @@ t.test("an explain() that throws leaves no branch open", async (t) => {
     throw new TypeError("a defect");
   };
   stores.stock.trouble.set("promise", () => Promise.reject(new Error("no room")));
-  await using all = await join(stores);
+  await using all = await defaultDeadlines.join(stores);
   const result = await all.transaction(async (t) => {
     for (const name of ["orders", "stock", "cart"] as const) (await t.join(name)).set("1", 1);
   });
@@ -69,12 +70,15 @@ t.test("an explain() that throws leaves no branch open", async (t) => {
 });
 
 t.test("without one that can decide there is no group", async (t) => {
-  await t.rejects(join({ stock: new PlainStore() }), {
+  await t.rejects(defaultDeadlines.join({ stock: new PlainStore() }), {
     code: "invalid",
     message: /can hold the decision log\. Add postgres\(pool\)/,
   });
   const bare = { orders: new DecidingStore(), stock: { connect: () => undefined } as never };
-  await t.rejects(join(bare), { code: "invalid", message: /"stock" is .*, not a database adapter.*postgres\(pool\)/ });
+  await t.rejects(defaultDeadlines.join(bare), {
+    code: "invalid",
+    message: /"stock" is .*, not a database adapter.*postgres\(pool\)/,
+  });
 });
 
 /** Names its branches when they begin, as MariaDB does. */
@@ -95,7 +99,7 @@ t.test("of several databases that cannot promise, each transaction may use one",
     stock.promises.set(txn, { scope, txn, store: "stock", since: 0, isHeld: false, writes: new Map([[scope, 1]]) });
     if (scope === "of-cart") cart.rows.set(txn, { txn, outcome: "committed", stores: ["stock"] });
   }
-  await using shop = await join({ orders, cart, stock, early }, { aborts: "throw" });
+  await using shop = await defaultDeadlines.join({ orders, cart, stock, early }, { aborts: "throw" });
 
   await t.test("what was promised to each is ended as that one says", async (t) => {
     await until("two are ended", () => stock.promises.size === 1);
@@ -138,7 +142,7 @@ t.test("a commit of another program is kept for as long as that may ask how it e
   const { rows } = stores.orders;
   const [young, old] = [newId(), "01JYYYYYYYYYYYYYYYYYYYYYYY"];
   for (const txn of [young, old]) rows.set(txn, { txn, outcome: "committed", stores: ["stock"] });
-  await using both = await join(stores);
+  await using both = await defaultDeadlines.join(stores);
   await both.doubt.list();
   t.same([...rows.keys()], [young]);
 });
@@ -173,13 +177,13 @@ class AwayStore extends DecidingStore {
 
 t.test("while the store that decides is away, no other one does, and what it has to end is shown", async (t) => {
   const stores = { orders: new AwayStore("of-orders"), stock: new PlainStore(), cart: new DecidingStore() };
-  await t.rejects(join(stores), { code: "store-away" });
+  await t.rejects(defaultDeadlines.join(stores), { code: "store-away" });
   const txn = newId();
   const branch = await stores.stock.begin({ scope: "of-orders", txn, store: "stock" });
   branch.handle.set("1", -1);
   await branch.promise();
   const { cart: _, ...both } = stores;
-  await using shop = await open({ temporary: true, replicas: 1, stores: both });
+  await using shop = await defaultDeadlines.open({ temporary: true, replicas: 1, stores: both });
   t.match(await shop.doubt.list(), [{ txn, waitingFor: ["store stock"] }]);
   stores.orders.isAway = false;
   await until("it has ended", async () => (await shop.doubt.list()).length === 0);

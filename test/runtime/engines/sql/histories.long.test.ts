@@ -16,8 +16,6 @@ const CLIENTS = 6;
 const REQUESTS = rounds(25, 250);
 const PREFIX = "k/";
 const KEYS = ["a", "b", "c", "d"].map((name) => PREFIX + name);
-/** The machine may be busy. */
-const PATIENT = { deadlineMs: 60_000 };
 
 function oneOf<T>(choices: readonly T[]): T {
   return choices[Math.floor(nextRandom() * choices.length)] as T;
@@ -39,9 +37,9 @@ function requestWith(value: number): Request {
 
 /** Resolves with how it ended, and what it has read. */
 async function send(shop: Store, request: Request): Promise<{ outcome: string; value?: unknown }> {
-  if (request.f === "get") return { outcome: "committed", value: (await shop.get(request.key, PATIENT)).value };
-  if (request.f === "put") return shop.put(request.key, request.value as Value, PATIENT);
-  if (request.f === "delete") return shop.del(request.key, PATIENT);
+  if (request.f === "get") return { outcome: "committed", value: (await shop.get(request.key)).value };
+  if (request.f === "put") return shop.put(request.key, request.value as Value);
+  if (request.f === "delete") return shop.del(request.key);
   return shop.transaction(async (t) => {
     const done: Micro[] = [];
     for (const [kind, key, value] of request.value) {
@@ -55,7 +53,7 @@ async function send(shop: Store, request: Request): Promise<{ outcome: string; v
       }
     }
     return done;
-  }, PATIENT);
+  });
 }
 
 everywhere(

@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 

@@ -1,12 +1,12 @@
 /** Keys stay right under the settings that a database or a pool can have, or they are refused by name. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, type Transaction } from "../../../../runtime/client.js";
+import type { Transaction } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { ODD_VALUES } from "../../api/odd-values.js";
 
-const PATIENT = { deadlineMs: 60_000 };
 const NAME = "𠮷田 😀 é \\u20ac";
 
 /** What a function does after another process has deleted "takings" and put "note", and what these keys must be afterwards. */
@@ -31,16 +31,12 @@ for (const kind of KINDS) {
       };
       await using shop = await join(stores);
       const checks = [{ key: "price", is: "absent" }] as const;
-      t.match(await shop.put("price", 3, { checks, ...PATIENT }), { why: { code: "check-failed" } });
-      t.match(
-        await shop.put("price", 2, PATIENT),
-        { outcome: "committed" },
-        "the failed check has released the connection",
-      );
+      t.match(await shop.put("price", 3, { checks }), { why: { code: "check-failed" } });
+      t.match(await shop.put("price", 2), { outcome: "committed" }, "the failed check has released the connection");
       const sale = await shop.transaction(async (t) => {
         await (await t.join("keys")).query("select 1");
         t.add("sold", 1);
-      }, PATIENT);
+      });
       t.match(sale, { outcome: "committed" });
       t.match(await first.read(["price", "sold"]), [{ value: 2 }, { value: 1 }]);
     });
@@ -72,7 +68,7 @@ for (const kind of KINDS) {
             await paying;
             await write(t);
             for (const index of Array(more).keys()) t.put(["more", index], index);
-          }, PATIENT);
+          });
           const values = (await shop.read(["takings", "note"])).map(({ value }) => value);
           t.strictSame(values, expected, `${name} in ${isolation}, with ${more} more keys`);
         }
@@ -85,7 +81,6 @@ for (const kind of KINDS) {
       const order = async (_: unknown, id: number) => {
         const { outcome, attempts } = await shop.transaction((t) => t.join("db").then(() => id), {
           id: `order ${id}`,
-          ...PATIENT,
         });
         return `${outcome} in ${attempts}`;
       };
@@ -126,7 +121,7 @@ for (const kind of KINDS) {
             await t.join("db");
             throw thrown;
           },
-          { id: name, ...PATIENT },
+          { id: name },
         );
         t.ok(
           await failing.then(
@@ -161,7 +156,7 @@ for (const kind of KINDS) {
         await new Promise<void>((resolve) => {
           release = resolve;
         });
-      }, PATIENT);
+      });
       await until("the connection is taken", () => release !== undefined);
       await t.rejects(shop.get("a", { deadlineMs: 300 }), {
         code: "store-away",
@@ -202,7 +197,7 @@ t.test("a read of MariaDB's default level sees no uncommitted key", { skip: SKIP
 t.test("MariaDB may chain transactions by default", { skip: SKIP.MariaDB }, async (t) => {
   const database = await (await startSqlServer(t, "MariaDB", { completion_type: "CHAIN" })).database();
   await using shop = await join({ db: database.store() }, { aborts: "throw" });
-  for (const _ of [1, 2]) await shop.update<number>("a", (count = 0) => count + 1, PATIENT);
+  for (const _ of [1, 2]) await shop.update<number>("a", (count = 0) => count + 1);
   t.equal((await shop.get("a")).value, 2);
 });
 

@@ -1,12 +1,11 @@
 /** What an administrator or a migration changes under a running process: the process continues, or says what is wrong. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, type LogEntry } from "../../../../runtime/client.js";
+import type { LogEntry } from "../../../../runtime/client.js";
+import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
-
-const PATIENT = { deadlineMs: 60_000 };
 
 for (const kind of KINDS) {
   const isPostgres = kind === "PostgreSQL";
@@ -15,33 +14,33 @@ for (const kind of KINDS) {
 
     await t.test("the tables are emptied, and the function is dropped", async (t) => {
       const database = await server.database();
-      await using shop = await join({ db: database.store({}, true) }, { aborts: "throw" });
+      await using shop = await defaultDeadlines.join({ db: database.store({}, true) }, { aborts: "throw" });
       await shop.put("a", 1);
       const functions = () =>
         database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
       if (isPostgres) for (const { name } of await functions()) await database.query(`drop routine ${name}`);
       const tables = ["keys", "changes", "decisions", ...(isPostgres ? [] : ["locks"])];
       for (const table of tables) await database.query(`truncate ayes_${table}`);
-      await using fresh = await join({ db: database.store() }, { aborts: "throw" });
+      await using fresh = await defaultDeadlines.join({ db: database.store() }, { aborts: "throw" });
       const scopeOf = async (store: typeof shop) => (await store.changes()).position.split(".")[0];
       if (!isPostgres) await fresh.get("a").then(() => database.query("truncate ayes_locks; truncate ayes_changes"));
       await until("both agree on the scope", async () => (await scopeOf(shop)) === (await scopeOf(fresh)));
       const { position } = await fresh.changes();
-      await shop.put("b", 2, PATIENT);
-      t.match((await shop.changes({ since: position, ...PATIENT })).events, [{ changes: [{ key: "b" }] }]);
+      await shop.put("b", 2, GENEROUS);
+      t.match((await shop.changes({ since: position, ...GENEROUS })).events, [{ changes: [{ key: "b" }] }]);
       if (!isPostgres) t.same(await database.query("select count(*) as n from ayes_locks"), [{ n: 4096 }]);
     });
 
     await t.test("the tables are dropped and created again", async (t) => {
       const database = await server.database();
-      await using shop = await join({ db: database.store({}, true) }, { aborts: "throw" });
+      await using shop = await defaultDeadlines.join({ db: database.store({}, true) }, { aborts: "throw" });
       await shop.put("a", 1);
       await database.query(`drop table ayes_keys, ayes_changes, ayes_decisions${isPostgres ? "" : ", ayes_locks"}`);
-      await using fresh = await join({ db: database.store() }, { aborts: "throw" });
-      await fresh.put("b", 1, PATIENT);
-      await shop.update<number>("b", (count = 0) => count + 1, PATIENT);
+      await using fresh = await defaultDeadlines.join({ db: database.store() }, { aborts: "throw" });
+      await fresh.put("b", 1, GENEROUS);
+      await shop.update<number>("b", (count = 0) => count + 1, GENEROUS);
       t.same(
-        (await fresh.read(["a", "b"], PATIENT)).map(({ value }) => value),
+        (await fresh.read(["a", "b"], GENEROUS)).map(({ value }) => value),
         [undefined, 2],
       );
     });
@@ -49,10 +48,10 @@ for (const kind of KINDS) {
     await t.test("a commit is in flight before the first change, and statements have a short timeout", async (t) => {
       const [database, deciding] = [await server.database(), await server.database()];
       const [keys, slow] = [database.store(), new PlainStore()];
-      await using first = await join({ keys });
+      await using first = await defaultDeadlines.join({ keys });
       await first.put("a", 1);
       await database.query("delete from ayes_changes");
-      await using shop = await join({ keys, slow, decider: deciding.store({}, true) });
+      await using shop = await defaultDeadlines.join({ keys, slow, decider: deciding.store({}, true) });
       let vote = () => {};
       slow.trouble.set(
         "promise",
@@ -64,15 +63,15 @@ for (const kind of KINDS) {
       const late = shop.transaction(async (t) => {
         (await t.join("slow")).set("order", 1);
         t.put("late", 1);
-      }, PATIENT);
+      }, GENEROUS);
       await until("the keys are prepared", async () => (await keys.promised()).length > 0);
-      await first.put("early", 1, PATIENT);
+      await first.put("early", 1, GENEROUS);
       const impatient = database.store(isPostgres ? { statement_timeout: 900 } : {});
-      await using fresh = await join({ keys: impatient });
-      const { value, position } = await fresh.get("late", PATIENT);
+      await using fresh = await defaultDeadlines.join({ keys: impatient });
+      const { value, position } = await fresh.get("late", GENEROUS);
       vote();
       t.match([value, await late], [undefined, { outcome: "committed" }]);
-      const { events } = await fresh.changes({ since: String(position), ...PATIENT });
+      const { events } = await fresh.changes({ since: String(position), ...GENEROUS });
       t.same(
         events.map(({ changes }) => changes[0]?.key),
         ["late"],
@@ -82,7 +81,7 @@ for (const kind of KINDS) {
     await t.test("a background task that fails is logged once", async (t) => {
       const database = await server.database();
       const log: LogEntry[] = [];
-      await using shop = await join({ db: database.store() }, { log: (entry) => log.push(entry) });
+      await using shop = await defaultDeadlines.join({ db: database.store() }, { log: (entry) => log.push(entry) });
       await shop.put("a", 1);
       await database.query("drop table ayes_keys");
       const failures = () => log.filter(({ event }) => event === "background-failed");
@@ -108,17 +107,17 @@ for (const kind of KINDS) {
               `select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = '${name}'`,
             );
         };
-        await using shop = await join({ db: database.store() });
+        await using shop = await defaultDeadlines.join({ db: database.store() });
         await shop.put("a", 1);
         await setReadOnly("on");
         // A commit over a connection that was just closed would have an unknown outcome.
-        await shop.get("a", PATIENT).catch(() => undefined);
+        await shop.get("a", GENEROUS).catch(() => undefined);
         const refused = { outcome: "aborted", why: { code: "store-away", detail: /database "db" is read-only/ } };
         t.match(await shop.send("mails", 1), refused);
         const order = () =>
           shop.transaction(
             async (t) => void (await (await t.join("db")).query("insert into orders values (1)")),
-            PATIENT,
+            GENEROUS,
           );
         t.match(await order(), { ...refused, attempts: 1 });
         await setReadOnly("off");
@@ -145,11 +144,11 @@ t.test("PostgreSQL, for a role with the documented privileges", { skip: SKIP.Pos
   await (await server.database()).query("create role clerk login");
   const migrated = async () => {
     const database = await server.database();
-    await using owner = await join({ db: database.store() }, { aborts: "throw" });
+    await using owner = await defaultDeadlines.join({ db: database.store() }, { aborts: "throw" });
     await owner.put("a", 1);
     await database.query(`grant select, insert, update, delete on all tables in schema public to clerk;
       grant usage on ayes_changes_number_seq to clerk`);
-    return { database, open: () => join({ db: database.store({ user: "clerk" }) }) };
+    return { database, open: () => defaultDeadlines.join({ db: database.store({ user: "clerk" }) }) };
   };
 
   await t.test("row-level security", async (t) => {
@@ -179,7 +178,7 @@ t.test("PostgreSQL, for a role with the documented privileges", { skip: SKIP.Pos
     await using shop = await open();
     const read = shop.transaction(
       (t) => t.join("db", { isolation: "repeatable read" }).then(() => t.get("a")),
-      PATIENT,
+      GENEROUS,
     );
     t.match(await read, { outcome: "committed", value: { value: 1 } });
   });
@@ -189,30 +188,30 @@ t.test("PostgreSQL, for a role with the documented privileges", { skip: SKIP.Pos
     await database.query(`drop sequence ayes_changes_number_seq cascade;
       alter table ayes_changes alter number add generated always as identity (start 100)`);
     await using shop = await open();
-    t.match(await shop.put("a", 2, PATIENT), { outcome: "committed", position: /\.100$/ });
+    t.match(await shop.put("a", 2, GENEROUS), { outcome: "committed", position: /\.100$/ });
   });
 
   await t.test("a sequence that is behind", async (t) => {
     const { database, open } = await migrated();
     await using shop = await open();
     await database.query("insert into ayes_changes select 5000, '', '', max(made) from ayes_changes");
-    t.match(await shop.put("a", 2, PATIENT), { outcome: "committed", position: /\.500[1-9]$/ });
+    t.match(await shop.put("a", 2, GENEROUS), { outcome: "committed", position: /\.500[1-9]$/ });
     await database.query("insert into ayes_changes select 10 ^ 12, '', '', max(made) from ayes_changes");
-    const refusal = await shop.put("a", 3, PATIENT);
+    const refusal = await shop.put("a", 3, GENEROUS);
     t.match(refusal, { outcome: "aborted", why: { detail: /ayes_changes_number_seq/ } });
     await database.query(/select setval.*/.exec(String(Object(refusal).why?.next))?.[0] ?? "no advice");
-    t.match(await shop.put("a", 3, PATIENT), { outcome: "committed" });
+    t.match(await shop.put("a", 3, GENEROUS), { outcome: "committed" });
   });
 });
 
 t.test("the stored function is created again", { skip: SKIP.PostgreSQL }, async (t) => {
   const database = await (await startSqlServer(t, "PostgreSQL")).database();
-  await using shop = await join({ db: database.store() }, { aborts: "throw" });
+  await using shop = await defaultDeadlines.join({ db: database.store() }, { aborts: "throw" });
   await shop.put("a", 1);
   const functions = () =>
     database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
   for (const { name } of await functions()) await database.query(`drop routine ${name}`);
-  await shop.transaction((t) => t.add("a", 1), PATIENT);
+  await shop.transaction((t) => t.add("a", 1), GENEROUS);
   t.equal((await shop.get("a")).value, 2);
   await t.resolves(until("it is there", async () => (await functions()).length === 1));
 });

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { HIDDEN_ROWS } from "../../../../actors/data/key-order.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect } from "../../../../runtime/client.js";
 import { hiddenKey, hiddenParts } from "../../../../runtime/encoding/hidden-keys.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
@@ -12,6 +11,7 @@ import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import type { ClaimedJob } from "../../../../runtime/jobs/job-store.js";
 import { REFUSED_RESULT } from "../../../../runtime/jobs/outcomes.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
+import { connect } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
 

@@ -2,12 +2,13 @@
 
 import { Pool } from "pg";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Job, join, open, postgres, type Store } from "../../../../runtime/client.js";
+import { type Job, postgres, type Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { runningKey } from "../../../../runtime/jobs/keys/layout.js";
 import { queueStatsOf } from "../../../../runtime/jobs/observability/queue-stats.js";
 import { recentOf } from "../../../../runtime/jobs/queue-status.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
+import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 import { readExposition, sumOf } from "../../engines/cluster/exposed.js";

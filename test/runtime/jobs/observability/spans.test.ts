@@ -2,8 +2,9 @@
 
 import { context, SpanKind, trace } from "@opentelemetry/api";
 import { Pool } from "pg";
-import { join, open, postgres, sqlite } from "../../../../runtime/client.js";
+import { postgres, sqlite } from "../../../../runtime/client.js";
 import { runNow } from "../../../../runtime/jobs/inspection.js";
+import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";

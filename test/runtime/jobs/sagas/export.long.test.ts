@@ -2,9 +2,9 @@
 
 import { writeFileSync } from "node:fs";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Job, join, open, type Store } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import type { Job, Store } from "../../../../runtime/client.js";
 import { runAyes } from "../../../cli/ayes.js";
+import { join, open, serve } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
@@ -35,7 +35,7 @@ t.test("sagas continue", { skip: SKIP.PostgreSQL }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
   const [source, target] = [await server.database(), await server.database()];
   await using cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(() => serving.close());
   await using app = (await join({ db: source.store() })) as Store;
   const keys: string[] = [];

@@ -2,9 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Job, open, type Store } from "../../../../runtime/client.js";
+import type { Job, Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { digest, headKey, runOf, stepKey } from "../../../../runtime/jobs/sagas/layout.js";
+import { open } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 import { takeWarning, warningsWith } from "../warnings.js";
 import { HOUR_MS, Scene, SKIP } from "./scene.js";

@@ -2,15 +2,16 @@
 
 import { setImmediate } from "node:timers/promises";
 import { Random } from "../../../../cli/prove/simulation/random.js";
+import { PATIENCE_MS } from "../../../../cli/terminal/polling.js";
 import { TIMED_OUT, within } from "../../../../runtime/async/deadline.js";
 import { type Deferred, deferred } from "../../../../runtime/async/deferred.js";
-import { type Job, open, type Store, type StoreTransaction } from "../../../../runtime/client.js";
+import type { Job, Store, StoreTransaction } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { rounds, seeds } from "../../../sample.js";
 import { t } from "../../../tap.js";
 import "../warnings.js";
 import { type Leaf, type Program, programOf, resultOf, type Script, scriptOf } from "./random-handlers.js";
 
-const PATIENCE_MS = 60_000;
 const WORK = { maxAttempts: 1, leaseMs: PATIENCE_MS };
 
 /** A leaf ends when the test opens its gate. `seen` resolves when a run of the handler has received its outcome. */

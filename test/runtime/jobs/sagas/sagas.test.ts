@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { LIMITS } from "../../../../runtime/api/limits.js";
-import { type Job, open } from "../../../../runtime/client.js";
+import type { Job } from "../../../../runtime/client.js";
 import { failTicket, finishTicket, takeTickets } from "../../../../runtime/jobs/tickets.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";

@@ -1,9 +1,10 @@
 /** Runs the cases for sagas with children in every engine, and counts the commits that cancel a large fan-out. */
 
-import { type Job, join, open, type Store } from "../../../../runtime/client.js";
+import type { Job, Store } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { entriesOf } from "../../../../runtime/jobs/key-requests.js";
+import { join, open } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";

@@ -1,6 +1,7 @@
 /** A batch that fails in its second statement leaves no job, even if the application then commits. */
 
-import { join, sqlite } from "../../../../runtime/client.js";
+import { sqlite } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";

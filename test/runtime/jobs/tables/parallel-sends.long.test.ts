@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, type Participant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
+import { type Participant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { type Database, type Handle, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -13,7 +14,7 @@ import { begin, drained, numbers } from "./scene.js";
 type App = Pick<Store, "send" | "queue">;
 
 async function appOn(t: Test, database: Database, pool: object = {}): Promise<App> {
-  const app = await join({ db: database.store(pool, true) }, { log: () => undefined });
+  const app = await defaultDeadlines.join({ db: database.store(pool, true) }, { log: () => undefined });
   t.teardown(() => app.close());
   await app.send("setup", 0);
   return app;
@@ -96,7 +97,7 @@ for (const kind of KINDS) {
 
     await t.test("a connection gets its lock timeout back", async (t) => {
       const pool = kind === "PostgreSQL" ? { max: 1 } : { connectionLimit: 1 };
-      await using single = await join({ db: database.store(pool, true) }, { aborts: "throw" });
+      await using single = await defaultDeadlines.join({ db: database.store(pool, true) }, { aborts: "throw" });
       const setting = kind === "PostgreSQL" ? "current_setting('lock_timeout')" : "@@innodb_lock_wait_timeout";
       const read = () =>
         single.transaction(async (tx) => {
@@ -127,7 +128,10 @@ for (const kind of KINDS) {
 
     await t.test("a burst leaves most of the pool to the application", async (t) => {
       const pool = new Pool({ connectionString: database.url });
-      const sender = await join({ db: postgres(pool, { decides: true }) }, { aborts: "throw", log: () => undefined });
+      const sender = await defaultDeadlines.join(
+        { db: postgres(pool, { decides: true }) },
+        { aborts: "throw", log: () => undefined },
+      );
       t.teardown(() => sender.close().then(() => pool.end()));
       let mostWaiting = 0;
       let mostBusy = 0;
@@ -145,7 +149,7 @@ for (const kind of KINDS) {
 
 t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
   const file = `${temporaryFolder(t)}/shop.db`;
-  await using app = await join({ db: sqlite(() => openSqlite(file)) }, { log: () => undefined });
+  await using app = await defaultDeadlines.join({ db: sqlite(() => openSqlite(file)) }, { log: () => undefined });
   await app.send("setup", 0);
   await checkSharing(t, app);
   await checkTries(t, app);

@@ -1,7 +1,8 @@
 /** PostgreSQL keeps the plans of our functions. Whatever its statistics said when it made them, they must not read the backlog. */
 
 import { Pool } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";

@@ -2,7 +2,8 @@
 
 import { type Client, Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, type PostgresServer } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";

@@ -2,10 +2,10 @@
 
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
-import { join } from "../../../../runtime/client.js";
 import type { ClaimedJob, ClaimRequest } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { type FlatStore, flatStore } from "../../../contract/jobs/flat-store.js";
+import { join } from "../../../fixture.js";
 import type { Database } from "../../../servers/sql-servers.js";
 import type { Test } from "../../../tap.js";
 

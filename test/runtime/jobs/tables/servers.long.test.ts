@@ -1,15 +1,15 @@
 /** Jobs in the tables of each SQL server: next to open transactions, under each isolation level, and after the tables have changed. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../../../cli/terminal/polling.js";
+import { PATIENCE_MS, until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Participant } from "../../../../runtime/client.js";
-import { join } from "../../../../runtime/client.js";
 import { Poll } from "../../../../runtime/jobs/tables/wake-ups/poll.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
 import { q } from "../../../../runtime/participants/database/fragment.js";
 import { JOB_TABLES } from "../../../../runtime/participants/database/jobs/layout.js";
 import { sqlOf } from "../../../../runtime/participants/database/jobs/sql.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { type Handle, KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 // Workers warn while their tables are missing.
@@ -260,7 +260,10 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
   async "the jobs can be in a database that votes"(t, server, kind) {
     const [database, deciding] = [await server.database(), await server.database()];
     await (await appOn(t, database, {}, false)).send("q", "first");
-    const app = await join({ jobs: database.store(), other: deciding.store({}, true) }, { aborts: "throw" });
+    const app = await defaultDeadlines.join(
+      { jobs: database.store(), other: deciding.store({}, true) },
+      { aborts: "throw" },
+    );
     t.teardown(() => app.close());
     await deciding.query(`create table rows_of (id varchar(99))${kind === "PostgreSQL" ? "" : " engine = innodb"}`);
     const queue = app.queue<string>("q");
@@ -286,6 +289,8 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     await until(
       "only the id is left",
       async () => JSON.stringify(await rows()) === '[{"state":"done","data":null,"result":null}]',
+      // After a slow round, the clean-up rests for up to a minute.
+      3 * PATIENCE_MS,
     );
     await queue.send("duplicate", { id: "named" });
     t.strictSame(await drained(queue), []);

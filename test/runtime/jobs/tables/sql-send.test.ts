@@ -2,11 +2,11 @@
 
 import { writeFileSync } from "node:fs";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join } from "../../../../runtime/client.js";
 import { dataKey, sentKey } from "../../../../runtime/jobs/keys/layout.js";
 import { type Layout, layoutOf } from "../../../../runtime/participants/database/layout.js";
 import { hexOf } from "../../../../runtime/participants/database/statements.js";
 import { runAyes } from "../../../cli/ayes.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { type Database, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";

@@ -1,9 +1,10 @@
 /** A send in the transaction of a role without privileges on the job tables: the job is written, and the transaction keeps its role. */
 
 import { Pool } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
 import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
 import * as clients from "../../../combinations/postgres-clients.js";
+import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";

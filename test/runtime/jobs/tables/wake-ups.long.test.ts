@@ -3,10 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, postgres, type ThrowingStore } from "../../../../runtime/client.js";
+import { postgres, type ThrowingStore } from "../../../../runtime/client.js";
 import { call } from "../../../../runtime/participants/database/library-objects.js";
 import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
 import * as clients from "../../../combinations/postgres-clients.js";
+import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";

@@ -1,11 +1,12 @@
 /** The upgrade of a job table that lacks some of the added columns. */
 
 import type { Stores } from "../../../../runtime/api/participants.js";
-import { join, type LogEntry, type Store, sqlite } from "../../../../runtime/client.js";
+import { type LogEntry, type Store, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { openSqlEngine } from "../../../../runtime/engines/sql/engine.js";
 import { layoutOf } from "../../../../runtime/participants/database/layout.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
+import { join } from "../../../fixture.js";
 import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";

@@ -2,9 +2,9 @@
 
 import { writeFileSync } from "node:fs";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { join, open, type Store } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import type { Store } from "../../../../runtime/client.js";
 import { runAyes } from "../../../cli/ayes.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -90,10 +90,10 @@ for (const kind of KINDS) {
     };
     const server = await startSqlServer(t, kind);
     const [source, target] = [await server.database(), await server.database()];
-    await using cluster = await open({ temporary: true, replicas: 1 });
-    const serving = await serve(cluster, { port: 0, chaos: false });
+    await using cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+    const serving = await serve(cluster);
     t.teardown(() => serving.close());
-    await using app = (await join({ db: source.store() })) as Store;
+    await using app = (await defaultDeadlines.join({ db: source.store() })) as Store;
     const gate = deferred<void>();
     const ids = [...IDS, await fill(app, gate.promise)];
     const expected = await Promise.all(ids.map((id) => app.queue("mails").get(id)));
@@ -101,7 +101,7 @@ for (const kind of KINDS) {
     await copy(source.url, serving.url).finally(() => gate.resolve());
     await check(t, cluster, ids, expected);
     await copy(serving.url, target.url);
-    await using restored = (await join({ db: target.store() })) as Store;
+    await using restored = (await defaultDeadlines.join({ db: target.store() })) as Store;
     await check(t, restored, ids, expected);
     for (const store of [cluster, restored]) await run(t, store);
   });

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
 import { Outages } from "../../../../runtime/diagnostics/outages.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { openSqlEngine } from "../../../../runtime/engines/sql/engine.js";
@@ -14,6 +14,7 @@ import { checkNewJob } from "../../../../runtime/jobs/validation.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 import { startDatabases } from "../../participants/postgres/layout/databases.js";

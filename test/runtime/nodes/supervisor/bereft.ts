@@ -1,13 +1,18 @@
 /** A program whose cluster loses its folder, and with it all nodes. It awaits one call after the other, and tells how each ends. */
 
 import { rmSync } from "node:fs";
-import { open } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 
 const [data = "", hosts] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started as if it were a test.
 
 const deadlineMs = 500;
-const cluster = await open({ data, replicas: 2, hosts: hosts === "processes" ? hosts : "threads", aborts: "throw" });
+const cluster = await defaultDeadlines.open({
+  data,
+  replicas: 2,
+  hosts: hosts === "processes" ? hosts : "threads",
+  aborts: "throw",
+});
 rmSync(data, { recursive: true });
 const calls = {
   // The first one may have reached nodes that are gone in the middle of it.

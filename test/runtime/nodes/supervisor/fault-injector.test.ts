@@ -2,14 +2,13 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/api/operations.js";
-import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { spanOf, Tally } from "../../../../runtime/diagnostics/transaction-counts.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { CHAOS } from "../../server/http/http-session.js";
 
-const cluster = await open({ temporary: true, hosts: "processes", chaos: true });
+const cluster = await defaultDeadlines.open({ temporary: true, hosts: "processes", chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: true });
 t.teardown(async () => {
   await serving.close();
@@ -73,8 +72,8 @@ t.test("over HTTP, when it is meant", async (t) => {
 });
 
 t.test("refused: a thread cannot be paused, and nothing of it happens without leave", async (t) => {
-  const threads = await open({ temporary: true, replicas: 1, chaos: true });
-  const calm = await open({ temporary: true, replicas: 1 });
+  const threads = await defaultDeadlines.open({ temporary: true, replicas: 1, chaos: true });
+  const calm = await defaultDeadlines.open({ temporary: true, replicas: 1 });
   t.teardown(() => Promise.all([threads.close(), calm.close()]));
   await t.rejects(threads.pause("n1"), { code: "invalid" });
   await t.rejects(threads.cut("n1", "n7"), { code: "no-such-node" });

@@ -7,7 +7,7 @@ import { truncateSync } from "node:fs";
 import { permutations } from "../../../../cli/prove/exploration/symmetry.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { fileOf, QUICK } from "../../engines/cluster/maintenance/damaged-cluster.js";
@@ -100,7 +100,7 @@ for (const nodes of [
   for (const damage of [false, true]) {
     t.test(`${nodes.length} replicas${damage ? ", one of which loses its store" : ""}`, async (t) => {
       const options = { temporary: true, chaos: true, membership: "up-set", settings: QUICK } as const;
-      const cluster = await open({ ...options, replicas: nodes.length });
+      const cluster = await defaultDeadlines.open({ ...options, replicas: nodes.length });
       t.teardown(() => cluster.close());
       const ordeal = new Ordeal(cluster);
       const orders = ordersOf(nodes, damage);
@@ -114,7 +114,7 @@ for (const nodes of [
 }
 
 t.test("verify advises a repair only when a replica with all data is running", async (t) => {
-  const cluster = await open({ temporary: true, chaos: true, replicas: 2, aborts: "throw" });
+  const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, replicas: 2, aborts: "throw" });
   t.teardown(() => cluster.close());
   const advice = async () => (await cluster.verify()).nodes.find(({ node }) => node === "n2")?.next;
   await cluster.put("key", 1);

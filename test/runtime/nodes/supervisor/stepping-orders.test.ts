@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { reasonOf } from "../../engines/cluster/validators/people.js";
 import { COMMITTED, opened } from "../../engines/cluster/validators/ruled-cluster.js";

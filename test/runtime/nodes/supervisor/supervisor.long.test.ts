@@ -7,11 +7,11 @@ import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../../runtime/api/cluster/status.js";
-import { open } from "../../../../runtime/client.js";
 import { RemoteControl } from "../../../../runtime/nodes/control.js";
 import type { Exit, Host, HostEvents } from "../../../../runtime/nodes/hosts/host.js";
 import type { NodeSpec } from "../../../../runtime/nodes/node-spec.js";
 import { Supervisor } from "../../../../runtime/nodes/supervisor/supervisor.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -32,7 +32,7 @@ async function clusterOf(
   hosts: "threads" | "processes" = "threads",
 ): Promise<{ data: string; cluster: Cluster }> {
   const data = temporaryFolder(t);
-  const cluster = await open({ data, hosts, chaos: true });
+  const cluster = await defaultDeadlines.open({ data, hosts, chaos: true });
   t.teardown(() => cluster.close());
   return { data, cluster };
 }
@@ -166,7 +166,7 @@ t.test("a crash planned for a transaction spares the others", async (t) => {
 });
 
 t.test("faults are only for clusters that allow them", async (t) => {
-  const cluster = await open({ temporary: true });
+  const cluster = await defaultDeadlines.open({ temporary: true });
   t.teardown(() => cluster.close());
   await t.rejects(cluster.crash("n1"), { code: "no-chaos" });
   await cluster.close();
@@ -178,7 +178,7 @@ t.test("a node that is about to start when the cluster is closed is stopped as w
   // Only a process can be seen to outlive its cluster, so every seed takes both hosts.
   for (const [first, hosts] of (["processes", "threads"] as const).entries()) {
     for (const waitMs of sample([0, 30, 60, 120, 200], { stride: 3, first })) {
-      const cluster = await open({ temporary: true, hosts, chaos: true, replicas: 1 });
+      const cluster = await defaultDeadlines.open({ temporary: true, hosts, chaos: true, replicas: 1 });
       await cluster.crash("n1");
       const pids = async () => (await cluster.status()).nodes.map(({ pid }) => pid);
       await new Promise((resolve) => setTimeout(resolve, waitMs));

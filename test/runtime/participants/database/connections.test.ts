@@ -3,7 +3,8 @@
 import { existsSync } from "node:fs";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, postgres, sqlite } from "../../../../runtime/client.js";
+import { postgres, sqlite } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";

@@ -1,9 +1,9 @@
 /** The connection for heartbeats and notifications, with exhausted and small pools, lost connections and PgBouncer. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { createPool as mariadbPool } from "mariadb";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
+import { until } from "../../../../cli/terminal/polling.js";
 import { mysql, postgres } from "../../../../runtime/client.js";
 import type { Reserved } from "../../../../runtime/participants/database/connections.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
@@ -14,10 +14,6 @@ import { connectionsOf } from "./connections-of.js";
 
 const reserve = (adapter: object) => connectionsOf(adapter).reserve() as Reserved;
 const valueIn = async (reserved: Reserved, text: string) => String((await reserved.ask([text]))[0]?.[0]);
-
-async function until(isTrue: () => unknown): Promise<void> {
-  while (!(await isTrue())) await sleep(10);
-}
 
 t.test("pg", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start();
@@ -35,20 +31,20 @@ t.test("pg", { skip: NO_POSTGRES }, async (t) => {
   const connections = connectionsOf(postgres(pool));
   const listening = await connections.listen?.((payload) => heard.push(payload));
   await connections.notify?.("mails, a.b");
-  await until(() => heard.length === 1);
+  await until("the notification arrives", () => heard.length === 1);
   const others = async () =>
     (await busy.query("select pid from pg_stat_activity where datname is not null and pid <> pg_backend_pid()")).rows;
   t.same(await others(), [{ pid: Number(pid) }], "listening needs no other connection");
 
   await busy.query(`select pg_terminate_backend(${pid})`);
-  await until(() => listening?.isOver);
+  await until("the listener has ended", () => listening?.isOver === true);
   t.same(heard, ["mails, a.b", undefined]);
   t.not(await valueIn(first, backend), pid, "a lost connection is replaced");
   first.release();
   first.release();
   t.equal(await valueIn(second, "select 1"), "1");
   second.release();
-  await until(async () => (await others()).length === 0);
+  await until("the other connections are closed", async () => (await others()).length === 0);
   busy.release();
 });
 
@@ -93,14 +89,14 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("mariadb lends a connection of a large pool", async (t) => {
     const pool = mariadbPool({ ...server.options, connectionLimit: 4 });
-    await until(() => pool.idleConnections() === 4);
+    await until("the connections are idle", () => pool.idleConnections() === 4);
     const reserved = reserve(mysql(pool));
     const before = await valueIn(reserved, id);
     const busy = await Promise.all([1, 2, 3].map(() => pool.getConnection()));
     t.equal(await valueIn(reserved, id), before);
     reserved.release();
     await Promise.all(busy.map((connection) => connection.release()));
-    await until(() => pool.activeConnections() === 0);
+    await until("no connection is active", () => pool.activeConnections() === 0);
     await pool.end();
   });
 

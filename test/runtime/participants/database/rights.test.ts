@@ -3,7 +3,8 @@
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { Stores } from "../../../../runtime/api/participants.js";
-import { type AyesError, join, mysql, postgres } from "../../../../runtime/client.js";
+import { type AyesError, mysql, postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";

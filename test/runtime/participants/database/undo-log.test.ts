@@ -1,6 +1,6 @@
 /** A rollback to a savepoint undoes the jobs of `t` since that savepoint. The libraries are in test/examples/projects/orms. */
 
-import { join } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../../../runtime/api/folders.js";
 import type { TransactionFunction } from "../../../../runtime/api/transactions.js";
-import { type OpenOptions, open } from "../../../../runtime/client.js";
+import type { OpenOptions } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import type { Test } from "../../../tap.js";
 
@@ -24,7 +25,7 @@ export async function siteIn(
 
 export async function reopen(t: Test, data: string, options: OpenOptions = {}): Promise<Cluster> {
   const settings = { inquireAfterMs: 50, resendAfterMs: 50 };
-  const cluster = await open({ data, replicas: 2, chaos: true, settings, ...options });
+  const cluster = await defaultDeadlines.open({ data, replicas: 2, chaos: true, settings, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }

@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { chmod, chown, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
-import { open } from "../../../../runtime/client.js";
 import { make } from "../../../cli/folders.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 

@@ -4,13 +4,10 @@ import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
+import { GENEROUS } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { deploy, reopen, siteIn, status, text } from "./deployed-folder.js";
-
-/** On a busy machine, too, it is not run again. */
-const PATIENT = { deadlineMs: 60_000, maxAttempts: 1 };
-const PATIENT_AGAIN = { deadlineMs: 60_000 };
 
 t.test("it has promised, on disk, before anybody votes", async (t) => {
   const { cluster, dir } = await siteIn(t);
@@ -37,7 +34,7 @@ t.test("what outsiders put in the way of a promise is kept for them", async (t) 
     symlinkSync(elsewhere, join(dir, "made"));
     return true;
   });
-  t.match(await cluster.transaction(deploy, PATIENT), { outcome: "committed" });
+  t.match(await cluster.transaction(deploy, { ...GENEROUS, maxAttempts: 1 }), { outcome: "committed" });
   t.equal(text(dir, "a"), "new", "the promise is kept");
   t.equal(text(dir, "made", "d"), "new");
   t.same(readdirSync(elsewhere), [], "and no link was followed");
@@ -62,7 +59,7 @@ t.test("a promise that cannot be kept yet is kept later", async (t) => {
     writeFileSync(join(dir, ".ayes", "kept"), "in the way");
     return true;
   });
-  t.match(await cluster.transaction(deploy, PATIENT), { outcome: "committed" });
+  t.match(await cluster.transaction(deploy, { ...GENEROUS, maxAttempts: 1 }), { outcome: "committed" });
   t.match(await status(cluster), { state: "in-doubt", reason: /kept/ });
   t.equal(text(dir, "a"), "old");
   await rm(join(dir, ".ayes", "kept"));
@@ -120,7 +117,7 @@ t.test(
         here += 1;
         // Later attempts meet nobody.
         if (here <= 2) await until("both are here", () => here >= 2);
-      }, PATIENT_AGAIN);
+      }, GENEROUS);
     };
     const results = await Promise.all([meet("site", "other"), meet("other", "site")]);
     t.match(results, [{ outcome: "committed" }, { outcome: "committed" }]);

@@ -7,8 +7,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -278,7 +277,7 @@ t.test("a folder that vanished is needed by some, and not by others", async (t) 
 
 t.test("detached, it is an ordinary folder; over a connection it can be managed, not used", async (t) => {
   const { name, dir } = await site(t);
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const link = await connect(serving.url);
   t.teardown(async () => {
     await link.close();

@@ -2,8 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { createPool } from "mysql2/promise";
-import { join, type LogEntry, mysql } from "../../../../runtime/client.js";
+import { type LogEntry, mysql } from "../../../../runtime/client.js";
 import { freePorts } from "../../../contract/ports.js";
+import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { t } from "../../../tap.js";

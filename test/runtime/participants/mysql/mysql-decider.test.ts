@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, mysql } from "../../../../runtime/client.js";
+import { mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { join } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { t } from "../../../tap.js";

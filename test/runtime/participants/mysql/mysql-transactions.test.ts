@@ -3,7 +3,8 @@
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool as createCallbackPool } from "mysql2";
 import { createPool, type Pool } from "mysql2/promise";
-import { join, mysql, open } from "../../../../runtime/client.js";
+import { mysql } from "../../../../runtime/client.js";
+import { join, open } from "../../../fixture.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { t } from "../../../tap.js";
 

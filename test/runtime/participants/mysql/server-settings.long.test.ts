@@ -1,7 +1,7 @@
 /** Keys and jobs work with a setting of MariaDB or MySQL, or `join` names that setting. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { join } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { startsWith, t } from "../../../tap.js";
 

@@ -1,8 +1,9 @@
 /** What the cases in combinations/sessions cannot compare with a plain transaction: refusals, short timeouts and large messages. */
 
 import { createPool, type Pool, type PoolConnection } from "mysql2/promise";
-import { join, mysql } from "../../../../runtime/client.js";
+import { mysql } from "../../../../runtime/client.js";
 import type { MysqlDecider } from "../../../../runtime/participants/mysql/decider.js";
+import { join } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import type { Test } from "../../../tap.js";
 import { t } from "../../../tap.js";
@@ -16,7 +17,6 @@ const TIMEOUTS = {
   MariaDB: { shortest: "max_statement_time = 0.001", errno: 1969, exempt: "set statement max_statement_time = 0 for" },
   MySQL: { shortest: "max_execution_time = 1", errno: 3024, exempt: "" },
 };
-const PATIENT = { deadlineMs: 240_000 };
 
 async function firstRow(on: Pool | PoolConnection, sql: string): Promise<unknown[]> {
   return ((await on.query({ sql, rowsAsArray: true }))[0] as unknown[][])[0] ?? [];
@@ -39,7 +39,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
           const connection = await tx.join("db");
           for (const text of texts) await connection.query(text);
           tx.put("sold", true, { ttlMs: 600_000 });
-        }, PATIENT);
+        });
       return { app, db, pool, run, database, sales: () => database.query("select id from sales") };
     };
 
@@ -57,7 +57,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
           const connection = await tx.join("db");
           runs += 1;
           await connection.query("select id from sales where sleep(200) = 0");
-        }, PATIENT);
+        });
         t.match(await slow.catch((error: unknown) => error), { errno });
         t.equal(runs, 1, "the function is not retried");
         t.match(await pool.query("select id from sales where sleep(200) = 0").catch((error: unknown) => error), {
@@ -89,7 +89,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
 
     await t.test("the decision log is found after a function has left the pool's database", async (t) => {
       const { app, db } = await shopOf(t);
-      await app.transaction(async (tx) => (await tx.join("db")).query("use test"), PATIENT);
+      await app.transaction(async (tx) => (await tx.join("db")).query("use test"));
       const decider = db as object as MysqlDecider;
       t.equal(await decider.formerScope(), await decider.scope());
     });
@@ -107,7 +107,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
       connection.release();
       await app.transaction((tx) => {
         for (const { id, data } of jobsOf("function")) tx.send("mails", data, { id });
-      }, PATIENT);
+      });
       const [row] = await database.query("select count(*) as count from ayes_jobs where octet_length(data) = 9002");
       t.same(row, { count: 1000 });
     });

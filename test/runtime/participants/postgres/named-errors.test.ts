@@ -3,7 +3,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Pool, type PoolConfig } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 

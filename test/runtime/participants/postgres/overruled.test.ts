@@ -1,7 +1,7 @@
 /** A program stands still between two promises, and another one rules its transaction out: then it does not commit. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 

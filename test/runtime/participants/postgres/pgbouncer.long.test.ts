@@ -1,7 +1,8 @@
 /** PostgreSQL behind PgBouncer, which gives a connection to each client, or to each transaction. */
 
 import { Pool } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Branch, join, type Participant, postgres } from "../../../../runtime/client.js";
+import { type Branch, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -54,7 +55,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("a statement that comes after its function has ended keeps all from committing", async (t) => {
     const [orders, stock] = [storeOf(t), storeOf(t)];
-    const both = await join({ orders: postgres(orders.pool, { decides: true }), stock: stock.store });
+    const both = await defaultDeadlines.join({ orders: postgres(orders.pool, { decides: true }), stock: stock.store });
     t.teardown(() => both.close());
     const careless = both.transaction(async (t) => {
       await (await t.join("orders")).query("insert into orders values ('careless')");
@@ -71,7 +72,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("the first query of a function begins its transaction, whatever its form", async (t) => {
     const { pool } = storeOf(t, { max: 1 });
-    const group = await join({ orders: postgres(pool, { decides: true }) }, { aborts: "throw" });
+    const group = await defaultDeadlines.join({ orders: postgres(pool, { decides: true }) }, { aborts: "throw" });
     t.teardown(() => group.close());
     const text = "insert into orders values ($1)";
     const forms: Record<string, (client: PoolClient, id: string) => Promise<unknown>> = {
@@ -121,7 +122,10 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("a pool that the program has closed is named at once", async (t) => {
     const [orders, stock] = [storeOf(t), new Pool(server.options)];
-    const both = await join({ orders: postgres(orders.pool, { decides: true }), stock: postgres(stock) });
+    const both = await defaultDeadlines.join({
+      orders: postgres(orders.pool, { decides: true }),
+      stock: postgres(stock),
+    });
     t.teardown(() => both.close());
     await stock.end();
     const late = both.transaction(async (t) => void (await t.join("stock")));
@@ -137,7 +141,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("a lock that was not free is told with the store that has it", async (t) => {
     const [orders, stock] = [storeOf(t), storeOf(t)];
-    const both = await join({ orders: postgres(orders.pool, { decides: true }), stock: stock.store });
+    const both = await defaultDeadlines.join({ orders: postgres(orders.pool, { decides: true }), stock: stock.store });
     t.teardown(() => both.close());
     await outside.query("insert into orders values ('locked')");
     const holder = await outside.connect();
@@ -156,7 +160,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("a function that waits for a second connection hears of its pool", async (t) => {
     const { pool } = storeOf(t, { max: 1 });
-    const group = await join({ orders: postgres(pool, { decides: true }) });
+    const group = await defaultDeadlines.join({ orders: postgres(pool, { decides: true }) });
     t.teardown(() => group.close());
     const work = group.transaction(
       async (t) => {

@@ -8,10 +8,11 @@ import { fileURLToPath } from "node:url";
 import { PGlite } from "@electric-sql/pglite";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Decider, join, type LogEntry, type Participant, pglite, postgres } from "../../../../runtime/client.js";
+import { type Decider, type LogEntry, type Participant, pglite, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { PostgresDecider } from "../../../../runtime/participants/postgres/decider.js";
 import { type Pool as AnyPool, PoolDatabase } from "../../../../runtime/participants/postgres/drivers/pg-pool.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { NO_PGLITE, newPgliteFolder } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
@@ -57,7 +58,10 @@ for (const kind of KINDS) {
     const rows = async (text: string) => (await client.query(text)).rows;
     const stock = new PlainStore();
     const said: LogEntry[] = [];
-    const both = await join({ stock, orders }, { aborts: "throw", log: (entry) => void said.push(entry) });
+    const both = await defaultDeadlines.join(
+      { stock, orders },
+      { aborts: "throw", log: (entry) => void said.push(entry) },
+    );
     t.teardown(() => both.close());
     const sell = (id: string) =>
       both.transaction(async (t) => {
@@ -212,7 +216,7 @@ t.test(
     stock.trouble.set("promise", async () => {
       open.push((await pool.query("select from pg_stat_activity where state = 'idle in transaction'")).rows.length);
     });
-    await using shop = await join({ orders: postgres(pool), stock }, { aborts: "throw" });
+    await using shop = await defaultDeadlines.join({ orders: postgres(pool), stock }, { aborts: "throw" });
     await shop.put("sold", 0);
     // The first transaction of each connection begins at once.
     await Promise.all([1, 2, 3, 4].map(() => shop.put("sold", 0)));

@@ -2,10 +2,11 @@
 
 import { Client as PgClient, Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, type LogEntry, postgres } from "../../../../runtime/client.js";
+import { type LogEntry, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
 import { kyselyClient, pgClient, postgresJsClient, prismaClient } from "../../../combinations/postgres-clients.js";
+import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";

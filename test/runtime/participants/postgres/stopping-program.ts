@@ -4,8 +4,9 @@
  */
 
 import { Pool, type PoolConfig } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
 import { StoreSteps } from "../../../crash/participants/store-steps.js";
+import { defaultDeadlines } from "../../../fixture.js";
 
 const [told] = process.argv.slice(2);
 if (told === undefined) process.exit(0); // Started by somebody who takes it for a test.
@@ -17,7 +18,7 @@ const steps = new StoreSteps({ when: "after", call: "promise", hit: 1, delayMs: 
   process.kill(process.pid, "SIGSTOP");
 });
 const stock = steps.watch("stock", postgres(pools.stock));
-const both = await join({ orders: postgres(pools.orders, { decides: true }), stock });
+const both = await defaultDeadlines.join({ orders: postgres(pools.orders, { decides: true }), stock });
 steps.arm();
 const work = both.transaction(
   async (t) => {

@@ -5,7 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
 import { EtcdProxy, type EtcdRequest, TROUBLES, type Trouble } from "../../../servers/etcd-proxy.js";
 import { EtcdServer } from "../../../servers/etcd-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
@@ -53,7 +54,6 @@ const DEADLINE_MS = 3000;
 const DISK_MB = 200;
 /** How long the disk is broken. */
 const BROKEN_MS = 1500;
-const PATIENT = { deadlineMs: 60_000 };
 
 function isCommit({ steps }: EtcdRequest): boolean {
   return steps.some((step) => step.startsWith("put data/paid"));
@@ -66,8 +66,8 @@ async function start() {
   const { proxy, url } = await EtcdProxy.before(etcd.url());
   const pool = new Pool(database.options);
   await pool.query("create table orders (id int); create table shelf (n int); insert into shelf values (0)");
-  const shop = await connect(url, { stores: { orders: postgres(pool) } });
-  return { etcd, database, proxy, pool, shop, other: await connect(etcd.url()) };
+  const shop = await defaultDeadlines.connect(url, { stores: { orders: postgres(pool) } });
+  return { etcd, database, proxy, pool, shop, other: await defaultDeadlines.connect(etcd.url()) };
 }
 
 export class FailingEtcd {
@@ -149,9 +149,9 @@ export class FailingEtcd {
       return (await pool.query("select from pg_prepared_xacts")).rowCount === 0;
     });
     const { rowCount } = await pool.query("select from orders where id = $1", [this.#orders]);
-    const isPaid = (await other.get(`paid/${this.#orders}`, PATIENT)).value === this.#orders;
+    const isPaid = (await other.get(`paid/${this.#orders}`, GENEROUS)).value === this.#orders;
     if (isPaid) this.#sold += 1;
-    const sum = (await other.get("sold", PATIENT)).value ?? 0;
+    const sum = (await other.get("sold", GENEROUS)).value ?? 0;
     const isRight = isPaid === (rowCount === 1) && sum === this.#sold;
     if (isRight && (outcome === "unknown" || isPaid === (outcome === "committed"))) return "";
     return `told ${outcome}: rows ${rowCount}, ${isPaid ? "paid" : "not paid"}, ${sum} sold in place of ${this.#sold}`;

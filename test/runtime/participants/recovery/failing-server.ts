@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Group, join, mysql, postgres } from "../../../../runtime/client.js";
+import { type Group, mysql, postgres } from "../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../fixture.js";
 import { type Breakpoint, BreakpointProxy, MOMENTS, type Moment } from "../../../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../../../servers/mariadb-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
@@ -142,9 +143,9 @@ export class FailingServer {
       postgres: postgres(this.#pools.postgres, { decides: (decider === "postgres") as true }),
       mariadb: mysql(this.#pools.mariadb, { decides: (decider === "mariadb") as true }),
     };
-    this.#shop = (await join(stores, { log: ({ says }) => this.warnings.add(says) })) as unknown as Group<
-      Record<Kind, never>
-    >;
+    this.#shop = (await defaultDeadlines.join(stores, {
+      log: ({ says }) => this.warnings.add(says),
+    })) as unknown as Group<Record<Kind, never>>;
   }
 
   /** Sells something while the server fails. Resolves with what is wrong afterwards; with nothing if all is well. */

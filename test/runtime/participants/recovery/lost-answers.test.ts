@@ -1,7 +1,8 @@
 /** The connection breaks after a COMMIT has arrived. What the application does next must not repeat the committed work. */
 
 import { Pool } from "pg";
-import { join, open, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join, open } from "../../../fixture.js";
 import { type Breakpoint, BreakpointProxy } from "../../../servers/breakpoint-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";

@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, type LogEntry, open } from "../../../../runtime/client.js";
+import type { LogEntry } from "../../../../runtime/client.js";
+import { join, open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../memory-participant.js";
 

@@ -1,9 +1,10 @@
 /** `ayes doubt forget --url` ends the wait of a commit for a database that was removed from a `join`. */
 
 import { Pool } from "pg";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
 import { openAsCluster } from "../../../../runtime/open-url.js";
 import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
+import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { contains, t } from "../../../tap.js";
 

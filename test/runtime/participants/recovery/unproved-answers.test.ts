@@ -2,7 +2,8 @@
 
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, postgres } from "../../../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { join } from "../../../fixture.js";
 import { type Forgery, PostgresErrorProxy } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";

@@ -3,8 +3,9 @@
 import { join as pathOf } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { join, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
+import { type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { join } from "../../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";

@@ -3,8 +3,8 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
-import { connect } from "../../../../runtime/client.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
+import { connect } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

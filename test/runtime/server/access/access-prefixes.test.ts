@@ -3,7 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../../runtime/api/operations.js";
-import { connect } from "../../../../runtime/client.js";
+import { connect } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { GuardedCluster } from "./guarded-cluster.js";

@@ -7,11 +7,10 @@ import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect, open } from "../../../../runtime/client.js";
 import { addToken, removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { checkPlace } from "../../../../runtime/server/http/place.js";
-import { serve } from "../../../../runtime/server/http/server.js";
 import { newAuthority, serverCertificate } from "../../../contract/certificates.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const folder = t.testdir({});

@@ -3,10 +3,9 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { type Asked, codeIn, GuardedCluster } from "./guarded-cluster.js";
 

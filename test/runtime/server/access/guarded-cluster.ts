@@ -1,10 +1,10 @@
 /** A cluster with a token for each role, served for one test file, and requests as each of them would send them. */
 
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { addToken, type TokenRequest } from "../../../../runtime/server/access/token-desk.js";
-import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import type { Serving } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 export type Answer = { status: number; headers: Headers; body: Record<string, unknown> };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { failureText } from "../../../../cli/statements/failure.js";
 import { asAyesError } from "../../../../runtime/api/errors.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 import { linked } from "../../engines/remote/link-session.js";
 import { HttpSession } from "./http-session.js";

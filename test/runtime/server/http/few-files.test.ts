@@ -4,10 +4,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as dial, type Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
-import { connect } from "../../../../runtime/client.js";
 import { connectionsMost } from "../../../../runtime/server/http/protocol/connection-limits.js";
 import { MAIN } from "../../../cli/ayes.js";
 import { killHard } from "../../../crash/kill-hard.js";
+import { connect } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 

@@ -1,7 +1,7 @@
 /** A small flood of each kind: what is answered to whom, that others are served meanwhile, and that nothing is left. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { linked } from "../../engines/remote/link-session.js";
 import { Flood, KINDS, type Kind } from "./flood.js";

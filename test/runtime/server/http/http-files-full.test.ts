@@ -5,8 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
@@ -20,7 +19,7 @@ const skip = !isMounted && "a small disk can only be mounted by root";
 
 t.test("a full disk", { skip }, async (t) => {
   const cluster = await open({ data: join(disk, "data"), replicas: 3 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   t.teardown(async () => {
     await serving.close();
     await cluster.close();

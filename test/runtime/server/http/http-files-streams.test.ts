@@ -5,7 +5,8 @@ import { closeSync, existsSync, openSync, readdirSync, readlinkSync, writeSync }
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { until } from "../../../../cli/terminal/polling.js";
+import { serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
@@ -37,10 +38,6 @@ function first(socket: Socket): Promise<string> {
   });
 }
 
-async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await pause(20);
-}
-
 function staged(): string[] {
   const folders = nodes.map((node) => join(node, "staged"));
   return folders.filter((folder) => existsSync(folder)).flatMap((folder) => readdirSync(folder));
@@ -57,9 +54,9 @@ t.test("an upload whose client vanishes leaves nothing", async (t) => {
     socket.write(`${length}\r\n\r\n`);
     if (length.startsWith("T")) socket.write(`${piece.length.toString(16)}\r\n`);
     socket.write(piece);
-    await until(() => staged().length === 3);
+    await until("the upload is staged", () => staged().length === 3);
     socket.destroy();
-    await until(() => staged().length === 0);
+    await until("nothing is staged", () => staged().length === 0);
     await isAbsent(t, "cut");
   }
 });
@@ -74,7 +71,7 @@ t.test("a client that falls silent, or sends too little, is given up", async (t)
   const drip = setInterval(() => slow.write("x".repeat(100)), 20);
   t.match(await all(slow), /^HTTP\/1\.1 408 /);
   clearInterval(drip);
-  await until(() => staged().length === 0);
+  await until("nothing is staged", () => staged().length === 0);
   await isAbsent(t, "silent");
 });
 
@@ -103,7 +100,7 @@ t.test("so many uploads at once and no more", async (t) => {
   const put = () => http.send("/v1/files/many/more", { method: "PUT", body: "x" });
   await http.refused(t, await put(), 503, /limit of 128 concurrent uploads/);
   for (const socket of sockets) socket.destroy();
-  await until(async () => (await put()).status === 200);
+  await until("an upload is accepted", async () => (await put()).status === 200);
   t.same((await http.cluster.files.list({ prefix: "many/" })).files.length, 1);
 });
 
@@ -132,9 +129,9 @@ t.test("a reader that goes away, or takes nothing, keeps no file open", onLinux,
     socket.write("\r\n");
     t.match(await first(socket), /^HTTP\/1\.1 200 /);
     socket.pause();
-    await until(() => descriptors(digest) > 0);
+    await until("the content is open", () => descriptors(digest) > 0);
     if (port === http.serving.port) socket.destroy();
-    await until(() => descriptors(digest) === 0);
+    await until("the content is closed", () => descriptors(digest) === 0);
     socket.destroy();
   }
 });

@@ -190,9 +190,11 @@ t.test("of two writers of one file the first one proceeds, the other is told whi
   });
   const first = http.send(at("contended?id=first&deadlineMs=60000"), { method: "PUT", body: large });
   await asked;
-  let second = await put("contended", "second");
+  // A conflict is retried until the deadline, which must expire while the first write still waits.
+  const rival = () => put("contended?deadlineMs=5000", "second");
+  let second = await rival();
   // The other replicas may not have heard of the first one yet.
-  while (second.status === 200) second = await put("contended", "second");
+  while (second.status === 200) second = await rival();
   t.match(second, { status: 409, body: { why: { code: "conflict", file: "contended", winner: "first" } } });
   // Who is asked about a transaction holds no lock for it meanwhile. What n1 hears of the second one it hears before this.
   t.match(await put("another", "third"), { status: 200 });

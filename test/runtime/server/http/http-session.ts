@@ -2,8 +2,8 @@
 
 import { request as httpRequest } from "node:http";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../runtime/client.js";
-import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import type { Serving } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 /** An answer, its body parsed. */
@@ -37,7 +37,7 @@ export class HttpSession {
   static async start(): Promise<HttpSession> {
     const cluster = await open({ temporary: true, replicas: 3, chaos: true });
     const serving = await serve(cluster, { port: 0, chaos: true });
-    const quiet = await serve(cluster, { port: 0, chaos: false });
+    const quiet = await serve(cluster);
     t.teardown(async () => {
       await Promise.all([serving.close(), quiet.close()]);
       await cluster.close();

@@ -1,7 +1,7 @@
 /** The HTTP interface over a real cluster: its table of requests, each with its answers and statuses. */
 
 import { poll } from "../../../../cli/terminal/polling.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { CHAOS, HttpSession } from "./http-session.js";
 

@@ -1,7 +1,6 @@
 /** No route that changes something ignores a parameter or a field. */
 
-import { open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 type Operation = { parameters?: { name: string; schema?: { const?: string; enum?: string[] } }[] };

@@ -4,8 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { brotliDecompressSync, gunzipSync } from "node:zlib";
-import { open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const HTML = "<!doctype html><title>page</title>";

@@ -6,16 +6,14 @@ import type { Status } from "../../../../runtime/api/cluster/status.js";
 import { asAyesError } from "../../../../runtime/api/errors.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { SharedRuns } from "../../../../runtime/async/shared-runs.js";
-import { connect, open } from "../../../../runtime/client.js";
 import { EVERYTHING } from "../../../../runtime/engines/calls/roles.js";
 import { ReadPacer } from "../../../../runtime/server/access/read-pacer.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { readinessOf } from "../../../../runtime/server/http/health.js";
 import { startAyes } from "../../../cli/ayes.js";
+import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
-
-const PATIENT = { deadlineMs: 60_000 };
 
 function codeOf(call: Promise<unknown>): Promise<string> {
   return call.then(
@@ -47,7 +45,7 @@ t.test("a crowd shares the runs of a report, and none of it gets a result from b
   const results = await Promise.all(Array.from({ length: 10_000 }, () => report.run()));
   t.same([...new Set(results)], [1, 2, 3, 4, 5]);
   t.equal(await report.run(), 6);
-  const cluster = await open({ temporary: true, replicas: 1 });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   const view = restricted(cluster, { grant: EVERYTHING, chaos: false });
   t.equal(new Set(await Promise.all(Array.from({ length: 1000 }, () => view.status()))).size, 5);
@@ -70,14 +68,14 @@ for (const hosts of ["threads", "processes"]) {
     const words = ["up", "--port", "0", "--replicas", "1", "--hosts", hosts];
     const server = await startAyes(temporaryFolder(t), words, { NODE_OPTIONS: "--max-old-space-size=256" });
     const [url = ""] = /http:\/\/[\d.:]+/.exec(server.ready) ?? [];
-    const app = await connect(url, { aborts: "throw" });
+    const app = await defaultDeadlines.connect(url, { aborts: "throw" });
     try {
-      for (let n = 0; n < 10; n += 1) await app.put(`doc/${n}`, "x".repeat(200_000), PATIENT);
+      for (let n = 0; n < 10; n += 1) await app.put(`doc/${n}`, "x".repeat(200_000), GENEROUS);
       const scans = Array.from({ length: 1000 }, () => codeOf(app.scan({ prefix: "doc/" }, { deadlineMs: 1500 })));
       await Promise.all(scans);
       t.equal((await fetch(`${url}/healthz`)).status, 200);
       // The server disconnects a client that reads too slowly, as this one may on a busy machine.
-      await until("a put commits", async () => (await codeOf(app.put("next", 1, PATIENT))) === "answered", 60_000);
+      await until("a put commits", async () => (await codeOf(app.put("next", 1, GENEROUS))) === "answered");
       const status = await poll(() => app.status().catch(() => undefined), Boolean);
       t.match(status?.nodes, [{ restarts: 0 }, { restarts: 0 }]);
     } finally {

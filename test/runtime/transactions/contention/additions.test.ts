@@ -3,8 +3,8 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
-import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const CALLERS = 40;

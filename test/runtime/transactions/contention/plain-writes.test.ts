@@ -2,20 +2,17 @@
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { type Cluster, connect, open, type Result } from "../../../../runtime/client.js";
+import type { Cluster, Result } from "../../../../runtime/client.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
-import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
-
-/** Long enough for all that wait for each other, also on a busy machine. */
-const PATIENT = { deadlineMs: 120_000 };
 
 /** A served cluster, as the program that has opened it and as one that has connected to it. */
 async function programs(t: Test): Promise<Record<string, Cluster>> {
   const cluster = await open({ temporary: true });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const connected = await connect(serving.url);
   t.teardown(async () => {
     await connected.close();
@@ -31,15 +28,15 @@ t.test("of writes that are called together the last one wins", async (t) => {
     const value = { count: 0 };
     const writes = Array.from({ length: 20 }, (_, count) => {
       value.count = count;
-      if (count === 7) return program.del("a", PATIENT);
+      if (count === 7) return program.del("a");
       const add = { op: "add", key: "sum", delta: 1 } as const;
-      return program.transact(count === 8 ? [add] : [{ op: "put", key: "a", value }, add], PATIENT);
+      return program.transact(count === 8 ? [add] : [{ op: "put", key: "a", value }, add]);
     });
     value.count = -1;
     const ended = await Promise.all(writes);
     t.same(new Set(ended.map(({ outcome }) => outcome)), new Set(["committed"]), name);
     t.same((await program.get("a")).value, { count: 19 }, "as it was at the call");
-    const files = await Promise.all(["one", "two"].map((text) => program.files.write("a.txt", text, PATIENT)));
+    const files = await Promise.all(["one", "two"].map((text) => program.files.write("a.txt", text)));
     t.same(
       files.map(({ outcome }) => outcome),
       ["committed", "committed"],
@@ -53,7 +50,7 @@ t.test("programs that write the same keys lose nothing to each other", async (t)
   const ended = await Promise.all(
     Array.from({ length: 40 }, (_, index) => {
       const operations = ["x", "y"].map((key) => ({ op: "add" as const, key, delta: 1 }));
-      return clusters[index % 2]?.transact(index % 3 ? operations : operations.reverse(), PATIENT);
+      return clusters[index % 2]?.transact(index % 3 ? operations : operations.reverse());
     }),
   );
   t.same(new Set(ended.map((result) => result?.outcome)), new Set(["committed"]));
@@ -93,7 +90,7 @@ t.test("a key that is never idle keeps no results", async (t) => {
   const { opened } = await programs(t);
   const results: WeakRef<Result>[] = [];
   const commit = async () => {
-    const result = await (opened as Cluster).transact([{ op: "add", key: "sum", delta: 1 }], PATIENT);
+    const result = await (opened as Cluster).transact([{ op: "add", key: "sum", delta: 1 }]);
     results.push(new WeakRef(result));
     return result;
   };

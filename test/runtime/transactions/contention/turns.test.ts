@@ -1,11 +1,11 @@
 /** Functions that lose a key run again in turn, in one program and over connections, and none starves. */
 
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
-import { type Cluster, connect, open, type Transaction } from "../../../../runtime/client.js";
+import type { Cluster, Transaction } from "../../../../runtime/client.js";
 import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
-import { serve } from "../../../../runtime/server/http/server.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 /** Timers for which the process goes on. */
@@ -172,7 +172,7 @@ t.test("a program that gets no turns counts all the same", async (t) => {
 
 t.test("functions get through beside a loop that writes their key without a pause", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const programs = [cluster, await connect(serving.url)];
   t.teardown(async () => {
     await programs[1]?.close();
@@ -204,7 +204,7 @@ t.test("functions get through beside a loop that writes their key without a paus
 
 t.test("many count on one key, in three programs", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const programs = [cluster, await connect(serving.url), await connect(serving.url)];
   t.teardown(async () => {
     await serving.close();

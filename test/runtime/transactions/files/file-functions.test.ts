@@ -1,6 +1,6 @@
 /** Files that change while a transaction function reads them. */
 
-import { open } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 t.test("a file that is deleted after it was seen: the function runs again", async (t) => {

@@ -9,10 +9,10 @@ import { mock } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../../cli/terminal/polling.js";
-import { open } from "../../../../runtime/client.js";
 import { OpenFiles } from "../../../../runtime/engines/cluster/files/open-files.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 

@@ -16,11 +16,11 @@ import { create, list, type ReadEntry } from "tar";
 import { until } from "../../../../cli/terminal/polling.js";
 import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { open, type Transaction } from "../../../../runtime/client.js";
+import type { Transaction } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
-const PATIENT = { deadlineMs: 120_000 };
 const LARGE = randomBytes(300_000);
 const USED_UP = { code: "invalid", message: /already been read|seems to be used up/ };
 
@@ -38,10 +38,10 @@ function retried(work: (t: Transaction, attempt: number) => Promise<unknown>): P
   return app.transaction(async (t) => {
     await t.get("rival");
     attempt += 1;
-    if (attempt === 1) await app.put("rival", 1, PATIENT);
+    if (attempt === 1) await app.put("rival", 1);
     await work(t, attempt);
     t.put("done", true);
-  }, PATIENT);
+  });
 }
 
 t.test("a used-up stream never replaces a file", async (t) => {
@@ -56,10 +56,10 @@ t.test("a used-up stream never replaces a file", async (t) => {
   };
   for (const [name, make] of Object.entries(streams)) {
     const stream = make();
-    await app.files.write("kept", stream, PATIENT);
-    await t.rejects(app.files.write("kept", stream, PATIENT), USED_UP, name);
+    await app.files.write("kept", stream);
+    await t.rejects(app.files.write("kept", stream), USED_UP, name);
     await t.rejects(
-      app.transaction((t) => t.folder("site").write("kept", stream), PATIENT),
+      app.transaction((t) => t.folder("site").write("kept", stream)),
       USED_UP,
       name,
     );
@@ -67,13 +67,13 @@ t.test("a used-up stream never replaces a file", async (t) => {
   }
   for (const stream of [streams.node(), streams.web()]) {
     for await (const _ of stream);
-    await t.rejects(app.files.write("kept", stream, PATIENT), USED_UP, "the application has read it");
+    await t.rejects(app.files.write("kept", stream), USED_UP, "the application has read it");
   }
 });
 
 t.test("an iterable that starts anew can be written again", async (t) => {
   const twice = { [Symbol.iterator]: () => [Buffer.from("again")].values() };
-  for (const path of ["first", "second"]) await app.files.write(path, twice, PATIENT);
+  for (const path of ["first", "second"]) await app.files.write(path, twice);
   t.equal(String(await stored("second")), "again");
   let text = "";
   const changing = { [Symbol.iterator]: () => [Buffer.from(text)].values() };
@@ -87,7 +87,7 @@ t.test("an iterable that starts anew can be written again", async (t) => {
 
 t.test("a web stream is unlocked after its write", async (t) => {
   const stream = new Blob(["new"]).stream();
-  await app.files.write("unlocked", stream, PATIENT);
+  await app.files.write("unlocked", stream);
   t.equal(stream.locked, false);
 });
 
@@ -97,7 +97,7 @@ t.test("a refused call leaves its stream unread", async (t) => {
   await t.rejects(app.files.write("unread", stream, { mode: -1 }), { code: "invalid" });
   await t.rejects(app.files.write("unread", stream, { deadlineMs: 0 }), { code: "invalid" });
   await t.rejects(app.files.write("unread", stream, { signal: AbortSignal.abort() }), { code: "cancelled" });
-  await app.files.write("unread", stream, PATIENT);
+  await app.files.write("unread", stream);
   t.equal(String(await stored("unread")), "whole");
 });
 
@@ -109,7 +109,7 @@ t.test("a stream that also feeds a listener loses no chunk", async (t) => {
       heard += chunk.length;
     });
     return t.folder("site").write("flowing", stream);
-  }, PATIENT);
+  });
   t.ok(readFileSync(join(site, "flowing")).equals(LARGE));
   t.equal(heard, LARGE.length);
 });
@@ -130,11 +130,11 @@ t.test("the entries of a tar archive are stored whole, or refused", async (t) =>
         );
       await list({ ...options, maxReadSize: 65_536, onReadEntry: (entry) => void answers.push(write(entry)) });
       return Promise.all(answers);
-    }, PATIENT);
+    });
   for (const sync of [false, true]) {
     t.match(await unpack({ file, sync }), [/segment "\."/, "ok"], "a refused entry does not hold up the archive");
     t.ok((await stored("entry")).equals(LARGE));
-    await app.files.delete("entry", PATIENT);
+    await app.files.delete("entry");
   }
   t.match(await unpack({ file: cut }), [String, /has 300000 bytes, but delivered only/]);
   await t.rejects(app.files.stat("entry"), { code: "not-found" });
@@ -144,10 +144,10 @@ t.test("a stream that loses its content without an error is refused", async (t) 
   const form = busboy({ headers: { "content-type": "multipart/form-data; boundary=b" }, limits: { fileSize: 3 } });
   const announced = once(form, "file");
   form.end('--b\r\ncontent-disposition: form-data; name="f"; filename="f"\r\n\r\ntoo long\r\n--b--');
-  await t.rejects(app.files.write("lost", (await announced)[1], PATIENT), { code: "too-large" });
+  await t.rejects(app.files.write("lost", (await announced)[1]), { code: "too-large" });
   const [web, minipass] = [new Blob(["new"]).stream(), new Minipass().end("new")];
   const writeAndThen = (stream: AsyncIterable<Uint8Array>, lose: () => unknown) =>
-    app.transaction((t) => Promise.all([t.folder("site").write("lost", stream), lose()]), PATIENT);
+    app.transaction((t) => Promise.all([t.folder("site").write("lost", stream), lose()]));
   await t.rejects(
     writeAndThen(web, () => web.cancel()),
     USED_UP,
@@ -165,11 +165,11 @@ t.test("a cancelled write does not read the rest of a minipass stream", async (t
     while (++written < 1000 && stream.write(LARGE));
   };
   stream.on("drain", pump);
-  const options = { ...PATIENT, signal: controller.signal, onProgress: () => controller.abort() };
+  const options = { signal: controller.signal, onProgress: () => controller.abort() };
   await t.rejects(app.files.write("cancelled", stream, options), { code: "cancelled" });
   t.ok(written < 10, `${written} chunks were produced`);
   const stalled = new Minipass();
-  const writing = app.files.write("cancelled", stalled, { ...PATIENT, signal: AbortSignal.timeout(200) });
+  const writing = app.files.write("cancelled", stalled, { signal: AbortSignal.timeout(200) });
   await t.rejects(writing, { code: "cancelled" });
   t.ok(stalled.destroyed);
 });
@@ -180,7 +180,7 @@ t.test("a stream of streamx that flows is stored whole, or refused", async (t) =
       const stream = streamx.Readable.from([LARGE, LARGE]);
       start(stream);
       return Promise.all([t.folder("site").write("streamx", stream as AsyncIterable<Buffer>), then(stream)]);
-    }, PATIENT);
+    });
   await write((stream) => stream.on("data", () => {}));
   t.equal(readFileSync(join(site, "streamx")).length, 2 * LARGE.length);
   await t.rejects(
@@ -225,12 +225,12 @@ t.test("a retry may write a new stream of another length", async (t) => {
     t.files.write("shorter", streamOf(attempt === 1 ? "first" : ""), { size: 10 - 5 * attempt }),
   );
   t.equal((await stored("shorter")).length, 0, "a declared size is believed");
-  await app.files.write("original", LARGE, PATIENT);
+  await app.files.write("original", LARGE);
   await app.transaction(async (t) => {
     const original = await t.files.read("original");
     await t.files.write("copy", original);
-    if (original.size > 0) await app.files.write("original", "", PATIENT);
-  }, PATIENT);
+    if (original.size > 0) await app.files.write("original", "");
+  });
   t.equal((await stored("copy")).length, 0, "a file of the cluster may have become empty");
 });
 
@@ -272,7 +272,7 @@ t.test("a retry uploads an unchanged buffer once, and still checks what is decla
   const lying = app.transaction(async (t) => {
     await t.files.write("once", LARGE);
     await t.files.write("twice", LARGE, { size: 1 });
-  }, PATIENT);
+  });
   await t.rejects(lying, { code: "invalid", message: /declared size is 1/ });
 });
 
@@ -322,9 +322,9 @@ t.test("a stalled write lets later writes of its file go ahead, and is then abor
 });
 
 t.test("a write that was passed by a failing call still commits, and no rename takes its old content", async (t) => {
-  await app.files.write("passed", "old", PATIENT);
+  await app.files.write("passed", "old");
   const stream = new PassThrough();
-  const slow = app.files.write("passed", stream, PATIENT);
+  const slow = app.files.write("passed", stream);
   const hurried = { deadlineMs: 1000 };
   await t.rejects(app.files.rename("passed", "final", hurried), { code: "conflict", message: /earlier writes/ });
   // This call goes ahead after half of its deadline. If it then timed out, it would count as having replaced the slow write.

@@ -2,8 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
-import { connect, open } from "../../../../runtime/client.js";
-import { serve } from "../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -19,7 +18,7 @@ const WAYS: Way[] = [
     name: "a connection",
     begin: async () => {
       const { cluster, end } = await embedded("threads");
-      const serving = await serve(cluster, { port: 0, chaos: false });
+      const serving = await serve(cluster);
       const link = await connect(serving.url);
       const endAll = async () => {
         await link.close();

@@ -1,7 +1,8 @@
 /** With one replica a commit takes one phase, whatever restarts, and both phases where people want to see them. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { type NodeStatus, open, type TraceSummary } from "../../../../../runtime/client.js";
+import type { NodeStatus, TraceSummary } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 

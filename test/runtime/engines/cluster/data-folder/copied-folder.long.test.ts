@@ -2,8 +2,8 @@
 
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";

@@ -11,10 +11,10 @@ import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { ErrorCode } from "../../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../../runtime/api/errors.js";
-import { open } from "../../../../../runtime/client.js";
 import { sealText } from "../../../../../storage/codec.js";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { runAyes } from "../../../../cli/ayes.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { inverted } from "../../../../storage/snapshot.js";
 import { type Test, t } from "../../../../tap.js";
@@ -24,7 +24,7 @@ const CLIENT = new URL("../../../../../runtime/client.js", import.meta.url).href
 
 /** The folder of a closed cluster with some data, of which each test has a copy. */
 const template = temporaryFolder(t);
-const first = await open({ data: template });
+const first = await defaultDeadlines.open({ data: template });
 for (let key = 0; key < 5; key += 1) await first.put(`k${key}`, "MARKER-OF-THE-VALUE");
 await first.close();
 
@@ -33,7 +33,7 @@ function closedCluster(t: Test): string {
 }
 
 async function refused(t: Test, options: OpenOptions, code: ErrorCode, message: RegExp, node?: string): Promise<void> {
-  const error = await open(options).then(
+  const error = await defaultDeadlines.open(options).then(
     async (cluster) => cluster.close(),
     (reason: unknown) => reason,
   );
@@ -45,7 +45,7 @@ async function refused(t: Test, options: OpenOptions, code: ErrorCode, message: 
 
 /** The cluster opens without these nodes, which say why; the others answer, nothing is written. */
 async function opensWithout(t: Test, options: OpenOptions, away: readonly string[], reason: RegExp): Promise<void> {
-  const cluster = await open(options);
+  const cluster = await defaultDeadlines.open(options);
   const status = await cluster.status();
   for (const node of away) {
     t.match(nodeOf(status, node), { state: "gave-up", reason, next: new RegExp(`ayes repair ${node}`) });
@@ -94,7 +94,7 @@ t.test("a service does not begin an empty cluster where its disk is not mounted"
   const up = await runAyes(template, ["up", "--data", data, "--port", "0", "--must-exist"]);
   t.match(up, { code: 3, out: "", err: /Check that the disk is mounted/ });
   await serves(t, data);
-  await (await open({ data, mustExist: true })).close();
+  await (await defaultDeadlines.open({ data, mustExist: true })).close();
 });
 
 t.test("no replica is left", async (t) => {
@@ -122,7 +122,7 @@ t.test("a damaged value stops the replica that holds it; the others answer", asy
   const bytes = readFileSync(file);
   t.ok(inverted(bytes, "MARKER-OF-THE-DAMAGE") > 0);
   writeFileSync(file, bytes);
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   t.teardown(() => cluster.close());
   const read = cluster.get("k1", { replica: "n1", deadlineMs: 300 });
   await t.rejects(read, { name: "AyesError" }, "never a wrong value");
@@ -131,7 +131,7 @@ t.test("a damaged value stops the replica that holds it; the others answer", asy
 
 t.test("a folder that an open cluster has", async (t) => {
   const data = temporaryFolder(t);
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   t.teardown(() => cluster.close());
   await refused(t, { data }, "in-use", /already open in this process\. .*globalThis/);
   t.match(await cluster.put("a", 1), { outcome: "committed" }, "the first one goes on");
@@ -199,7 +199,7 @@ t.test("a damaged or newer description of the cluster", async (t) => {
 });
 
 async function serves(t: Test, data: string): Promise<void> {
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   t.match(await cluster.put("after", 1), { outcome: "committed" }, "it opens when all is right again");
   await cluster.close();
 }
@@ -214,9 +214,9 @@ t.test("an older copy of a node's whole folder is refused", async (t) => {
   const data = temporaryFolder(t);
   const folder = join(data, "nodes", "n1");
   const copy = temporaryFolder(t);
-  await (await open({ data })).close();
+  await (await defaultDeadlines.open({ data })).close();
   cpSync(folder, copy, { recursive: true });
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   await cluster.put("k1", "MARKER-OF-THE-VALUE");
   await cluster.close();
   rmSync(folder, { recursive: true });
@@ -225,7 +225,7 @@ t.test("an older copy of a node's whole folder is refused", async (t) => {
 });
 
 t.test("a crash point that a node's role never reaches is refused", async (t) => {
-  const cluster = await open({ temporary: true, replicas: 1, chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, chaos: true });
   t.teardown(() => cluster.close());
   await t.rejects(cluster.crash("c1", { at: "before-vote" }), {
     code: "invalid",

@@ -7,9 +7,9 @@ import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
-import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { MAIN } from "../../../../cli/ayes.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const place = mkdtempSync(join(tmpdir(), "ayes-rights-"));

@@ -10,13 +10,12 @@ import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
-import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const MEANT = { "content-type": "application/json", "x-ayes": "doubt" };
-const cluster = await open({ temporary: true, chaos: true });
+const cluster = await defaultDeadlines.open({ temporary: true, chaos: true });
 t.teardown(() => cluster.close());
 const { doubt } = cluster;
 

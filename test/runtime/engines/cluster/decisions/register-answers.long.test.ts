@@ -1,7 +1,7 @@
 /** The other side fails while it answers: whatever is said in place of the register, all replicas and the program agree. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { EtcdProxy, TROUBLES } from "../../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
@@ -22,7 +22,7 @@ const CASES = Object.entries(STEPS).flatMap(([step, has]) =>
 t.test("a cluster whose decisions are in etcd", { skip: NO_ETCD }, async (t) => {
   const etcd = await EtcdServer.start();
   const { proxy, url } = await EtcdProxy.before(etcd.url());
-  const cluster = await open({ temporary: true, replicas: 2, register: url });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, register: url });
   t.teardown(async () => {
     await cluster.close();
     proxy.close();

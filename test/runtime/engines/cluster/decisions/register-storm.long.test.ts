@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { t } from "../../../../tap.js";
 
@@ -45,7 +45,12 @@ const KINDS: readonly Fault[] = [
 t.test("all agree in the end", { skip: NO_ETCD }, async (t) => {
   const etcd = await EtcdServer.start(1);
   t.teardown(() => etcd.stop());
-  const cluster = await open({ temporary: true, register: etcd.url(), chaos: true, settings: PATIENCE });
+  const cluster = await defaultDeadlines.open({
+    temporary: true,
+    register: etcd.url(),
+    chaos: true,
+    settings: PATIENCE,
+  });
   t.teardown(() => cluster.close());
   const told = new Map<string, string>();
   let isOver = false;

@@ -4,9 +4,9 @@ import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../../runtime/client.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { newAuthority, serverCertificate } from "../../../../contract/certificates.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
@@ -17,7 +17,7 @@ t.teardown(() => etcd?.stop());
 const register = etcd?.url("register") ?? "";
 
 async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
-  const cluster = await open({ register, chaos: true, ...options });
+  const cluster = await defaultDeadlines.open({ register, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }
@@ -69,7 +69,7 @@ t.test("over TLS, with an authority of one's own", { skip: NO_ETCD }, async (t) 
   const secured = await EtcdServer.start(1, { certificate: await serverCertificate(["127.0.0.1"], authority) });
   t.teardown(() => secured.stop());
   const there = secured.url().replace("etcd:", "etcds:");
-  await t.rejects(open({ temporary: true, register: there }), { message: /certificate/ });
+  await t.rejects(defaultDeadlines.open({ temporary: true, register: there }), { message: /certificate/ });
   const cluster = await opened(t, { temporary: true, register: there, registerCa: authority.certificate });
   t.match(await cluster.put("a", 1), { outcome: "committed" });
 });
@@ -95,14 +95,14 @@ t.test("while etcd is away transactions wait, and entries go in the end", { skip
 
 t.test("a cluster is opened with its own register only", { skip: NO_ETCD }, async (t) => {
   const data = `${folder}/with`;
-  await (await open({ data, register })).close();
-  await t.rejects(open({ data }), {
+  await (await defaultDeadlines.open({ data, register })).close();
+  await t.rejects(defaultDeadlines.open({ data }), {
     code: "wrong-cluster",
     message: /uses an external decision log \(register\)\. Pass its address with `--register/,
   });
   t.match(await runAyes(folder, ["backup", data, "saved", "--register", register]), { code: 0 });
   t.match(await runAyes(folder, ["export", data], { AYES_REGISTER: register }), { code: 0, out: /"end"/ });
-  const lost = await open({ data, register: etcd?.url("other") });
+  const lost = await defaultDeadlines.open({ data, register: etcd?.url("other") });
   t.match(await lost.get("a"), { value: undefined }, "without its decisions it reads");
   t.match(
     await lost.put("a", 0, { deadlineMs: 500 }),
@@ -110,11 +110,13 @@ t.test("a cluster is opened with its own register only", { skip: NO_ETCD }, asyn
     "and an empty one is never made its own",
   );
   await lost.close();
-  const cluster = await open({ data, register });
+  const cluster = await defaultDeadlines.open({ data, register });
   t.match(await cluster.put("a", 1), { outcome: "committed" });
   await cluster.close();
-  await (await open({ data: `${folder}/without` })).close();
-  await t.rejects(open({ data: `${folder}/without`, register }), { message: /can be set only for a new cluster/ });
+  await (await defaultDeadlines.open({ data: `${folder}/without` })).close();
+  await t.rejects(defaultDeadlines.open({ data: `${folder}/without`, register }), {
+    message: /can be set only for a new cluster/,
+  });
 });
 
 t.test("what can have no register is refused before anything is made", async (t) => {
@@ -123,6 +125,6 @@ t.test("what can have no register is refused before anything is made", async (t)
     [{ register: "etcd://127.0.0.1:1", protocol: "3pc" }, /works only with two-phase commit/],
     [{ register: "etcd://127.0.0.1:1", membership: "up-set" }, /works only with two-phase commit/],
   ] as const) {
-    await t.rejects(open({ data: `${folder}/none`, ...options }), { code: "invalid", message });
+    await t.rejects(defaultDeadlines.open({ data: `${folder}/none`, ...options }), { code: "invalid", message });
   }
 });

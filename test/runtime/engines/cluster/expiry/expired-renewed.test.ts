@@ -1,7 +1,7 @@
 /** A key ends with its last put, for reads and writes alike, whatever times to live it had before. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2, aborts: "throw" });

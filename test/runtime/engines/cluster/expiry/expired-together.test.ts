@@ -1,6 +1,6 @@
 /** Keys that have expired are not read, counted or found in the way, although it takes time to remove them. */
 
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const KEYS = 6000;

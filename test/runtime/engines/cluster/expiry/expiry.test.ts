@@ -1,17 +1,10 @@
 /** Keys with a time to live, on a real cluster. */
 
+import { poll } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { type Test, t } from "../../../../tap.js";
-
-async function until(holds: () => Promise<boolean>): Promise<boolean> {
-  for (const end = Date.now() + 60_000; Date.now() < end; ) {
-    if (await holds()) return true;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  return false;
-}
 
 async function everywhere(cluster: Cluster, key: string): Promise<unknown[]> {
   return Promise.all(["n1", "n2"].map(async (replica) => (await cluster.get(key, { replica })).value));
@@ -28,7 +21,7 @@ for (const protocol of sample(["2pc", "3pc"] as const)) {
     await cluster.put("kept", 2);
     await cluster.put("renewed", 1, { ttlMs: 2000 });
     await cluster.put("renewed", 2, { ttlMs: 3_600_000 });
-    t.ok(await until(async () => (await cluster.get("short")).value === undefined));
+    t.ok(await poll(async () => (await cluster.get("short")).value === undefined, Boolean));
     t.ok(Date.now() - began >= 2000, "it is there until then");
     t.same(await everywhere(cluster, "short"), [undefined, undefined]);
     t.same(await everywhere(cluster, "kept"), [2, 2], "what was written again stays");
@@ -53,7 +46,7 @@ t.test("a key can be put until an instant", async (t) => {
   const later = { ...put, expiresAt: expiresAt + 1 };
   t.match(await cluster.transact([later], { id: txn }), { why: { code: "id-reused" } });
   await cluster.transact([{ ...put, key: "past", expiresAt: 1 }]);
-  t.ok(await until(async () => (await cluster.keys()).length === 0));
+  t.ok(await poll(async () => (await cluster.keys()).length === 0, Boolean));
   t.ok(Date.now() >= expiresAt);
   for (const wrong of [{ expiresAt: 0 }, { expiresAt: 1.5 }, { expiresAt, ttlMs: 1 }]) {
     await t.rejects(cluster.transact([{ op: "put", key: "a", value: 1, ...wrong }]), { code: "invalid" });
@@ -72,7 +65,7 @@ t.test("it outlives crashes and the program; a minimum, or a demand to stay, doe
   await first.close();
   const second = await open({ data, replicas: 2 });
   t.teardown(() => second.close());
-  t.ok(await until(async () => (await second.keys()).length === 0));
+  t.ok(await poll(async () => (await second.keys()).length === 0, Boolean));
   t.match(await second.put("s/early", 2), { outcome: "committed" });
 });
 
@@ -82,7 +75,7 @@ t.test("each of several that are put one after the other goes, though one replic
   await cluster.delay("c1", "n2", 100);
   for (let round = 0; round < 6; round += 1) {
     await cluster.put("short", round, { ttlMs: 1 });
-    t.ok(await until(async () => (await cluster.get("short", { replica: "n1" })).value === undefined));
+    t.ok(await poll(async () => (await cluster.get("short", { replica: "n1" })).value === undefined, Boolean));
   }
 });
 
@@ -107,11 +100,11 @@ t.test("a key that others write all the time does not keep those that go with it
   await cluster.transact(["a", "b", "c"].map((key) => ({ op: "put", key, value: 1, ttlMs: 1 })));
   let writes = 0;
   t.ok(
-    await until(async () => {
+    await poll(async () => {
       const { outcome } = await cluster.put("a", writes + 2);
       if (outcome === "committed") writes += 1;
       return (await cluster.keys()).length === 1;
-    }),
+    }, Boolean),
   );
   t.equal((await cluster.get("a")).value, writes + 1, "nothing that was written later is lost");
 });

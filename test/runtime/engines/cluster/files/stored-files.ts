@@ -16,8 +16,8 @@ import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import { open } from "../../../../../runtime/client.js";
 import { sha256 } from "../../../../../runtime/encoding/file-contents.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import type { Test } from "../../../../tap.js";
 import { QUICK } from "../maintenance/damaged-cluster.js";
@@ -39,7 +39,7 @@ export function digestOf(bytes: Uint8Array): string {
 
 export async function clusterOfFiles(t: Test, options: OpenOptions = {}): Promise<{ data: string; cluster: Cluster }> {
   const data = options.data ?? temporaryFolder(t);
-  const cluster = await open({ data, chaos: true, settings: QUICK, ...options });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK, ...options });
   t.teardown(() => cluster.close());
   return { data, cluster };
 }

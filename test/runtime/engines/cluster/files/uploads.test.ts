@@ -4,8 +4,8 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
 import { contentsFolder, stagedFolder } from "../../../../../storage/contents/contents.js";
+import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 

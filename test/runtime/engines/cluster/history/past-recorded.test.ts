@@ -2,10 +2,10 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
-import { open } from "../../../../../runtime/client.js";
 import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
+import { open, settled } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { recorded, work } from "./recorded.js";
 
@@ -37,7 +37,7 @@ t.test("random turns, forward and backward, through a crash and a transaction in
   ]);
   t.equal(meanwhile.past.locks.filter(({ txn }) => txn === blocked.txn).length, 3);
   await cluster.restart("c1");
-  await until("it is over", async () => (await cluster.status()).inDoubt.length === 0);
+  await settled(cluster);
   await cluster.close();
 
   const all = entries();

@@ -4,11 +4,10 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Operation } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../../runtime/client.js";
 import { historyOfFolder, traceOfFolder } from "../../../../../runtime/engines/cluster/history/folder-history.js";
 import type { History, PastValue } from "../../../../../runtime/engines/cluster/history/types.js";
+import { defaultDeadlines, settled } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-past-"));
@@ -47,13 +46,9 @@ function present(values: readonly PastValue[]): [string, unknown, string][] {
   return values.flatMap((one) => (one.state === "present" ? [[String(one.key), one.value, one.version]] : []));
 }
 
-async function quiet(cluster: Pick<Cluster, "status">): Promise<void> {
-  await until("all is over", async () => (await cluster.status()).inDoubt.length === 0);
-}
-
 async function commitMany(data: string, retainedChanges?: number): Promise<Committed[]> {
   const settings = retainedChanges === undefined ? {} : { retainedChanges };
-  let cluster = await open({ data, settings });
+  let cluster = await defaultDeadlines.open({ data, settings });
   const draw = drawing(7);
   const committed: Committed[] = [];
   const one = async () => {
@@ -75,10 +70,10 @@ async function commitMany(data: string, retainedChanges?: number): Promise<Commi
     if (retainedChanges === undefined || round % 8 < 7) continue;
     // Changes can leave once their data is in its place, at the latest when it is opened again.
     await cluster.close();
-    cluster = await open({ data, settings });
+    cluster = await defaultDeadlines.open({ data, settings });
   }
   // A commit is acknowledged before every replica has heard of it.
-  await quiet(cluster);
+  await settled(cluster);
   await cluster.close();
   return committed.sort((left, right) => left.position - right.position);
 }
@@ -170,15 +165,15 @@ t.test("what has left the retention is said to be unknown, and never guessed", a
 
 t.test("a crash in the middle of transactions, a replica that is behind, damage, and who is in use", async (t) => {
   const data = join(root, "crashed");
-  const cluster = await open({ data, chaos: true });
+  const cluster = await defaultDeadlines.open({ data, chaos: true });
   await cluster.put("fine", 1);
   await t.rejects(historyOfFolder(data), { code: "in-use" });
-  await quiet(cluster);
+  await settled(cluster);
   await cluster.crash("n3", { at: "before-ack", restart: false });
   const behind = await cluster.put("behind", 2);
   await until("it is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
   await cluster.restart("n3");
-  await quiet(cluster);
+  await settled(cluster);
   await cluster.crash("n3", { at: "before-ack", restart: false });
   const last = await cluster.put("last", 3);
   await cluster.crash("c1", { at: "after-decision", restart: false });

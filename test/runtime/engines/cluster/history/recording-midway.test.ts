@@ -1,7 +1,7 @@
 /** Recordings that begin in the middle of a run, and those of an up-set. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { open, settled } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
@@ -20,7 +20,7 @@ t.test("from any moment of its life on, in the middle of transactions", async (t
   await cluster.restart("c1");
   await running;
   await work(cluster, "after");
-  await until("it is over", async () => (await cluster.status()).inDoubt.length === 0);
+  await settled(cluster);
   end();
   const count = lines.length;
   await cluster.put("later", 1);

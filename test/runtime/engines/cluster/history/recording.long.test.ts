@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../../runtime/client.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { startsWith, t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
@@ -20,7 +20,7 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   const folder = mkdtempSync(join(tmpdir(), "ayes-recording-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const { lines, record } = recorded();
-  const cluster = await open({ data: folder, hosts: "processes", chaos: true, record });
+  const cluster = await defaultDeadlines.open({ data: folder, hosts: "processes", chaos: true, record });
   t.teardown(() => cluster.close());
   await work(cluster, "one");
   for (const at of ["after-decision", "before-commit"] as const) {
@@ -54,7 +54,7 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   t.ok(reports.every(({ inDoubt, turns }) => inDoubt.length === 0 && turns > 20));
 
   const again = recorded();
-  const reopened = await open({ data: folder, record: again.record });
+  const reopened = await defaultDeadlines.open({ data: folder, record: again.record });
   t.teardown(() => reopened.close());
   await work(reopened, "two");
   await reopened.close();

@@ -3,11 +3,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { connect, open } from "../../../../../runtime/client.js";
 import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { verifyBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
@@ -16,7 +15,7 @@ const HOUR_MS = 3_600_000;
 const LARGE = Buffer.alloc(1_500_000, "large");
 
 const folder = temporaryFolder(t);
-const cluster = await open({ data: join(folder, "data"), replicas: 2, chaos: true });
+const cluster = await defaultDeadlines.open({ data: join(folder, "data"), replicas: 2, chaos: true });
 t.teardown(() => cluster.close());
 await cluster.transact([{ op: "put", key: "plain", value: { deep: [1, "ä", null] } }], { id: "mine" });
 await cluster.put(["parts", 5], Buffer.from("bytes"));
@@ -33,7 +32,7 @@ t.test("all of it is there again, in another cluster that goes on by itself", as
   const made = await restore(file, target, { replicas: 3 }, TASK);
   t.match(made, { source: (await cluster.status()).cluster, replicas: ["n1", "n2", "n3"], keys: 3, files: 2 });
   t.not(made.cluster, made.source);
-  const restored = await open({ data: target });
+  const restored = await defaultDeadlines.open({ data: target });
   t.teardown(() => restored.close());
   t.match(await restored.get("plain"), { value: { deep: [1, "ä", null] }, version: "mine" });
   t.same((await restored.get(["parts", 5])).value, Buffer.from("bytes"));
@@ -58,12 +57,12 @@ t.test("from one membership to the other and back", async (t) => {
   const asked = [{ op: "put", key: "plain", value: "twice" }] as const;
   const upSet = join(folder, "up-set");
   await restore(file, upSet, { membership: "up-set", replicas: 3 }, TASK);
-  await t.rejects(open({ data: upSet, membership: "all" }), {
+  await t.rejects(defaultDeadlines.open({ data: upSet, membership: "all" }), {
     code: "wrong-cluster",
     message:
       /holds a cluster with membership "up-set", not "all"\. To change the membership, back up the cluster and restore .*--membership all/,
   });
-  const first = await open({ data: upSet, chaos: true, membership: "up-set" });
+  const first = await defaultDeadlines.open({ data: upSet, chaos: true, membership: "up-set" });
   t.match(await first.status(), { membership: "up-set", protocol: "3pc" });
   t.match(
     await first.transact(asked, { id: "mine" }),
@@ -80,7 +79,7 @@ t.test("from one membership to the other and back", async (t) => {
   await first.close();
   const all = join(folder, "all");
   await restore(back, all, { membership: "all" }, TASK);
-  const second = await open({ data: all });
+  const second = await defaultDeadlines.open({ data: all });
   t.teardown(() => second.close());
   t.match(await second.status(), {
     membership: "all",
@@ -125,15 +124,15 @@ t.test("what was acknowledged is in it, also when the copied replica has merely 
   await backup;
   const target = join(folder, "promised");
   await restore(place, target, { replicas: 1 }, TASK);
-  const restored = await open({ data: target });
+  const restored = await defaultDeadlines.open({ data: target });
   t.match(await restored.get("late"), { value: "but in time", version: "acknowledged" });
   t.match(await restored.outcome("acknowledged"), { outcome: "committed" });
   await restored.close();
 });
 
 t.test("a backup crosses a connection, and one that is given up leaves nothing behind", async (t) => {
-  const serving = await serve(cluster, { port: 0, chaos: false });
-  const link = await connect(serving.url);
+  const serving = await serve(cluster);
+  const link = await defaultDeadlines.connect(serving.url);
   const place = join(folder, "linked.ayes");
   const { bytes } = await writeBackup(link.backup(), place);
   for await (const piece of link.backup()) {
@@ -202,9 +201,9 @@ t.test("a restore that was interrupted is no cluster, and can be run again", asy
   // As it is until its last step.
   writeFileSync(join(target, "restoring.json"), readFileSync(join(target, "cluster.json")));
   rmSync(join(target, "cluster.json"));
-  await t.rejects(open({ data: target }), { message: /was interrupted\. Run `ayes restore` again/ });
+  await t.rejects(defaultDeadlines.open({ data: target }), { message: /was interrupted\. Run `ayes restore` again/ });
   await restore(file, target, { replicas: 1 }, TASK);
-  const restored = await open({ data: target });
+  const restored = await defaultDeadlines.open({ data: target });
   t.match(await restored.get("plain"), { version: "mine" });
   await restored.close();
   mkdirSync(join(folder, "taken"));

@@ -7,8 +7,8 @@ import { type Request, Session } from "../../../../../cli/statements/session.js"
 import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { contains, type Test, t } from "../../../../tap.js";
 import { flip, journalOf, QUICK, task } from "./damaged-cluster.js";
@@ -18,7 +18,13 @@ const LAST = "the-last-one";
 /** Only n2 has all data. It is down, and n1, which is behind, is up. */
 async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluster }> {
   const data = temporaryFolder(t);
-  const cluster = await open({ data, chaos: true, membership: "up-set", replicas: 2, settings: QUICK });
+  const cluster = await defaultDeadlines.open({
+    data,
+    chaos: true,
+    membership: "up-set",
+    replicas: 2,
+    settings: QUICK,
+  });
   t.teardown(() => cluster.close());
   t.match(await cluster.put("a", 1), { outcome: "committed" });
   await cluster.crash("n1", { restart: false });
@@ -100,7 +106,7 @@ t.test("the same when the journal of the only complete replica is damaged", asyn
 
 t.test("a replica is copied from one that is complete, though another one is up before it", async (t) => {
   const data = temporaryFolder(t);
-  const cluster = await open({ data, chaos: true, membership: "up-set", settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, membership: "up-set", settings: QUICK });
   t.teardown(() => cluster.close());
   await cluster.put("a", 1);
   await cluster.crash("n1", { restart: false });

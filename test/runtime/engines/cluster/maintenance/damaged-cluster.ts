@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Task } from "../../../../../runtime/api/cluster/repair.js";
-import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { readMark } from "../../../../../storage/guard.js";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { inverted } from "../../../../storage/snapshot.js";
 import { startsWith, type Test } from "../../../../tap.js";
@@ -21,11 +21,11 @@ const ONLY_LOGGED = "deletion-of-nothing";
 /** The folder of a closed cluster. `before` beside its `nodes` has older copies of them. */
 export async function makeTemplate(t: Test): Promise<string> {
   const data = temporaryFolder(t);
-  const first = await open({ data });
+  const first = await defaultDeadlines.open({ data });
   await first.put(keyOf(0), "older");
   await first.close();
   cpSync(join(data, "nodes"), join(data, "before"), { recursive: true });
-  const cluster = await open({ data });
+  const cluster = await defaultDeadlines.open({ data });
   for (let start = 0; start < KEYS; start += 20) {
     const puts = Array.from({ length: 20 }, (_, index) => {
       return { op: "put" as const, key: keyOf(start + index), value: contentOf(start + index) };
@@ -59,7 +59,7 @@ export async function opened(
   hosts: "threads" | "processes" = "threads",
 ): Promise<{ data: string; cluster: Cluster }> {
   const data = copyOf(t, template);
-  const cluster = await open({ data, hosts, chaos: true, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, hosts, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   return { data, cluster };
 }
@@ -183,7 +183,7 @@ async function heals(t: Test, data: string, hosts: "threads" | "processes", dama
     t.match(damages, startsWith([{ message: /./ }]), damages[0]?.message ?? "");
     t.match(next, new RegExp(`ayes repair ${node}`));
   }
-  const cluster = await open({ data, hosts, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, hosts, settings: QUICK });
   t.teardown(() => cluster.close());
   t.same(await wrongAt(cluster, "n1"), [], "the healthy one serves");
   t.match(await cluster.put("a", 1), { outcome: "aborted", why: { code: "unavailable" } });

@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { specsOf } from "../../../../../runtime/engines/cluster/data-folder/specs.js";
 import { Examiners } from "../../../../../runtime/engines/cluster/examiner/examiner.js";
@@ -11,6 +10,7 @@ import { scheduleScrub } from "../../../../../runtime/engines/cluster/maintenanc
 import { startThread } from "../../../../../runtime/nodes/hosts/thread.js";
 import { Supervisor } from "../../../../../runtime/nodes/supervisor/supervisor.js";
 import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
+import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { harm } from "../../../../storage/harm.js";
 import { t } from "../../../../tap.js";

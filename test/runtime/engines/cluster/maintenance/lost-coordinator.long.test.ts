@@ -6,10 +6,10 @@ import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
-import { open } from "../../../../../runtime/client.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { type History, receiptOf } from "../../../../crash/load.js";
 import { killAfterCommits } from "../../../../crash/program-killer.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
@@ -18,7 +18,7 @@ const COMMITS = 100;
 const QUICK = { inquireAfterMs: 100, resendAfterMs: 100 };
 
 async function opened(t: Test, data: string): Promise<Cluster> {
-  const cluster = await open({ data, chaos: true, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   return cluster;
 }

@@ -1,7 +1,7 @@
 /** Members change in an up-set of processes, and under each protocol; a recording of it can be run again. */
 
 import type { Status } from "../../../../../runtime/api/cluster/status.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { recorded, reportsOf } from "../history/recorded.js";
 import { Writers } from "./members.js";
@@ -10,7 +10,13 @@ const names = ({ nodes }: Status) => nodes.map(({ id }) => id).join(" ");
 
 t.test("an up-set loses its leader, a dead replica and a disk, and gets new ones", async (t) => {
   const { lines, record } = recorded();
-  const cluster = await open({ temporary: true, hosts: "processes", membership: "up-set", chaos: true, record });
+  const cluster = await defaultDeadlines.open({
+    temporary: true,
+    hosts: "processes",
+    membership: "up-set",
+    chaos: true,
+    record,
+  });
   t.teardown(() => cluster.close());
   const writers = new Writers(cluster);
   t.match(await cluster.nodes.add(), { node: "n4" });
@@ -33,7 +39,7 @@ t.test("an up-set loses its leader, a dead replica and a disk, and gets new ones
 
 t.test("two-phase and three-phase commit go on over a change", async (t) => {
   const { lines, record } = recorded();
-  const cluster = await open({ temporary: true, replicas: 2, protocol: "3pc", record });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, protocol: "3pc", record });
   t.teardown(() => cluster.close());
   const writers = new Writers(cluster);
   await cluster.put("a", 1, { protocol: "2pc" });

@@ -6,16 +6,15 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Status } from "../../../../../runtime/api/cluster/status.js";
-import { connect, open } from "../../../../../runtime/client.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 import { Writers } from "./members.js";
 
 const LARGE = 200_000;
 const data = temporaryFolder(t);
-const cluster = await open({ data, chaos: true });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const cluster = await defaultDeadlines.open({ data, chaos: true });
+const serving = await serve(cluster);
 const url = `http://127.0.0.1:${serving.port}`;
 t.teardown(async () => {
   await serving.close();
@@ -44,7 +43,7 @@ t.test("under load, embedded, over a link and over HTTP", async (t) => {
     { op: "writeFile", path: "half-sent", content: ended },
   ] as const;
   t.match(await cluster.transact(both), { outcome: "committed" }, "what was on its way reached the newcomer too");
-  const remote = await connect(url);
+  const remote = await defaultDeadlines.connect(url);
   t.teardown(() => remote.close());
   t.match(await remote.nodes.replace("n2"), { node: "n2", kept: /n2\.replaced-/ });
   t.match(await post("/v1/nodes/n1/remove", {}, MEANT), { status: 200, body: { node: "n1" } });
@@ -120,7 +119,7 @@ t.test("what cannot be is refused, and changes nothing", async (t) => {
 
 t.test("the last replica stays, and those that are opened again are the members", async (t) => {
   const folder = temporaryFolder(t);
-  const small = await open({ data: folder, replicas: 1 });
+  const small = await defaultDeadlines.open({ data: folder, replicas: 1 });
   await small.put("a", 1);
   await t.rejects(small.nodes.remove("n1"), {
     code: "invalid",
@@ -133,7 +132,7 @@ t.test("the last replica stays, and those that are opened again are the members"
   await small.nodes.add();
   await small.nodes.remove("n1");
   await small.close();
-  const again = await open({ data: folder, replicas: 1 });
+  const again = await defaultDeadlines.open({ data: folder, replicas: 1 });
   t.teardown(() => again.close());
   t.equal(names(await again.status()), "c1 n2");
   t.match(await again.get("a"), { value: 1 });

@@ -1,11 +1,10 @@
 /** Clients that go on writing while members come and go, and what they were told. */
 
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import { GENEROUS } from "../../../../fixture.js";
 
 const CLIENTS = 4;
 const KEYS = 40;
-/** However slow the machine is. */
-const PATIENCE_MS = 120_000;
 
 export class Writers {
   /** The last value of each key that was acknowledged; each key has one writer. */
@@ -37,7 +36,7 @@ export class Writers {
   async #write(client: number): Promise<void> {
     for (let round = 1; !this.#stopped; round += 1) {
       const key = `${client}/${round % KEYS}`;
-      const result = await this.#cluster.put(key, round, { deadlineMs: PATIENCE_MS });
+      const result = await this.#cluster.put(key, round, GENEROUS);
       this.count += 1;
       if (result.outcome === "committed") this.acknowledged.set(key, round);
       else this.refused.add(`${result.outcome} ${result.why.code} ${result.why.detail}`);

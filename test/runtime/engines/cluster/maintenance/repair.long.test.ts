@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdirSync, rmSync, truncateSync, writeFileSync } fr
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { copyOf, fileOf, flip, makeTemplate, opened, QUICK, wrongAt } from "./damaged-cluster.js";
 
@@ -68,7 +68,7 @@ t.test("a repair that was cut short leaves the old store or none, and can be don
   mkdirSync(join(`${folder}.draft`, "lmdb"), { recursive: true });
   writeFileSync(join(`${folder}.draft`, "lmdb", "data.mdb"), "half");
   truncateSync(fileOf(data, "n2"), 0);
-  const cluster = await open({ data, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, settings: QUICK });
   t.match(nodeOf(await cluster.status(), "n2"), { state: "gave-up" });
   await cluster.repair("n2");
   t.same(await wrongAt(cluster, "n2"), []);
@@ -77,7 +77,7 @@ t.test("a repair that was cut short leaves the old store or none, and can be don
   // Died between the two renames: the old one is aside, the new one not yet in its place.
   cpSync(folder, `${folder}.draft`, { recursive: true });
   rmSync(folder, { recursive: true });
-  const again = await open({ data, settings: QUICK });
+  const again = await defaultDeadlines.open({ data, settings: QUICK });
   t.teardown(() => again.close());
   t.match(nodeOf(await again.status(), "n2"), { state: "gave-up" });
   await again.repair("n2");
@@ -92,7 +92,7 @@ t.test("the old folder is refused when it is put back", async (t) => {
   const folder = join(data, "nodes", "n2");
   rmSync(folder, { recursive: true });
   cpSync(kept, folder, { recursive: true });
-  const again = await open({ data });
+  const again = await defaultDeadlines.open({ data });
   t.teardown(() => again.close());
   t.match(nodeOf(await again.status(), "n2"), { state: "gave-up", reason: /an older copy/ });
 });

@@ -3,10 +3,10 @@
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { Load } from "../../../../crash/load.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 import { copyOf, diverge, fileOf, flip, makeTemplate, QUICK, task } from "./damaged-cluster.js";
@@ -49,7 +49,7 @@ t.test("replicas that differ, whose rows are all right", async (t) => {
       { key: "key-003", nodes: ["n3"] },
     ],
   );
-  const cluster = await open({ data, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, settings: QUICK });
   t.teardown(() => cluster.close());
   const running = await cluster.verify();
   t.match(running, expected, "the same of the running cluster");
@@ -66,7 +66,7 @@ t.test("replicas that differ, whose rows are all right", async (t) => {
 });
 
 t.test("what was committed last is right, also where most replicas hold something else", async (t) => {
-  const cluster = await open({ data: copyOf(t, template), chaos: true, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data: copyOf(t, template), chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   await cluster.crash("c1", { at: "after-decision", txn: "the-one", restart: false });
   const answer = cluster.put("key-001", "newer", { id: "the-one", deadlineMs: 120_000 });
@@ -109,14 +109,14 @@ t.test("a damaged coordinator is named, with what to do", async (t) => {
     nodes.filter(({ whole }) => !whole),
     [{ node: "c1", damages: [{ code: "corrupt-log" }], next: /`ayes repair c1`/ }],
   );
-  await using cluster = await open({ data });
+  await using cluster = await defaultDeadlines.open({ data });
   const [c1] = (await cluster.status()).nodes;
   t.match(c1, { id: "c1", state: "gave-up" }, "it opens without that one, to be read and repaired");
   t.match(await cluster.put("a", 1, { deadlineMs: 100 }), { outcome: "aborted", why: { code: "unavailable" } });
 });
 
 t.test("a cluster that is written all the time", async (t) => {
-  const cluster = await open({ data: temporaryFolder(t) });
+  const cluster = await defaultDeadlines.open({ data: temporaryFolder(t) });
   t.teardown(() => cluster.close());
   const load = new Load(cluster);
   await until("the load runs", () => load.committed > 100);
@@ -126,7 +126,7 @@ t.test("a cluster that is written all the time", async (t) => {
 
 t.test("what is undecided at one replica is no difference", async (t) => {
   const data = copyOf(t, template);
-  const cluster = await open({ data, chaos: true, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   await cluster.crash("n2", { at: "before-ack", txn: "the-one", restart: false });
   t.match(await cluster.put("key-001", "newer", { id: "the-one" }), { outcome: "committed" });
@@ -144,7 +144,7 @@ t.test("what is undecided at one replica is no difference", async (t) => {
 
 t.test("nothing there, and a folder in use", async (t) => {
   await t.rejects(verifyFolder(temporaryFolder(t), task()), { code: "no-cluster" });
-  const cluster = await open({ data: temporaryFolder(t) });
+  const cluster = await defaultDeadlines.open({ data: temporaryFolder(t) });
   t.teardown(() => cluster.close());
   const { data } = await cluster.status();
   await t.rejects(verifyFolder(data, task()), { code: "in-use" });

@@ -3,7 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { type Cluster, type OpenOptions, open, type SharedCluster } from "../../../../../runtime/client.js";
+import type { Cluster, OpenOptions, SharedCluster } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { type Test, t } from "../../../../tap.js";
 import {
@@ -21,7 +22,7 @@ const CRASHES = 4;
 const CRASH_EVERY_MS = 800;
 
 async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
-  const cluster = await open({ temporary: true, chaos: true, ...options });
+  const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }

@@ -3,15 +3,8 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
-import {
-  attach,
-  type Cluster,
-  connect,
-  type OpenOptions,
-  open,
-  type SharedCluster,
-} from "../../../../../runtime/client.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { attach, type Cluster, type OpenOptions, type SharedCluster } from "../../../../../runtime/client.js";
+import { connect, open, serve } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 import type { Findings, SharerData } from "./sharer.js";
 
@@ -84,7 +77,7 @@ t.test("only what was shared can be attached, and only an embedded cluster share
   attach({ cluster: "abc", port: port1 }).close();
   port2.close();
   const cluster = await opened(t, { replicas: 1 });
-  const server = await serve(cluster, { port: 0, chaos: false });
+  const server = await serve(cluster);
   const linked = await connect(server.url);
   t.throws(() => linked.share(), { code: "invalid" });
   await linked.close();

@@ -3,7 +3,8 @@
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { attach, open } from "../../../../../runtime/client.js";
+import { attach } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 
 const THREADS = 3;
 const READS_BEFORE = 20;

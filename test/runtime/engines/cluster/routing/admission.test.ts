@@ -3,8 +3,8 @@
 import { setImmediate } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { type Deferred, deferred } from "../../../../../runtime/async/deferred.js";
-import { open } from "../../../../../runtime/client.js";
 import { Admission } from "../../../../../runtime/engines/cluster/routing/admission.js";
+import { open } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 
 /** Each request ends when the test resolves its entry in `sent`, with whether it was served. */

@@ -2,10 +2,10 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
-const cluster = await open({ temporary: true, replicas: 2, chaos: true, hosts: "processes" });
+const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, chaos: true, hosts: "processes" });
 t.teardown(() => cluster.close());
 
 const codeOf = (work: Promise<unknown>) =>

@@ -1,12 +1,11 @@
 /** A program that tries again at once, in a loop, still hears when the node is back. */
 
+import { PATIENCE_MS } from "../../../../../cli/terminal/polling.js";
 import { t } from "../../../../tap.js";
 import { aged, commits, opened, outlive, take } from "../../../transactions/watching.js";
 
-const PATIENCE_MS = 60_000;
-
 /** Tries without any pause of its own. */
-async function until(works: () => Promise<boolean>): Promise<boolean> {
+async function repeatWithoutPause(works: () => Promise<boolean>): Promise<boolean> {
   const end = performance.now() + PATIENCE_MS;
   while (performance.now() < end) if (await works()) return true;
   return false;
@@ -15,12 +14,12 @@ async function until(works: () => Promise<boolean>): Promise<boolean> {
 t.test("a transaction while its coordinator is down, a read of a replica that is down", async (t) => {
   const cluster = await opened(t);
   await cluster.crash("c1");
-  t.ok(await until(async () => (await cluster.put("a", 1)).outcome === "committed"), "committed");
+  t.ok(await repeatWithoutPause(async () => (await cluster.put("a", 1)).outcome === "committed"), "committed");
   const { txn } = await cluster.put("a", 2);
   await cluster.crash("n1");
   const read = () => cluster.get("a", { replica: "n1" });
   t.ok(
-    await until(() =>
+    await repeatWithoutPause(() =>
       read()
         .then(() => true)
         .catch(() => false),
@@ -30,7 +29,7 @@ t.test("a transaction while its coordinator is down, a read of a replica that is
   await cluster.crash("n1");
   const page = () => cluster.changes({ since: "begin", replica: "n1", deadlineMs: 1 });
   t.ok(
-    await until(() =>
+    await repeatWithoutPause(() =>
       page()
         .then(() => true)
         .catch(() => false),
@@ -43,7 +42,7 @@ t.test("a transaction while its coordinator is down, a read of a replica that is
   await cluster.crash("n3", { restart: false });
   const ask = () => cluster.outcome(txn);
   t.ok(
-    await until(() =>
+    await repeatWithoutPause(() =>
       ask()
         .then(({ outcome }) => outcome === "committed")
         .catch(() => false),

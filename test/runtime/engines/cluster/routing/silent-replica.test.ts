@@ -1,13 +1,12 @@
 /** One replica is up and says nothing: whoever has not named it reads elsewhere. */
 
-import { connect, open } from "../../../../../runtime/client.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { defaultDeadlines, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
-const cluster = await open({ temporary: true, replicas: 3, hosts: "processes", chaos: true });
-const serving = await serve(cluster, { port: 0, chaos: false });
+const cluster = await defaultDeadlines.open({ temporary: true, replicas: 3, hosts: "processes", chaos: true });
+const serving = await serve(cluster);
 const url = `http://127.0.0.1:${serving.port}`;
-const link = await connect(url);
+const link = await defaultDeadlines.connect(url);
 t.teardown(async () => {
   await link.close();
   await serving.close();

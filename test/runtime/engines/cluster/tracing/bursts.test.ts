@@ -2,12 +2,11 @@
 
 import type { Event } from "../../../../../actors/protocol.js";
 import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
-import { open } from "../../../../../runtime/client.js";
 import { TraceBook } from "../../../../../runtime/engines/cluster/tracing/trace-book.js";
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
 import { partOf, splitByTransaction } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
+import { answeredStatus, open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
-import { answeredStatus } from "../../../answered-status.js";
 
 const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [], unfinished: () => 0 };
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 t.test("a later crash belongs to a decided transaction only while a crashed replica is in doubt", async (t) => {
@@ -19,6 +19,6 @@ t.test("a later crash belongs to a decided transaction only while a crashed repl
   t.match(await put("in-doubt"), { outcome: "committed" });
   await sleep(300);
   await cluster.crash("c1", { restart: false });
-  await until("the trace shows the second crash", async () => (await crashed("in-doubt")).has("c1"), 20_000);
+  await until("the trace shows the second crash", async () => (await crashed("in-doubt")).has("c1"));
   t.notOk((await crashed("finished")).has("c1"));
 });

@@ -2,13 +2,18 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
-import { open } from "../../../../../runtime/client.js";
 import { OperatorLog } from "../../../../../runtime/engines/cluster/tracing/operator-log.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 t.test("a node that dies and comes back, and one that is kept down", async (t) => {
   const told: LogEntry[] = [];
-  const cluster = await open({ temporary: true, replicas: 2, chaos: true, log: (entry) => told.push(entry) });
+  const cluster = await defaultDeadlines.open({
+    temporary: true,
+    replicas: 2,
+    chaos: true,
+    log: (entry) => told.push(entry),
+  });
   t.teardown(() => cluster.close());
   const eventsOf = (name: string) => told.filter(({ node }) => node === name).map(({ event }) => event);
   t.same(eventsOf("n1"), ["node-starting", "node-up"]);
@@ -45,7 +50,7 @@ t.test("a transaction that stays in doubt, and an outcome that was forced and is
 
 t.test("a node that runs and does not answer", async (t) => {
   const told: LogEntry[] = [];
-  const cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true });
+  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, hosts: "processes", chaos: true });
   t.teardown(() => cluster.close());
   const diary = new OperatorLog(
     (entry) => told.push(entry),

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Log } from "../../../../../runtime/api/log.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 t.test("a participant in doubt, and then its coordinator", async (t) => {

@@ -2,8 +2,7 @@
 
 import { context, trace } from "@opentelemetry/api";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { open, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { COMMITTED } from "../validators/ruled-cluster.js";
 import { type KeptSpan, keepSpans } from "./span-keeper.js";
@@ -54,7 +53,7 @@ t.test("spans", async (t) => {
   });
 
   await t.test("a request over HTTP stands below its caller's span", async (t) => {
-    const served = await serve(cluster, { port: 0, chaos: false });
+    const served = await serve(cluster);
     t.teardown(() => served.close());
     const headers = { "content-type": "application/json", traceparent: `00-${TRACE}-${CALLER}-01` };
     const answer = await fetch(`${served.url}/v1/keys/b?id=three`, { method: "PUT", headers, body: '{"value":1}' });

@@ -1,7 +1,7 @@
 /** A trace is named by what its transaction did, and the transactions of workers are hidden unless they are asked for. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 t.test("the list names what the application did, and hides what a worker did", async (t) => {

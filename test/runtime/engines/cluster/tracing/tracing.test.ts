@@ -2,10 +2,9 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { TraceEvent } from "../../../../../runtime/api/cluster/tracing.js";
-import { connect, open } from "../../../../../runtime/client.js";
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
 import { filtered, isAmong, type TraceFilter } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { connect, open, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 t.test("the latest transactions, filtered, over a link and HTTP too; bad questions are refused", async (t) => {

@@ -1,7 +1,7 @@
 /** Votes by people while nodes, coordinators and programs restart. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";

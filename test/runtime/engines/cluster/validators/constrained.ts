@@ -2,7 +2,7 @@
 
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import type { Test } from "../../../../tap.js";
 
 export const COMMITTED = { outcome: "committed" } as const;

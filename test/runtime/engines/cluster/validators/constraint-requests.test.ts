@@ -2,13 +2,13 @@
 
 import type { ConstraintRules } from "../../../../../runtime/api/cluster/constraints.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 t.test("over a link and HTTP it is the same", async (t) => {
   const cluster = await opened(t, { temporary: true });
-  const serving = await serve(cluster, { port: 0, chaos: false });
+  const serving = await serve(cluster);
   const link = await connectLink(serving.url);
   t.teardown(async () => {
     link.close();

@@ -1,6 +1,6 @@
 /** A rule for many keys is compared with them beside the writes of others, and holds for those, too. */
 
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const KEYS = 5000;

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";

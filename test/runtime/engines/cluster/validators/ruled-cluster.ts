@@ -2,12 +2,12 @@
 
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import { open } from "../../../../../runtime/client.js";
+import { defaultDeadlines } from "../../../../fixture.js";
 import type { Test } from "../../../../tap.js";
 
 /** A cluster of two replicas that ends with its test. */
 export async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
-  const cluster = await open({ replicas: 2, chaos: true, ...options });
+  const cluster = await defaultDeadlines.open({ replicas: 2, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }

@@ -3,8 +3,8 @@
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Rule } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../../runtime/client.js";
 import { sealText } from "../../../../../storage/codec.js";
+import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";

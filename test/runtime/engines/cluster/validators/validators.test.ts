@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Rule } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../../runtime/client.js";
+import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";

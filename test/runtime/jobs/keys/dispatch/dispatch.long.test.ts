@@ -3,7 +3,6 @@
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { deferred } from "../../../../../runtime/async/deferred.js";
-import { open } from "../../../../../runtime/client.js";
 import type { Method } from "../../../../../runtime/engines/calls/table.js";
 import { LinkCalls } from "../../../../../runtime/engines/remote/connection.js";
 import { dial } from "../../../../../runtime/engines/remote/dial.js";
@@ -14,15 +13,14 @@ import type { SentClaim } from "../../../../../runtime/jobs/keys/dispatch/calls.
 import type { KeyJobStore } from "../../../../../runtime/jobs/keys/key-job-store.js";
 import { takeTickets } from "../../../../../runtime/jobs/tickets.js";
 import { encodeFrame, FrameReader } from "../../../../../runtime/network/frames.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
 import { numbers } from "../../../../contract/jobs/scene.js";
+import { defaultDeadlines, GENEROUS, serve } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 import { linked, linkedThroughProxy, startLinks } from "../../../engines/remote/link-session.js";
 import { GuardedCluster } from "../../../server/access/guarded-cluster.js";
 import "../../warnings.js";
 
 const { cluster, serving } = await startLinks();
-const PATIENT = { deadlineMs: 60_000 };
 /** It is below the 30 seconds after which an idle worker polls, so a job that is found in time was reported. */
 const WOKEN_MS = 25_000;
 
@@ -214,11 +212,11 @@ t.test("a worker hands back the job of a claim whose response was lost", async (
   link.work("lost", (job) => job.attempt, { maxAttempts: 1, leaseMs: 60_000 });
   await until("the claim has committed", async () => (await cluster.queue("lost").get("job"))?.state === "running");
   cut();
-  t.equal(await cluster.queue("lost").result("job", PATIENT), 1);
+  t.equal(await cluster.queue("lost").result("job", GENEROUS), 1);
 });
 
 t.test("an idle worker is woken by the next server at the same address", async (t) => {
-  const first = await serve(cluster, { port: 0, chaos: false });
+  const first = await serve(cluster);
   await startWorker(t, await linked(t, first.url), "restart");
   await first.close();
   const missed = attemptOfJob("restart");
@@ -247,8 +245,8 @@ t.test("a worker dispatches for itself if the server does not know the calls", a
 });
 
 t.test("a claim takes no more data than one response can carry", async (t) => {
-  const app = await open({ temporary: true, replicas: 1 });
-  const server = await serve(app, { port: 0, chaos: false });
+  const app = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+  const server = await serve(app);
   t.teardown(() => server.close().then(app.close));
   const data = new Uint8Array(1_000_000).fill(7);
   for (const _ of numbers(36)) await app.send("large", data);

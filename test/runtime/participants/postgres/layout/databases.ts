@@ -2,8 +2,9 @@
 
 import { Pool, type PoolConfig } from "pg";
 import type { Log } from "../../../../../runtime/api/log.js";
-import { join, postgres } from "../../../../../runtime/client.js";
+import { postgres } from "../../../../../runtime/client.js";
 import { runAyes } from "../../../../cli/ayes.js";
+import { join } from "../../../../fixture.js";
 import { PostgresServer } from "../../../../servers/postgres-server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import type { Test } from "../../../../tap.js";

@@ -1,8 +1,9 @@
 /** `ayes migrate --schema` moves existing tables, and no process can start a second installation in their place. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { type AyesError, join, postgres } from "../../../../../runtime/client.js";
+import { type AyesError, postgres } from "../../../../../runtime/client.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
+import { join } from "../../../../fixture.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { t } from "../../../../tap.js";
 import { NO_HISTORY, released } from "../../../released.js";

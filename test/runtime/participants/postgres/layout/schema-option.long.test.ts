@@ -3,7 +3,8 @@
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
-import { type AyesError, connect, join, mysql, open, pglite, postgres, sqlite } from "../../../../../runtime/client.js";
+import { type AyesError, mysql, pglite, postgres, sqlite } from "../../../../../runtime/client.js";
+import { connect, join, open } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";

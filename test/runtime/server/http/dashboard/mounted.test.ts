@@ -2,8 +2,8 @@
 
 import { join as joinPath } from "node:path";
 import { poll } from "../../../../../cli/terminal/polling.js";
-import { connect, join, open, sqlite } from "../../../../../runtime/client.js";
-import { serve } from "../../../../../runtime/server/http/server.js";
+import { sqlite } from "../../../../../runtime/client.js";
+import { connect, join, open, serve } from "../../../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
