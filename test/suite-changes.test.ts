@@ -1,10 +1,10 @@
 /** Which test files `--changed` selects in a small repository, and in which order. */
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { temporaryFolder } from "./storage/folder.js";
-import { affectedTests } from "./suite-changes.js";
+import { affectedTests, BUILD_FILES } from "./suite-changes.js";
 import { type Test, t } from "./tap.js";
 
 const imports = (...paths: string[]): string => paths.map((path) => `import '${path}';`).join("\n");
@@ -55,6 +55,14 @@ t.test("a test is selected if it imports, starts or reads a changed file", async
   t.same(selected(t, { "docs/new.md": "" }), ["reads"], "an untracked file");
   t.same(selected(t, { "docs/page.md": "text" }, "HEAD~"), ["reads"], "a committed change");
   t.equal(selected(t, { "package-lock.json": "{}" }).length, TESTS.length);
+});
+
+t.test("a change to the bundler selects every test, and each file of the build exists", async (t) => {
+  t.equal(selected(t, { "cli/build/bundle.ts": "" }).length, TESTS.length);
+  t.same(
+    BUILD_FILES.filter((path) => !existsSync(new URL(`../../${path}`, import.meta.url))),
+    [],
+  );
 });
 
 t.test("the most closely related tests come first", async (t) => {

@@ -9,7 +9,13 @@ import { join, posix } from "node:path";
 import { IS_SOURCE, type References, referencesOf } from "./suite-references.js";
 
 /** These files decide how every test is built. */
-const AFFECTS_ALL = /^(package(-lock)?\.json|(\w+\/)?tsconfig\.json|test\/(library|package\/bundle)\.ts)$/;
+export const BUILD_FILES: readonly string[] = [
+  "package.json",
+  "package-lock.json",
+  "cli/build/bundle.ts",
+  "test/library.ts",
+  "test/suite-bundle.ts",
+];
 /** The files of one folder tend to fail together, so each counts this much less than the one before it. */
 const SAME_FOLDER = 0.8;
 /** Words count as equal if this many letters agree, as in "migrate" and "migration". */
@@ -74,9 +80,13 @@ function linkOf(used: ReadonlyMap<string, number>, changed: readonly string[], s
   }
   const folders = [...used.keys()].flatMap((path) => sources.get(path)?.folders ?? []);
   const read = changed.find(
-    (path) => AFFECTS_ALL.test(path) || folders.some((folder) => folder === "." || path.startsWith(`${folder}/`)),
+    (path) => affectsAll(path) || folders.some((folder) => folder === "." || path.startsWith(`${folder}/`)),
   );
   return read === undefined ? undefined : { distance: Number.POSITIVE_INFINITY, reason: `may depend on ${read}` };
+}
+
+function affectsAll(path: string): boolean {
+  return BUILD_FILES.includes(path) || /^(\w+\/)?tsconfig\.json$/.test(path);
 }
 
 /** Rates the words that each test shares with the change, from 0 to 1. A word that few tests have counts most. */

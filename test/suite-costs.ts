@@ -1,11 +1,51 @@
 /** Reports where a run of the tests spent its processor time. On a busy machine, that time varies much less than the elapsed time. */
 
+import { readFileSync } from "node:fs";
 import { dirname, relative, sep } from "node:path";
 import type { Ended } from "./test-file.js";
 
 export type Cost = Pick<Ended, "file" | "workedMs" | "tookMs">;
 
 const FILES_NAMED = 20;
+const SHORT_LIST = readFileSync(new URL("../../test/short-suite.txt", import.meta.url), "utf8");
+/** The median of fewer files says too little about the speed of the machine. */
+const FEWEST_COMPARED = 20;
+/** A file has outgrown the short suite if it takes this much longer than its line says. Smaller differences are noise. */
+const TOLERANCE = { factor: 1.5, seconds: 2 };
+
+/** The files of `npm test`, each with its measured processor time in seconds. */
+export const SHORT_SUITE: ReadonlyMap<string, number> = new Map(
+  [...SHORT_LIST.matchAll(/^ *([\d.]+) +(\S+)/gm)].map(([, cost, file = ""]) => [file, Number(cost)]),
+);
+
+/** Compares each file with the median file, so that a slow machine gives the same report as a fast one. */
+export function outgrownLines(costs: readonly Cost[], listed = SHORT_SUITE): string[] {
+  const known = costs.flatMap(({ file, workedMs }) => {
+    const expected = listed.get(file);
+    return expected && workedMs > 0 ? [{ file, expected, found: workedMs / 1000 }] : [];
+  });
+  if (known.length < FEWEST_COMPARED) return [];
+  const ratios = known.map(({ expected, found }) => found / expected).sort((one, other) => one - other);
+  const slowness = ratios[Math.floor(ratios.length / 2)] ?? 1;
+  return known
+    .filter(({ expected, found }) => found / slowness > TOLERANCE.factor * expected + TOLERANCE.seconds)
+    .map(
+      ({ file, expected, found }) =>
+        `OUTGROWN: ${file} costs ${(found / slowness).toFixed(1)} s, but test/short-suite.txt allows for ${expected} s`,
+    );
+}
+
+/** Says how many files of each folder the short suite has not run. */
+export function leftOutLines(files: readonly string[]): string[] {
+  if (files.length === 0) return [];
+  const counts = new Map<string, number>();
+  for (const file of files) counts.set(folderOf(file), (counts.get(folderOf(file)) ?? 0) + 1);
+  const folders = [...counts].sort(([, one], [, other]) => other - one);
+  return [
+    `left out: ${folders.map(([folder, count]) => `${count} in ${folder}`).join(", ")}`,
+    `This was the short suite. \`npm run test:all\` also runs those ${files.length} files.`,
+  ];
+}
 
 /** Returns no lines if the system did not report processor times. */
 export function costLines(costs: readonly Cost[]): string[] {

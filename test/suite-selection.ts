@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { shardOf } from "./shard.js";
 import { affectedTests } from "./suite-changes.js";
+import { SHORT_SUITE } from "./suite-costs.js";
 import { exampleFiles, isExample } from "./suite-examples.js";
 
 const COMPILED = fileURLToPath(new URL(".", import.meta.url));
@@ -25,19 +26,22 @@ const OPTIONS = {
   all: FLAG,
   changed: FLAG,
   "every-case": FLAG,
+  stalls: FLAG,
   list: FLAG,
   shard: { type: "string", default: "1/1" },
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--list]";
 
 type Chosen = { file: string; reason?: string };
 /** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
 export type Selection = {
   chosen: Chosen[];
   revision: string | undefined;
-  isNamed: boolean;
+  /** The files that a plain `npm test` leaves to `npm run test:all`. It is empty for every other selection. */
+  leftOut: string[];
+  hasStalls: boolean;
   takesAll: boolean;
   onlyLists: boolean;
 };
@@ -52,9 +56,12 @@ export function selectionOf(args: string[]): Selection {
   if (unknown.length > 0) throw new Error(`Not a test file or an option: ${unknown.join(", ")}.`);
   const isWanted = (file: string): boolean => {
     if (values.all || (values.changed && !values.long && !values.examples)) return true;
-    return values.examples ? isExample(file) : !isExample(file) && file.endsWith(".long.test.ts") === values.long;
+    if (values.examples || isExample(file)) return values.examples && isExample(file);
+    const isShort = SHORT_SUITE.has(fromRoot(file));
+    // Somebody who names a folder is working on it, and wants more of its files than the short suite has.
+    return values.long ? !isShort : isShort || (named.length > 0 && !file.endsWith(".long.test.ts"));
   };
-  // No shell of Windows expands `*`, so a folder stands for the files that would run without it.
+  // No shell of Windows expands `*`, so a folder stands for its test files.
   const filesOf = (path: string): string[] =>
     statSync(path).isDirectory()
       ? allFiles().filter((file) => isWanted(file) && file.startsWith(`${portable(path)}/`))
@@ -64,7 +71,16 @@ export function selectionOf(args: string[]): Selection {
   const files = (named.length > 0 ? [...new Set(named.flatMap(filesOf))] : allFiles().filter(isWanted)).sort();
   const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
   const chosen = shardOf(ordered, values.shard);
-  return { chosen, revision, isNamed: named.length > 0, takesAll: values["every-case"], onlyLists: values.list };
+  const isPlain = named.length === 0 && !(values.all || values.long || values.examples || values.changed);
+  const leftOut = isPlain ? allFiles().filter((file) => !isWanted(file)) : [];
+  return {
+    chosen,
+    revision,
+    leftOut,
+    hasStalls: values.stalls,
+    takesAll: values["every-case"],
+    onlyLists: values.list,
+  };
 }
 
 function allFiles(): string[] {
@@ -81,14 +97,20 @@ function portable(path: string): string {
   return relative("", path).replaceAll(sep, "/");
 }
 
+function fromRoot(file: string): string {
+  return relative(ROOT, file).replaceAll(sep, "/");
+}
+
 function longestFirst(files: readonly string[]): Chosen[] {
   const rankOf = (file: string): number => [...LONGEST, /./].findIndex((pattern) => pattern.test(file));
-  return files.map((file) => ({ file })).sort((one, other) => rankOf(one.file) - rankOf(other.file));
+  const costOf = (file: string): number => SHORT_SUITE.get(fromRoot(file)) ?? Number.MAX_SAFE_INTEGER;
+  return files
+    .map((file) => ({ file }))
+    .sort((one, other) => costOf(other.file) - costOf(one.file) || rankOf(one.file) - rankOf(other.file));
 }
 
 function affectedAmong(files: readonly string[], revision: string): Chosen[] {
-  const tests = files.map((file) => relative(ROOT, file).replaceAll(sep, "/"));
-  return affectedTests(ROOT, revision, tests).map(({ file, reason }) => ({
+  return affectedTests(ROOT, revision, files.map(fromRoot)).map(({ file, reason }) => ({
     file: portable(join(ROOT, file)),
     reason,
   }));

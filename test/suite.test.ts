@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { temporaryFolder } from "./storage/folder.js";
-import { costLines } from "./suite-costs.js";
+import { costLines, leftOutLines, outgrownLines, SHORT_SUITE } from "./suite-costs.js";
 import { RETRIED } from "./suite-retries.js";
 import { contains, type Test, t } from "./tap.js";
 
@@ -22,6 +22,8 @@ const PRELUDE = `
   process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
 const LISTED = "dist/test/documents/tutorials.long.test.mjs";
 const NO_TIMES = process.platform !== "linux" && "only Linux gives the processor time of child processes";
+/** `stalls.ts` begins a thread's first stall within this time. */
+const LONGEST_GAP_MS = 12_000;
 const PASSES = "t.pass();";
 const FAILS_ONCE = 't.notOk(isFirstRun, "the first run fails");';
 const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) }, async (t) => t.pass()); t.pass();';
@@ -32,14 +34,14 @@ function runSuite(cwd: string, words: string[], variables: NodeJS.ProcessEnv = {
   return { status, stdout, stderr, lastLines: stdout.trimEnd().split("\n").slice(-2) };
 }
 
-function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.ProcessEnv) {
+function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.ProcessEnv, flags: string[] = []) {
   const cwd = temporaryFolder(t);
   writeFileSync(join(cwd, "runs"), "");
   for (const [name, code] of Object.entries(files)) {
     mkdirSync(dirname(join(cwd, name)), { recursive: true });
     writeFileSync(join(cwd, name), `${PRELUDE}\n${code}`);
   }
-  const result = runSuite(cwd, Object.keys(files), variables);
+  const result = runSuite(cwd, [...flags, ...Object.keys(files)], variables);
   const runs = readFileSync(join(cwd, "runs"), "utf8").trimEnd().split("\n");
   return { ...result, runs: runs.map((line) => line.replace(/ .*\//, " ")) };
 }
@@ -125,6 +127,40 @@ t.test("the costs add up by folder, and only twenty files are named", async (t) 
   t.same(costLines([{ file: "a.ts", workedMs: 0, tookMs: 5 }]), [], "a system that gives no times gets no table");
 });
 
+t.test("a file is reported as outgrown on a fast machine and on a slow one", async (t) => {
+  const listed = new Map(Array.from({ length: 30 }, (_, index) => [`${index}.ts`, 2]));
+  for (const slowness of [0.5, 1, 4]) {
+    const costs = [...listed.keys(), "unlisted.ts"].map((file) => {
+      const seconds = { "7.ts": 9, "8.ts": 4, "unlisted.ts": 60 }[file] ?? 2;
+      return { file, workedMs: 1000 * seconds * slowness, tookMs: 0 };
+    });
+    t.same(outgrownLines(costs, listed), ["OUTGROWN: 7.ts costs 9.0 s, but test/short-suite.txt allows for 2 s"]);
+    t.same(outgrownLines(costs.slice(0, 10), listed), [], "a few files do not show the speed of the machine");
+  }
+});
+
+t.test("npm test runs the listed files, and the other selections have all the rest", async (t) => {
+  const listed = (...words: string[]): string[] => runSuite(ROOT, ["--list", ...words]).stdout.match(/.+/g) ?? [];
+  const short = listed().sort();
+  t.same(short, [...SHORT_SUITE.keys()].sort());
+  t.same([...short, ...listed("--long"), ...listed("--examples")].sort(), listed("--all").sort());
+  t.same(leftOutLines(["test/cli/a.test.ts", "test/crash/b.test.ts", "test/crash/sagas/c.test.ts"]), [
+    "left out: 2 in test/crash, 1 in test/cli",
+    "This was the short suite. `npm run test:all` also runs those 3 files.",
+  ]);
+});
+
+t.test("--stalls blocks the test's thread, and a thread that starts without its flags", async (t) => {
+  const waits = `await new Promise((resolve) => setTimeout(resolve, ${LONGEST_GAP_MS}));`;
+  const code = `import { Worker } from "node:worker_threads";
+    appendFileSync("thread.mjs", ${JSON.stringify(waits)});
+    new Worker("./thread.mjs", { execArgv: [] });
+    ${waits} ${PASSES}`;
+  const { status, stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls"]);
+  t.equal(status, 0);
+  for (const thread of [0, 1]) t.match(stdout, contains(`# thread ${thread} stalls for `));
+});
+
 t.test("each file is in exactly one shard", async (t) => {
   const listed = (shard: string): string[] =>
     runSuite(ROOT, ["--all", "--list", "--shard", shard]).stdout.trim().split("\n");
@@ -164,7 +200,7 @@ t.test("a folder stands for its test files, so that no script needs a shell that
   t.same(listed("test/package/", "--all"), inPackage);
   t.same(
     listed("test/package", "test/package/manifest.test.ts"),
-    inPackage.filter((file) => !file.includes(".long.")),
+    inPackage.filter((file) => !file.includes(".long.") || SHORT_SUITE.has(file)),
   );
   t.match(runSuite(ROOT, ["docs"]), { status: 2, stderr: /No test file to run in docs/ });
   const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));

@@ -1,6 +1,6 @@
 /**
  * Runs test files and reports them as TAP. The closing lines repeat the failures, give the processor time, and name the flaky
- * files and the skipped tests. `suite-selection.ts` selects the files.
+ * files, the skipped tests and what the short suite has left out. `suite-selection.ts` selects the files.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
@@ -11,7 +11,8 @@ import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Cost, costLines } from "./suite-costs.js";
+import { bundledTest, bundleTests } from "./suite-bundle.js";
+import { type Cost, costLines, leftOutLines, outgrownLines } from "./suite-costs.js";
 import { isExample, runExample } from "./suite-examples.js";
 import { isRetried } from "./suite-retries.js";
 import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
@@ -28,6 +29,8 @@ const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../cli/dashboard-page/embedded.cjs", import.meta.url));
 /** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
 const CLOSEST = 30;
+/** Building the shared bundle costs more than it saves for fewer files. Without it, a stack trace names each module. */
+const BUNDLED_FROM = 5;
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;
 /** The same while a processor has nothing to do. */
@@ -48,11 +51,12 @@ async function run(file: string): Promise<Ended> {
   if (isExample(file)) return runExample(file);
   const compiled = join(FOLDER, relative(SOURCES, resolve(file))).replace(/\.ts$/, ".js");
   const announce = (line: string): void => void process.stdout.write(`# FAILING: ${file}: ${line}\n`);
-  return { ...(await runFile(file.endsWith(".ts") ? compiled : file, announce)), file };
+  const program = usesBundle ? bundledTest(compiled) : compiled;
+  return { ...(await runFile(file.endsWith(".ts") ? program : file, announce)), file };
 }
 
 const beganAt = performance.now();
-const { chosen, revision, isNamed, takesAll, onlyLists } = select();
+const { chosen, revision, leftOut, hasStalls, takesAll, onlyLists } = select();
 const files = chosen.map(({ file }) => file);
 const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})\n` : `${file}\n`));
 if (onlyLists) {
@@ -61,8 +65,12 @@ if (onlyLists) {
 }
 if (takesAll) process.env[TAKE_ALL] = "1";
 process.env.AYES_TEST_SEED = String(seed);
-if (files.some((file) => !isNamed || NEEDS_PAGES.test(file)) || !existsSync(PAGES))
+// Each test file starts with the flags of this process.
+if (hasStalls) process.execArgv.push("--import", new URL("./stalls.js", import.meta.url).href);
+if (files.some((file) => NEEDS_PAGES.test(file)) || !existsSync(PAGES))
   execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
+const usesBundle = files.length >= BUNDLED_FROM;
+if (usesBundle) await bundleTests();
 const totals: Totals = { total: 0, pass: 0, fail: 0, skip: 0, todo: 0 };
 const failed: Ended[] = [];
 /** The first runs of the files that get a second run. */
@@ -160,6 +168,7 @@ for (const first of failedOnce) {
 for (const first of flaky) explain("FLAKY", first);
 for (const ended of failed) explain("FAILED", ended);
 if (files.length > 1) for (const line of costLines([...runs, ...failedOnce])) process.stdout.write(`# ${line}\n`);
+for (const line of outgrownLines(runs)) process.stdout.write(`# ${line}\n`);
 const counted = Object.entries(totals).filter(([kind, number]) => number > 0 || kind === "total" || kind === "pass");
 process.stdout.write(`# { ${counted.map(([kind, number]) => `${kind}: ${number}`).join(", ")} }\n`);
 const atLast = processorTimes();
@@ -171,4 +180,5 @@ process.stdout.write(`# time=${Math.round(performance.now() - beganAt)}ms\n`);
 process.stdout.write(`# AYES_TEST_SEED=${seed}\n`);
 if (flaky.length > 0) process.stdout.write(`# ${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}\n`);
 process.stdout.write(`# ${totals.skip} skipped${skipped.length > 0 ? `: ${skipped.join("; ")}` : ""}\n`);
+for (const line of leftOutLines(leftOut)) process.stdout.write(`# ${line}\n`);
 process.exitCode = failed.length > 0 ? 1 : 0;

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path/posix";
 import { fileURLToPath } from "node:url";
+import { SHORT_SUITE } from "./suite-costs.js";
 import { t } from "./tap.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -39,6 +40,8 @@ const ORDER: Readonly<Record<string, readonly string[]>> = {
 const LINES_MOST = 400;
 const FUNCTION_LINES_MOST = 50;
 const FILES_MOST = 25;
+/** With the compiler, this much processor time takes two cores three minutes. */
+const SHORT_SUITE_MOST_S = 300;
 
 /** A package is the secret of these files. */
 const SECRETS: Record<string, RegExp> = {
@@ -74,7 +77,7 @@ const SECRETS: Record<string, RegExp> = {
   "preact/hooks": /^cli\/dashboard\//,
   "@preact/signals": /^cli\/dashboard\//,
   uplot: /^cli\/dashboard\/parts\/plot\.tsx$/,
-  rolldown: /^(test\/library\.ts$|cli\/build\/)/,
+  rolldown: /^(test\/(library|suite-bundle)\.ts$|cli\/build\/)/,
   vite: /^cli\/build\//,
   "playwright-core": /^test\/browser\//,
 };
@@ -87,6 +90,13 @@ const HIDDEN = /as unknown as (?!Shown<|Compact<|LibraryMetric|Pool\b)|\(\w+\.pr
 
 /** The assertions of tap that test/tap.ts does not make exact, and `ok` of a value that is always true. */
 const LOOSE = /\bt\.(?:(?:has|notHas)(?:Strict)?|(?:match|notMatch)(?:Only|Strict)\w*|notSame)\(|\bt\.ok\(true\b/g;
+
+/** What `test/fixture.ts` replaces: the product's ways to a client or a server, and a file's own deadlines and polling loop. */
+const WITHOUT_FIXTURE = [
+  /^import \{[^}]*\b(?:open|connect|join)\b[^}]*\} from "[./]+\/runtime\/client\.js"/gm,
+  /^import \{[^}]*\bserve\b[^}]*\} from "[./]+\/runtime\/server\/http\/server\.js"/gm,
+  /\bconst PATIENT\w*|\bfunction until\b/g,
+];
 
 type Source = { path: string; text: string; imports: string[] };
 
@@ -303,6 +313,29 @@ t.test("help and most commands start without the store and without packages", as
 t.test("no test uses a loose assertion", async (t) => {
   const loose = ({ text }: Source) => code(text).match(LOOSE) ?? [];
   t.same(wrongs(loose), [], "use t.match or t.same, as test/README.md describes");
+});
+
+t.test("tests get their clusters, servers and joined databases from the fixture", async (t) => {
+  // Benchmarks measure the product with its defaults.
+  const tests = sources.filter(({ path }) => folderOf(path) === "test" && !/^test\/(bench\/|tidy\.)/.test(path));
+  const bypasses = ({ text }: Source) => WITHOUT_FIXTURE.flatMap((pattern) => code(text).match(pattern) ?? []);
+  t.same(wrongs(bypasses, tests), [], "use test/fixture.ts, as test/README.md describes");
+});
+
+t.test("the short suite stays within its budget, and reaches every source folder", async (t) => {
+  const listed = sources.filter(({ path }) => SHORT_SUITE.has(path));
+  t.equal(listed.length, SHORT_SUITE.size, "every file in test/short-suite.txt exists");
+  const seconds = [...SHORT_SUITE.values()].reduce((sum, cost) => sum + cost, 0);
+  t.ok(seconds <= SHORT_SUITE_MOST_S, `its lines add up to ${Math.round(seconds)} s`);
+  const reached = listed.flatMap(({ path, imports }) => [
+    path,
+    ...imports.map((target) => `test/${resolve(path, target)}`),
+  ]);
+  const folders = Object.entries(ORDER).flatMap(([top, names]) => names.map((name) => `${top}/${name}`));
+  const missed = ["actors", "storage", ...folders].filter(
+    (folder) => !reached.some((path) => path.startsWith(`test/${folder}/`)),
+  );
+  t.same(missed, ["cli/dashboard"], "only a browser can run the dashboard, whose pages the short suite merely serves");
 });
 
 function read(folder: string): Source[] {

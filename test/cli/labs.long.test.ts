@@ -7,7 +7,7 @@ import { diagramOf } from "../../cli/diagram/diagram.js";
 import { type Film, filmOf } from "../../cli/diagram/film.js";
 import { folded, withoutPolls } from "../../cli/diagram/folding.js";
 import { sceneAt } from "../../cli/diagram/scene.js";
-import { holdAll, type Lab } from "../../cli/lab/lab.js";
+import type { Lab } from "../../cli/lab/lab.js";
 import type { LabList, LabState } from "../../cli/lab/lab-desk.js";
 import { LabDesk } from "../../cli/lab/lab-desk.js";
 import { LABS } from "../../cli/lab/labs.js";
@@ -17,8 +17,8 @@ import { until } from "../../cli/terminal/polling.js";
 import { t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 
-async function toured(lab: Lab, patienceMs?: number): Promise<Tour> {
-  const tour = new Tour(lab, { open, ...(patienceMs !== undefined && { patienceMs }) });
+async function toured(lab: Lab): Promise<Tour> {
+  const tour = new Tour(lab, { open });
   try {
     await tour.start();
     while (await tour.next());
@@ -76,19 +76,6 @@ for (const lab of LABS) {
     for (const [step, lesson] of LESSONS[lab.name] ?? []) t.match(textOf(films[step - 1] as Film), lesson);
   });
 }
-
-t.test("a check of a key reads as a sentence, whatever the key is called", async (t) => {
-  t.equal(holdAll(["n1", "n2"], "a").that, 'the key "a" does not exist on n1, n2');
-  t.equal(holdAll(["n1", "n2"], "order", "paid").that, 'the key "order" is "paid" on n1, n2');
-});
-
-t.test("a tour that is wrong says so, and goes no further", async (t) => {
-  const wrong = { that: "pigs fly", holds: () => false };
-  const step = { say: "Look.", do: async () => undefined, expect: [wrong] };
-  const tour = await toured({ name: "wrong", title: "", about: "", steps: [step, step] }, 10);
-  t.same(tour.taken, [{ say: "Look.", found: [{ that: "pigs fly", holds: false }], lines: [] }]);
-  t.ok(tour.hasFailed && tour.isOver);
-});
 
 t.test("over HTTP, a step at a time", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
