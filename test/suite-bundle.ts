@@ -23,8 +23,8 @@ const CHUNKS = [
   "cli/program.js",
 ];
 const IMPORT = /(?:from |import ?\(?)"(\.[^"]+\.js)"/g;
-/** A URL of anything but a program in the test's own folder. Such a program is in the copy too, and starts faster there. */
-const OUTSIDE_URL = /(new URL\((?!"(?:\.\/)?[\w-]+\.js")["`][^"`]*["`],\s*)import\.meta\.url/g;
+/** A test finds files from its original place. Only it and the programs next to it start from the copy, where they start faster. */
+const PLACE = /(?<!URL\("(?:\.\/)?[\w-]+\.js", |URL\(|fileURLToPath\()import\.meta\.url/g;
 
 /** Returns the file to start for a compiled test. `bundleTests` must have run. */
 export function bundledTest(compiled: string): string {
@@ -59,7 +59,7 @@ function copyTests(target: string): string[] {
     const code = readFileSync(file, "utf8");
     for (const [, path = ""] of code.matchAll(IMPORT)) imported.add(moduleOf(resolve(dirname(file), path)));
     mkdirSync(dirname(join(target, module)), { recursive: true });
-    writeFileSync(join(target, module), isLibrary ? code : code.replaceAll(OUTSIDE_URL, (_, url) => url + urlOf(file)));
+    writeFileSync(join(target, module), isLibrary ? code : code.replaceAll(PLACE, () => urlOf(file)));
   }
   return [...imported].filter((module) => /^(actors|storage|runtime|cli)\//.test(module) && existsSync(DIST + module));
 }
@@ -73,7 +73,7 @@ async function bundleProduct(modules: readonly string[], dir: string): Promise<v
     external: /^(?![A-Z]:\\)[\w@#]/,
     treeshake: false,
     // The product finds its programs and pages from the place of each module.
-    plugins: [{ name: "places", transform: (code, id) => code.replaceAll("import.meta.url", urlOf(id)) }],
+    plugins: [{ name: "places", transform: (code, id) => code.replaceAll("import.meta.url", () => urlOf(id)) }],
   });
   const groups = CHUNKS.map((module, place) => ({
     name: `chunk${place}`,
