@@ -120,15 +120,19 @@ t.test("a connection that breaks during the transfer of a file is a transient fa
       const uploaded = deferred();
       const writing = link.files.write("lost", content, { ...GENEROUS, onProgress: () => uploaded.resolve() });
       await uploaded.promise;
-      // The upload ends within two round trips.
-      for (const key of ["a", "b"]) await link.get(key, GENEROUS);
+      // A later upload gives the first one the time to end. Otherwise the cut interrupts the upload, with the same error.
+      await link.files.stage(content);
       await reconnect();
       cancel.abort();
       return writing;
     },
   };
   for (const [name, call] of Object.entries(calls)) {
-    await t.rejects(call(), { code: "unavailable", message: /the connection broke/ }, name);
+    const failure = await call().then(
+      (result) => ({ result }),
+      (error: unknown) => error,
+    );
+    t.match(failure, { code: "unavailable", message: /the connection broke/, result: undefined }, name);
   }
   const staged = await link.files.stage(content);
   await reconnect();
