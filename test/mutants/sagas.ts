@@ -88,13 +88,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "doubtful.length > 0",
     "false",
   ),
-  planted(
-    "a retry reopens the loser of a race",
-    SHAPES,
-    "attempt/dry-runs",
-    "reached[index] === stop",
-    "reached[index] >= stop",
-  ),
+  planted("a retry reopens the loser of a race", SHAPES, "attempt/dry-runs", "count === stop", "count >= stop"),
   planted("a fallback during the clean-up handles nothing", SHAPES, "attempt/dry-runs", "isFree ? later : []", "later"),
   planted("a refused step counts as reached", SHAPES, "attempt/steps", "this.#used.delete(name);", ";"),
   planted(

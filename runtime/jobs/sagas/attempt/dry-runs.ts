@@ -58,13 +58,15 @@ export class DryRuns {
     return doubtful.length > 0 ? this.#holdingUp([...this.#trace, END], doubtful, () => this.#trace.length) : [];
   }
 
-  /** Clean-up waits for all members of an aggregate. So a member that holds up an earlier step than the others has a fallback. */
+  /** Clean-up waits for all members of an aggregate. If the members hold up different steps, each of those steps may be a fallback. */
   async #withoutFallbacks(thrown: readonly string[]): Promise<readonly string[]> {
     const moments = untilLastStep(
       this.#trace.filter(({ name, outcome }) => outcome || !thrown.includes(name as string)),
     );
     if (thrown.length === 1 || !hasOutcomeOf(moments, thrown)) return thrown;
-    return this.#holdingUp(moments, thrown, (reached) => Math.max(...reached));
+    return this.#holdingUp(moments, thrown, (reached) =>
+      new Set(reached).size === 1 ? Math.max(...reached) : moments.length,
+    );
   }
 
   /** Holds back each failure by itself. Resolves with those that stop the handler exactly at the moment that `choose` returns. */
@@ -77,9 +79,12 @@ export class DryRuns {
     for (const name of failures)
       if (deadline.leftMs > 0) reached.push((await this.#play(moments, [name], limitsMs)).length);
     const stop = choose(reached);
-    const found = failures.filter((_, index) => reached[index] === stop);
-    const holdsTogether = found.length < 2 || (await this.#play(moments, found, limitsMs)).length === stop;
-    return holdsTogether && !this.#host.signal.aborted ? found : [];
+    const isStop = (count: number | undefined): boolean => count === stop;
+    const found = failures.filter((_, index) => isStop(reached[index]));
+    // A slow handler looks like a handler that is held up, so the last run waits longer.
+    const longerMs = waitsMs.map((ms) => (ms ? patienceMs : Math.min(patienceMs, SLACK.ms)));
+    const isConfirmed = found.length > 0 && isStop((await this.#play(moments, found, longerMs)).length);
+    return isConfirmed && !this.#host.signal.aborted ? found : [];
   }
 
   /** Resolves with how long each moment has taken, up to the first step that the handler does not begin in its turn. */

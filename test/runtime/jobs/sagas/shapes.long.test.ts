@@ -1,6 +1,6 @@
 /** What one retry reopens, for each shape of a handler. These cases do not depend on the engine. */
 
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Job } from "../../../../runtime/client.js";
 import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
@@ -153,13 +153,34 @@ repairs("so does a failure that is only reported with a later one", ["b!"], asyn
   await part("b!").catch((error) => Promise.reject(new AggregateError([...errors, error])));
 });
 
-repairs("so does the last member of an aggregate, if it has a fallback", ["a!"], async (tools) => {
-  const errors: unknown[] = [];
-  const card = tools.part("b!").catch((error) => errors.push(error) && tools.step("wallet"));
-  const [ship] = await Promise.allSettled([tools.part("a!"), card]);
-  await cleanUp(tools);
-  if (ship.status === "rejected") throw new AggregateError([ship.reason, ...errors]);
+t.test("so does the loser of a race, if the handler is slower in a dry run", async (t) => {
+  let ends = 0;
+  const s = await failed(async ({ job, part }) => {
+    await Promise.any([part("a!"), part("b")]);
+    await part("c!").catch(() => setTimeout(++ends > 2 ? 800 : 5).then(() => job.fail("not shipped")));
+  });
+  await s.queue.retry("a");
+  await s.settle();
+  t.same([(await s.get()).state, s.repeated], ["done", ["c!"]]);
 });
+
+for (const cleansUp of [false, true]) {
+  t.test(
+    `so does a member of an aggregate that has a fallback, ${cleansUp ? "with" : "without"} clean-up`,
+    async (t) => {
+      const s = await failed(async (tools) => {
+        const errors: unknown[] = [];
+        await tools.part("a!").catch((error) => errors.push(error) && tools.step("other carrier"));
+        await tools.part("b!").catch((error) => errors.push(error) && tools.step("wallet"));
+        if (cleansUp) await cleanUp(tools);
+        if (errors.length > 1) throw new AggregateError(errors);
+      });
+      await s.queue.retry("a");
+      await s.settle();
+      t.same([(await s.get()).state, s.repeated], ["failed", []]);
+    },
+  );
+}
 
 t.test("one retry reopens each step once, if the outage lasts", async (t) => {
   const s = await failed(async (tools) => {
