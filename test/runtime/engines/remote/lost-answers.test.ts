@@ -10,7 +10,8 @@ import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
-import { GENEROUS, serve } from "../../../fixture.js";
+import { connect, GENEROUS, serve } from "../../../fixture.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
@@ -86,7 +87,11 @@ t.test("a cluster that is gone is the reason, whatever a function was waiting fo
 t.test("a connection that breaks during the transfer of a file is a transient failure", async (t) => {
   const serving = await serve(cluster);
   t.teardown(() => serving.close());
-  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  const proxy = await FaultProxy.to(serving.port);
+  t.teardown(() => proxy.close());
+  // The client of the command line does not order its writes, so this is the client of an application.
+  const link = await connect(proxy.url);
+  t.teardown(() => link.close());
   const content = Buffer.alloc(100_000);
   const reconnect = async () => {
     proxy.cut();
