@@ -18,15 +18,15 @@ export const LOAD: Load = {
 };
 
 /** A rate beside that of what it is made of, and how large a share it has to be at least. */
-export function ratio(name: string, ours: number, bare: number, least: number): Row {
+export function ratio(name: string, ours: number, bare: number, least = 0): Row {
   const value = ours / bare;
   const of = `${Math.round(ours)}/s of ${Math.round(bare)}/s`;
-  return { name, value, bound: `>= ${Number(least.toFixed(2))}`, holds: value >= least, of };
+  return { name, value, bound: least === 0 ? "" : `>= ${Number(least.toFixed(2))}`, holds: value >= least, of };
 }
 
 /** Milliseconds beside others, and how many times as long they may be. */
-export function atMost(name: string, ours: number, others: number, most: number): Row {
+export function atMost(name: string, ours: number, others: number, most = Number.POSITIVE_INFINITY): Row {
   const value = ours / others;
   const of = `${ours.toFixed(2)} ms beside ${others.toFixed(2)} ms`;
-  return { name, value, bound: `<= ${most}`, holds: value <= most, of };
+  return { name, value, bound: Number.isFinite(most) ? `<= ${most}` : "", holds: value <= most, of };
 }

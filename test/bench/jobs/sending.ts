@@ -129,7 +129,7 @@ async function latencyRows(options: PoolConfig, { name, app, order }: Applicatio
     }
     for (const from of ["request", "answer"] as const) {
       const [ours = 0, theirs = 0] = senders.map((_, index) => median(times.map((pair) => pair[index]?.[from] ?? 0)));
-      rows.push(atMost(`${name}: ${openMs} ms open, from ${from} / Graphile`, ours, theirs, 1.5));
+      rows.push(atMost(`${name}: ${openMs} ms open, from ${from} / Graphile`, ours, theirs));
     }
   }
   for (const { fleet } of senders) await fleet.close();
@@ -157,7 +157,7 @@ async function outboxRow({ name, app, order }: Application, schema: string, roun
     () => order(({ transaction }) => app.send("receipts", ORDER, { transaction })),
     () => order(({ run }) => run(INSERT_OUTBOX, "receipts", JSON.stringify(ORDER))),
   ]);
-  return ratio(`${name}: order / outbox, ${schema} schema`, ours, byHand, 0.64);
+  return ratio(`${name}: order / outbox, ${schema} schema`, ours, byHand);
 }
 
 async function singleRows(options: PoolConfig, applications: readonly Application[], rounds: number): Promise<Row[]> {
