@@ -1,7 +1,7 @@
 /** What Prometheus is told is what was done: transactions by outcome and reason, phases, flushes, and nodes that restart. */
 
-import { until } from "../../../../cli/terminal/polling.js";
-import { NO_RESENDS, open, settled } from "../../../fixture.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
+import { answeredStatus, NO_RESENDS, open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { holds, letGo } from "../../nodes/supervisor/steps.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
@@ -65,8 +65,16 @@ t.test("metrics", async (t) => {
   });
 
   await t.test("agree with the status, and buckets with their count", async (t) => {
-    const { nodes } = await cluster.status();
-    const exposed = await seen();
+    const counters = async () =>
+      (await answeredStatus(cluster)).nodes.map(({ id, details }) => {
+        const { messages, forcedWrites, flushes } = details ?? {};
+        return { id, details: { messages, forcedWrites, flushes } };
+      });
+    // A node also flushes in the background, so the metrics count only if they were read between two equal statuses.
+    const { nodes, exposed } = await poll(
+      async () => ({ nodes: await counters(), exposed: await seen(), later: await counters() }),
+      ({ nodes, later }) => JSON.stringify(nodes) === JSON.stringify(later),
+    );
     for (const { id, details } of nodes) {
       const node = `node="${id}"`;
       t.equal(sumOf(exposed, "ayes_messages_sent_total", node), details?.messages);

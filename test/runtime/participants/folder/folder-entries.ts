@@ -73,8 +73,9 @@ class FolderParticipant implements CustomParticipant<TransactionFolder> {
   async prepared(scope: string): Promise<PreparedBranch[]> {
     const { name, layout, mark } = this.#folder;
     const intent = scope === mark.cluster ? await readIntent(layout) : undefined;
-    if (!intent) return [];
-    return [{ scope, txn: intent.txn, store: name, since: statSync(join(layout.own, "intent.json")).mtimeMs }];
+    // A concurrent recovery can remove the intent after it has been read.
+    const since = statSync(join(layout.own, "intent.json"), { throwIfNoEntry: false })?.mtimeMs;
+    return intent && since !== undefined ? [{ scope, txn: intent.txn, store: name, since }] : [];
   }
 
   async end({ scope, txn, store }: BranchId, ending: Ending): Promise<void> {
