@@ -5,10 +5,9 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseScript, readScripts } from "../../cli/commands/grade/participant/script.js";
 import { runAyes } from "../cli/ayes.js";
-import { textOf } from "../documents/pages.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
-import { contains, type Test, t } from "../tap.js";
+import { type Test, t } from "../tap.js";
 
 const FOLDER = fileURLToPath(new URL("../../../cli/commands/grade/participant/", import.meta.url));
 const EXAMPLE = `${FOLDER}example/participant`;
@@ -66,9 +65,6 @@ t.test("the most basic mistake is named first, and a missing fsync is not detect
     /^ +voted yes on t1, was killed, and forgot t1\n +line 6, get a -> 1: the participant returned no value$/m,
   );
   t.match(out, /\nbob\t0\t2\tvoted yes on t1, was killed, and forgot t1\neve\t2\t2\t-\n$/);
-  for (const page of ["grading", "participant-exercise"]) {
-    t.match(textOf(`docs/teaching/${page}.md`), contains("`kill -9` cannot test flushing"), page);
-  }
 });
 
 t.test("the order of the built-in scripts lists each script once", async (t) => {

@@ -96,10 +96,10 @@ t.test("each option has a row", async (t) => {
   for (const [head, types] of Object.entries(OPTIONS)) t.same(listed(API, head), types.flatMap(membersOf).sort(), head);
 });
 
-t.test("deprecated names appear only on the page about upgrades", async (t) => {
+t.test("deprecated names appear only in the changelog", async (t) => {
   for (const name of [/\batOnce\b/, /\bpauseMs\b/, /\bkeeping\.(backup|compact)/, /\bpromised?\(\)/]) {
     const pages = allPages().filter((page) => name.test(textOf(page)));
-    t.same(pages, ["docs/operations/upgrades.md"], String(name));
+    t.same(pages, ["CHANGELOG.md"], String(name));
   }
 });
 

@@ -48,7 +48,10 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "requests to a node that does not respond",
   ],
   "test/runtime/engines/cluster/routing/admission.test.ts": ["transactions that the nodes work on at a time"],
-  "test/runtime/server/http/read-bursts.long.test.ts": ["reads in one turn of the event loop"],
+  "test/runtime/server/http/read-bursts.long.test.ts": [
+    "time for reads in one turn of the event loop",
+    "concurrent scans, and concurrent watches that catch up",
+  ],
   "test/runtime/engines/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
   "test/runtime/server/access/access.test.ts": ["wrong tokens per source"],
 };
