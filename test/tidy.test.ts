@@ -120,6 +120,7 @@ const entries = new Set([
   "test/formats/make.ts",
   "test/golden/rewrite.ts",
   "test/bench/bench.ts",
+  "test/bench/recovery/run.ts",
   "test/browser/keep-pictures.ts",
   "test/combinations/run.ts",
   "test/crash/backups/backup-kills.ts",
