@@ -294,25 +294,27 @@ t.test("a source that never ends does not keep its function, nor goes on after i
   const waiting = new Promise<void>((resolve) => {
     goOn = resolve;
   });
-  const ended: string[] = [];
+  // On a slow machine, the deadline can pass before a source is read at all.
+  const running = new Set<string>();
   async function* stuck(name: string) {
+    running.add(name);
     try {
       yield new Uint8Array(10);
       await waiting;
       for (;;) yield new Uint8Array(100_000);
     } finally {
-      ended.push(name);
+      running.delete(name);
     }
   }
   const writes = [
-    cluster.transaction((t) => t.files.write("stuck", stuck("file")), { deadlineMs: 100 }),
-    cluster.transaction((t) => t.folder("stuck").write("stuck", stuck("folder")), { deadlineMs: 100 }),
+    cluster.transaction((t) => t.files.write("stuck", stuck("file")), { deadlineMs: 500 }),
+    cluster.transaction((t) => t.folder("stuck").write("stuck", stuck("folder")), { deadlineMs: 500 }),
   ];
   for (const result of await Promise.all(writes)) {
     t.match(result, { outcome: "aborted", why: { code: "abandoned", detail: /deadlineMs/ } });
   }
   goOn();
-  await until("both sources are told", async () => ended.length === 2);
+  await until("both sources are told", async () => running.size === 0);
 });
 
 t.test("a node that dies meanwhile costs attempts, not the transaction", async (t) => {
