@@ -29,21 +29,56 @@ export async function withinOrThrow<T>(ms: number, work: Promise<T>, timedOut: (
   return value;
 }
 
-/** A point in time on the monotonic clock, which several waits share. */
-export class Deadline {
-  readonly #at: number;
+/** Work that has waited begins only with a tenth of its time left, or with this much if that is less. */
+const RESERVE_MS = 500;
 
-  constructor(withinMs: number) {
-    this.#at = performance.now() + withinMs;
+/**
+ * The end of a deadline that must not be spent waiting. Work that began later would probably time out. Under overload that would
+ * be true of all work, because a full queue serves each request at its last moment. `serviceMs` is how long the work takes.
+ */
+export function reserveMs(withinMs: number, serviceMs = 0): number {
+  return Math.min(withinMs / 2, Math.max(2 * serviceMs, Math.min(withinMs / 10, RESERVE_MS)));
+}
+
+/** How long the work behind one queue takes at present. A single slow request, such as one that has met a stall, does not count. */
+export class ServiceTime {
+  #latestMs = 0;
+  #previousMs = 0;
+
+  get ms(): number {
+    return Math.min(this.#latestMs, this.#previousMs);
+  }
+
+  note(tookMs: number): void {
+    this.#previousMs = this.#latestMs;
+    this.#latestMs = tookMs;
+  }
+}
+
+/** A point in time on a monotonic clock, which several waits share. */
+export class Deadline {
+  readonly #clock: { now(): number };
+  readonly #beganAt: number;
+  readonly withinMs: number;
+
+  constructor(withinMs: number, clock: { now(): number } = performance) {
+    this.#clock = clock;
+    this.#beganAt = clock.now();
+    this.withinMs = withinMs;
   }
 
   /** The time that remains. It is negative after the deadline. */
   get leftMs(): number {
-    return this.#at - performance.now();
+    return this.withinMs - (this.#clock.now() - this.#beganAt);
   }
 
   /** The time that remains, as a valid `deadlineMs` of a request: a whole number, and at least 1. */
   get deadlineMs(): number {
-    return Math.max(1, Math.floor(this.leftMs));
+    return Math.max(1, Math.round(this.leftMs));
+  }
+
+  /** How much longer the work may wait in a queue or for a retry. Once this is no longer positive, waiting work is refused. */
+  patienceMs(serviceMs = 0): number {
+    return this.leftMs - reserveMs(this.withinMs, serviceMs);
   }
 }

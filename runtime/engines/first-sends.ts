@@ -3,13 +3,17 @@
  * other request has used (VOTE7 to VOTE9).
  *
  * A server gives each connection a random name, and the client puts that name into the ids that it makes. So the server needs
- * no memory of old ids, and no id from before its restart can look new. This class performs no I/O, so that the simulator
- * and the explorer can run it.
+ * no memory of old ids, and no id from before its restart can look new. `FirstSends` performs no I/O, so that the simulator
+ * and the explorer can run it. The functions after it are the only code that uses the instance of the process.
  */
 
 import { PassingMap } from "../../actors/collections/passing-map.js";
 import { isTimeOrdered } from "../../actors/forgotten-ids.js";
 import type { TxnId } from "../../actors/transaction.js";
+import { AyesError } from "../api/errors.js";
+import type { OutcomeAnswer, Result } from "../api/operations.js";
+import type { Deadline } from "../async/deadline.js";
+import { poll } from "../async/polling.js";
 import { programIn } from "../encoding/ids.js";
 
 /** `overtaken` holds the ids that were used or asked about elsewhere before they arrived on this connection. */
@@ -96,4 +100,74 @@ export class FirstSends {
 }
 
 /** The servers and the clusters of a process share this instance. The names of connections are random, so they do not collide. */
-export const firstSends: FirstSends = new FirstSends();
+const sends = new FirstSends();
+
+const STILL_RUNNING = { code: "timeout", detail: "an earlier request with this id is still in progress" } as const;
+
+/** The sends that arrive on one connection of a server. */
+export class ArrivingSends {
+  readonly #name: string;
+
+  constructor(name: string) {
+    this.#name = name;
+    sends.connect(name);
+  }
+
+  /** VOTE7, VOTE8. Runs a send, unless it is a first send that has been overtaken. */
+  async receive(txn: TxnId, send: (isFirst: boolean) => Promise<Result>): Promise<Result> {
+    const arrival = sends.arrive(this.#name, txn);
+    if (arrival === "repeated") return send(false);
+    if (arrival === "late") throw new AyesError("gateway-lost", "a later request about this id has overtaken this one");
+    try {
+      return await send(true);
+    } finally {
+      sends.discard(txn);
+    }
+  }
+
+  close(): void {
+    sends.disconnect(this.#name);
+  }
+}
+
+/** VOTE8. Runs work that may send an id which a caller has given. Until the work ends, the outcome of that id is at least undecided. */
+export async function whileSending(txn: TxnId, work: () => Promise<Result>): Promise<Result> {
+  sends.enter(txn);
+  try {
+    return await work();
+  } finally {
+    sends.leave(txn);
+  }
+}
+
+/** VOTE9. Runs a send once no first send of its id is running. `isOwn` says that this process has just made the id. */
+export async function inSendOrder(
+  txn: TxnId,
+  isOwn: boolean,
+  deadline: Deadline,
+  send: (isFirst: boolean) => Promise<Result>,
+): Promise<Result> {
+  if (isOwn) sends.beginOwn(txn);
+  let use = isOwn ? "new" : sends.begin(txn);
+  if (use === "wait") {
+    use = await poll(
+      () => sends.begin(txn),
+      (next) => next !== "wait",
+      deadline.patienceMs(),
+    );
+  }
+  if (use === "wait") return { outcome: "unknown", txn, why: STILL_RUNNING };
+  if (use === "used") return whileSending(txn, () => send(false));
+  try {
+    return await send(true);
+  } finally {
+    sends.end(txn);
+  }
+}
+
+/** VOTE8. Looks up an outcome. A send may still wait in this process, where no node can see it. */
+export async function outcomeWithSends(txn: TxnId, lookUp: () => Promise<OutcomeAnswer>): Promise<OutcomeAnswer> {
+  const isInProgress = sends.ask(txn);
+  const answer = await lookUp();
+  return isInProgress && answer.outcome === "not-found" ? { outcome: "undecided", txn } : answer;
+}

@@ -8,6 +8,7 @@
 import { isWithin } from "../../actors/data/key-order.js";
 import type { Begin } from "../../actors/message.js";
 import type { Key, KeyRange, Millis } from "../../actors/transaction.js";
+import { ServiceTime } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
 
 type Asked = Pick<Begin, "operations" | "checks">;
@@ -24,6 +25,8 @@ const NEVER: Heat = { first: 0, last: Number.NEGATIVE_INFINITY, hotUntil: 0 };
 const memories = new WeakMap<object, HotKeys>();
 
 export class HotKeys {
+  /** How long this process holds a turn. */
+  readonly turnTime = new ServiceTime();
   readonly #now: () => Millis;
   readonly #keys = new Bounded<Heat>(REMEMBERED_MOST);
   /** By their bounds: many functions may lose the same one at once. */

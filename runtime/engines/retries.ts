@@ -79,11 +79,10 @@ export async function persist(
   for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
     const name = await nameAfter(result);
     const pause = retryBackoffMs(tries);
-    const deadlineMs = Math.floor(deadline.leftMs - pause);
-    if (!name || deadlineMs < 1) return result;
+    if (!name || pause >= deadline.patienceMs()) return result;
     await sleep(pause);
     try {
-      result = await send({ ...options, ...name, deadlineMs });
+      result = await send({ ...options, ...name, deadlineMs: deadline.deadlineMs });
     } catch (error) {
       // It could not be sent again, which changes nothing of what is known.
       if (!(error instanceof AyesError)) throw error;

@@ -3,7 +3,7 @@
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, reasonOf, type Why } from "../api/errors.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
-import { TIMED_OUT, within } from "../async/deadline.js";
+import { Deadline, TIMED_OUT, within } from "../async/deadline.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
@@ -257,15 +257,20 @@ export class Branches {
     const { admission } = this.coordinator;
     let opening: Promise<Begun> | undefined;
     let member = this.coordinator.known(name);
+    const deadline = new Deadline(withinMs);
     const open = async () => {
       member ??= await this.coordinator.memberOf(name);
-      const decides = this.#decidesHere(member);
+      const [found, decides] = [member, this.#decidesHere(member)];
       const entering = admission.enter(this.txn);
       if (entering) await entering;
-      if (this.#isEnded) throw errors.alreadyEnded();
-      opening = decides
-        ? member.asDecider.begin(this.txn, options)
-        : member.asParticipant.begin(this.#idIn(name), options);
+      const send = (): Promise<Begun> => {
+        if (this.#isEnded) throw errors.alreadyEnded();
+        return decides
+          ? found.asDecider.begin(this.txn, options)
+          : found.asParticipant.begin(this.#idIn(name), options);
+      };
+      const refuse = (): Promise<Begun> => Promise.reject(errors.noResponse(found.label, withinMs - deadline.leftMs));
+      opening = found.beginnings.run(deadline, { send, refuse, isServed: () => true });
       return await admission.during(this.txn, name, opening);
     };
     this.#beginning.add(name);

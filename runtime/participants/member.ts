@@ -3,6 +3,7 @@
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import type { AnyParticipant, Decider, Finding, Stores } from "../api/participants.js";
+import { Admission } from "../async/admission.js";
 import { Lazy } from "../async/lazy.js";
 import { warnOnce } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
@@ -15,6 +16,8 @@ import { factsOf, named, namedError } from "./error-labels.js";
 import { canListPrepared } from "./method-names.js";
 
 const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
+/** The transactions that may wait in the pool. A pool cannot withdraw a request, so it also serves those that have timed out. */
+const POOL_QUEUE_SLOTS = 64;
 
 export type MemberOptions = {
   log: Log | undefined;
@@ -33,6 +36,8 @@ export class Member {
   readonly participant: AnyParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
+  /** The transactions that wait to begin a branch here. */
+  readonly beginnings = new Admission(POOL_QUEUE_SLOTS, { maxRequests: Number.POSITIVE_INFINITY });
   readonly #options: MemberOptions;
   #scope: string | undefined;
   #unable: Finding | undefined;

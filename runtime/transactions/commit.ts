@@ -57,12 +57,10 @@ export class AttemptCommit {
 
   async #commitAlone(folders: FolderPart | undefined): Promise<Ended> {
     if (!folders && this.#attempt.onlyReads) return { outcome: "committed" };
-    const { engine, turns, deadline } = this.#shared;
+    const { engine, turns, patienceMs } = this.#shared;
     const transact = () => this.#send((...args) => engine.transact(...args));
     // Folders have prepared under one transaction id, so their commit cannot be retried under another one.
-    const sending = folders
-      ? this.#send(folders.send)
-      : turns.send(transact, this.options.checks, () => deadline.leftMs);
+    const sending = folders ? this.#send(folders.send) : turns.send(transact, this.options.checks, patienceMs);
     const result = await sending;
     if (result.outcome === "committed") this.#passTurn(result);
     return result;

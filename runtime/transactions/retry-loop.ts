@@ -8,7 +8,7 @@ import type { Key } from "../api/operations.js";
 import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
-import { TIMED_OUT } from "../async/deadline.js";
+import { reserveMs, TIMED_OUT } from "../async/deadline.js";
 import { requireOutside, Scope } from "../async/nesting.js";
 import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
@@ -58,24 +58,26 @@ export async function runFunction<T>(
   const stagings = new Stagings(async () => deadline.sparing(fileTrafficOf(engine)));
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = new TurnTaking(queues);
+  const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
   let branches: Branches | undefined;
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> } | undefined;
   try {
-    if (key !== undefined) await turns.expect(key, deadline.leftMs);
+    if (key !== undefined) await turns.expect(key, patienceMs(turns.serviceMs));
     for (let attempts = 1; !last; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
-      const run = new Run({ engine, jobs, tally, settings, deadline, turns }, stagings, enlisted, expected);
+      const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work);
       const pause = retryBackoffMs(attempts);
-      const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
+      const isTooLate = pause >= patienceMs() || turns.isCrowdedOut;
       const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
       if (isLast) last = { run, result: { ...ended, attempts } };
       else if ("why" in ended) {
         expected = run.reads;
         stagings.endAttempt();
-        await unlessAborted(signal, turns.wait(ended.why, expected.keys, pause, deadline.leftMs), () => undefined);
+        const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs));
+        await unlessAborted(signal, waiting, () => undefined);
       }
     }
   } finally {
@@ -96,6 +98,8 @@ export type Shared = {
   tally: Tally | undefined;
   settings: Settings;
   deadline: Deadline;
+  /** How much longer the function may wait for a turn or a retry. */
+  patienceMs(): number;
   turns: TurnTaking;
 };
 
@@ -156,7 +160,7 @@ class Run {
 
   async #go<T>(work: TransactionFunction<T>): Promise<FunctionEnd<T>> {
     const attempt = this.#attempt;
-    const { engine, turns, deadline } = this.#shared;
+    const { engine, turns, patienceMs } = this.#shared;
     const ended = await this.#call(work);
     if ("why" in ended) return { outcome: "aborted", why: ended.why };
     const { value } = ended;
@@ -169,7 +173,7 @@ class Run {
     const commit = new AttemptCommit(attempt, this.#shared);
     const { operations, options } = commit;
     engine.capabilities.requireFit?.(operations, options.checks);
-    const entering = turns.enter(operations, options.checks, deadline.leftMs);
+    const entering = turns.enter(operations, options.checks, patienceMs());
     const why = entering && (await entering);
     if (why) return { outcome: "aborted", why };
     let result: Ended;
@@ -256,9 +260,6 @@ class Run {
     return mayPass(ended.why, this.#attempt.content.read);
   }
 }
-
-/** The least time for another attempt. A shorter one would end without a reason, and hide that of the one before. */
-const LEAST_MS = 100;
 
 function lateAfter({ deadlineMs: ms, signal }: Settings): Why {
   if (signal?.aborted) return CANCELLED;

@@ -65,6 +65,7 @@ import { headingOf } from "./tracing/recording-format.js";
 import { Tracer } from "./tracing/tracer.js";
 import { Constraints } from "./validators/constraints.js";
 import { readRules, Validators } from "./validators/validators.js";
+import { WriteGate } from "./write-gate.js";
 
 /** How long `open` waits until the replicas of an up-set have agreed which of them serve. */
 export const SERVING_WITHIN_MS = 5000;
@@ -100,6 +101,7 @@ export class Assembly {
   readonly router: Router;
   readonly #reads: Reads;
   readonly #commits: Commits;
+  readonly #gate: WriteGate;
   readonly feed: Feed;
   readonly repairs: RepairService;
   readonly backups: BackupService;
@@ -139,6 +141,7 @@ export class Assembly {
     this.sharing = new Sharing(shape.cluster, ask, this.#expiryClock);
     this.feed = new Feed(shape, this.#reads);
     this.files = this.#filesOf(parts);
+    this.#gate = this.#gateOf();
     this.runner = this.#runnerOf(parts);
     this.#epochs = new Epochs(folder);
     this.tracing = this.#tracerOf(parts);
@@ -219,6 +222,18 @@ export class Assembly {
     };
   }
 
+  #gateOf(): WriteGate {
+    return new WriteGate({
+      router: this.router,
+      commits: this.#commits,
+      files: this.files,
+      turns: this.turns,
+      barrier: this.#barrier,
+      ballots: () => this.validators.ballots,
+      onBegin: () => this.tracing.noteBegin(),
+    });
+  }
+
   #runnerOf({ shape, distance }: Parts): Runner {
     return new Runner({
       shape,
@@ -229,9 +244,7 @@ export class Assembly {
       files: this.files,
       tally: this.tally,
       spans: this.#spans,
-      barrier: this.#barrier,
-      ballots: () => this.validators.ballots,
-      onBegin: () => this.tracing.noteBegin(),
+      gate: this.#gate,
       expirer: () => this.#expirer,
     });
   }
@@ -244,7 +257,7 @@ export class Assembly {
       heading: () => headingOf(shape, settings),
       always: trace,
       whole: journal,
-      unfinished: () => this.runner.admission.size,
+      unfinished: () => this.#gate.admission.size,
       listen: (filter) => this.supervisor.listen(filter),
       records: (node, txn) => this.inspection.records(node, txn),
     });
@@ -352,7 +365,7 @@ export class Assembly {
     this.turns.close();
     this.validators.ballots.close();
     if (this.faults.none && !this.stepping.isOn) await drain(this, DRAIN_WITHIN_MS);
-    this.runner.admission.close();
+    this.#gate.admission.close();
     this.router.close();
     this.sharing.close();
     this.metrics.close();

@@ -6,11 +6,10 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
-import { Deadline } from "../../async/deadline.js";
 import { orEarlier, refuse } from "../../encoding/results.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
-import { firstSends } from "../first-sends.js";
+import { outcomeWithSends, whileSending } from "../first-sends.js";
 import { withFunctionRecord } from "../idempotency.js";
 import { Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
@@ -69,23 +68,12 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    const id = options?.id;
-    const running = this.#retries.run((how) => this.#transact(operations, how), options);
-    if (id === undefined) return running;
-    firstSends.enter(id);
-    return running.finally(() => firstSends.leave(id));
+    const run = () => this.#retries.run((how) => this.#transact(operations, how), options);
+    return options?.id === undefined ? run() : whileSending(options.id, run);
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions | undefined): Promise<Result> {
-    const run = async () => {
-      const transaction = this.#inner.runner.check(operations, options);
-      const { turns } = this.#inner;
-      const key = turns.disturbed(transaction);
-      if (key === undefined) return this.#run(transaction);
-      const deadline = new Deadline(transaction.deadlineMs);
-      const ticket = await turns.take(key, Math.ceil(transaction.deadlineMs / 2), { reads: false });
-      return this.#run({ ...transaction, deadlineMs: deadline.deadlineMs }).finally(() => turns.end(ticket ?? ""));
-    };
+    const run = async () => this.#run(this.#inner.runner.check(operations, options));
     return options?.id === undefined ? run() : orEarlier(run, () => this.#outcome(options.id as string));
   }
 
@@ -98,10 +86,7 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
-    const isInProgress = firstSends.ask(checkId(txn));
-    const answer = await withFunctionRecord(await this.#outcome(txn), this);
-    // VOTE8. A send may still wait in this process, where no node can see it.
-    return isInProgress && answer.outcome === "not-found" ? { outcome: "undecided", txn } : answer;
+    return outcomeWithSends(checkId(txn), async () => withFunctionRecord(await this.#outcome(txn), this));
   }
 
   async #outcome(txn: string): Promise<OutcomeAnswer> {

@@ -11,7 +11,7 @@ import { poll } from "../../async/polling.js";
 import { newProgram } from "../../encoding/ids.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
-import { firstSends } from "../../engines/first-sends.js";
+import { ArrivingSends } from "../../engines/first-sends.js";
 import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
@@ -50,6 +50,7 @@ type Served = { name: string; delayMs?: number | undefined; grant: Grant };
 export class ServedLink {
   readonly #socket: Duplex;
   readonly #name = newProgram();
+  readonly #sends = new ArrivingSends(this.#name);
   readonly #parts: Parts;
   readonly #reader = new FrameReader();
   readonly #resources: ConnectionResources;
@@ -70,7 +71,6 @@ export class ServedLink {
     const { backups, decisions } = this.#resources;
     this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions, jobs: this.#jobs };
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINK_NAME}\r\n\r\n`);
-    firstSends.connect(this.#name);
     const greeting: Greeting = { ayes: LINK_VERSION, cluster: name, connection: this.#name };
     socket.write(encodeFrame(delayMs === undefined ? greeting : { ...greeting, delayMs }));
     // The close event follows.
@@ -104,7 +104,7 @@ export class ServedLink {
   }
 
   #leave(): void {
-    firstSends.disconnect(this.#name);
+    this.#sends.close();
     clearTimeout(this.#late);
     this.#socket.removeAllListeners("data");
     this.#share.end();
@@ -176,20 +176,12 @@ export class ServedLink {
     return writeAnswer(method, await perform(this.#parts, method, read));
   }
 
-  /** VOTE7, VOTE8. */
-  async #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {
-    const { cluster } = this.#parts;
-    const txn = typeof options.id === "string" ? options.id : "";
-    const arrival = firstSends.arrive(this.#name, txn);
-    if (arrival === "repeated") return cluster.transact(operations, options);
-    if (arrival === "late") throw new AyesError("gateway-lost", "a later request about this id has overtaken this one");
-    try {
+  #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {
+    return this.#sends.receive(typeof options.id === "string" ? options.id : "", (isFirst) => {
       // The client takes a refusal of a new id for an abort. That would be wrong if the server had sent the id before.
-      options.retry = false;
-      return await cluster.transact(operations, options);
-    } finally {
-      firstSends.discard(txn);
-    }
+      if (isFirst) options.retry = false;
+      return this.#parts.cluster.transact(operations, options);
+    });
   }
 
   /** Sends the replies that become ready together in one write, and before the messages to the nodes, for which no client waits. */

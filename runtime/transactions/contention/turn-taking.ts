@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileKey } from "../../../actors/data/file.js";
 import { isHiddenKey } from "../../../actors/data/key-order.js";
 import type { Place, Turns } from "../../api/cluster/turns.js";
-import type { Why } from "../../api/errors.js";
+import { asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { coreKey, shownSubject } from "../../encoding/user-keys.js";
@@ -21,6 +21,9 @@ import { checkKey } from "../../validation/keys.js";
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
 
+/** How a wait for a turn has failed. An older server gives no turns, and neither does one for a token that is limited to some keys. */
+type Failure = "no-turns" | "too-many" | undefined;
+
 export class TurnTaking {
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
   readonly #hot: HotKeys;
@@ -30,8 +33,7 @@ export class TurnTaking {
   #leaves: ReadResult | undefined;
   /** The key of which it has taken over what another function has left. */
   #found: string | undefined;
-  /** Whether it got no turn: an older server gives none, nor does a token for some keys. Then it tries as it is. */
-  #goesWithout = false;
+  #failure: Failure;
   #hasLeft = false;
 
   constructor(turns: Turns | undefined) {
@@ -39,10 +41,20 @@ export class TurnTaking {
     this.#hot = turns ? HotKeys.of(turns) : new HotKeys();
   }
 
+  /** How long a turn takes at present. */
+  get serviceMs(): number {
+    return this.#hot.turnTime.ms;
+  }
+
+  /** Whether others have kept it from its turn. A commit without the turn would make their transactions fail as well. */
+  get isCrowdedOut(): boolean {
+    return this.#failure === "too-many";
+  }
+
   /** Waits for a turn at a key before the first run, if others have lost it lately. */
-  async expect(key: Key, leftMs: number): Promise<void> {
+  async expect(key: Key, patienceMs: number): Promise<void> {
     const known = checkKey(key);
-    if (this.#hot.has(known)) await this.#waitFor([known], 0, leftMs, true);
+    if (this.#hot.has(known)) await this.#waitFor([known], 0, patienceMs, true);
   }
 
   /**
@@ -52,35 +64,35 @@ export class TurnTaking {
   enter(
     operations: readonly Operation[],
     checks: readonly Check[],
-    leftMs: number,
+    patienceMs: number,
   ): Why | undefined | Promise<undefined> {
-    if (this.#held || this.#goesWithout || this.#hot.isEmpty) return undefined;
+    if (this.#held || this.#failure === "no-turns" || this.#hot.isEmpty) return undefined;
     const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
     // No reason names a hidden key, so a retry could not wait for its turn there. It would be refused until the key has cooled.
     const read = checks.find((check) => isHot(check) && !isHiddenKey(subjectOf(check) ?? ""));
     if (read) return { code: "conflict", ...shownSubject(subjectOf(read)) };
     const writes = operations.filter(isHot);
-    if (writes.length === 0) return undefined;
+    if (writes.length === 0 || this.#failure) return undefined;
     const written = writes.flatMap((operation) => subjectOf(operation) ?? []);
     const use = { reads: false, adds: writes.every(({ op }) => op === "add") };
     // Wait briefly: its function may have locked rows of databases for which the one with the turn waits.
-    return this.#take(written, Math.min(leftMs, TURN_MS), use).then(() => undefined);
+    return this.#take(written, Math.min(patienceMs, TURN_MS), use).then(() => undefined);
   }
 
   /**
    * Sends a commit, and again for as long as it loses a key that it only writes: nothing that was read is wrong then. Each time it
    * has to be another transaction.
    */
-  async send(commit: () => Promise<Result>, checks: readonly Check[], leftMs: () => number): Promise<Result> {
+  async send(commit: () => Promise<Result>, checks: readonly Check[], patienceMs: () => number): Promise<Result> {
     for (let tries = 1; ; tries += 1) {
       const result = await commit();
       if (result.outcome !== "aborted" || result.why.code !== "conflict") return result;
       const [keys, pause] = [keysIn(result.why), retryBackoffMs(tries)];
-      if (checks.some((check) => isAbout(check, result.why)) || pause >= leftMs()) return result;
+      if (checks.some((check) => isAbout(check, result.why)) || pause >= patienceMs()) return result;
       // When its turn does not come, there is still time to try without.
-      if (!this.#hasTurn()) await this.#waitFor(keys, pause, leftMs() / 2, false);
+      if (!this.#hasTurn()) await this.#waitFor(keys, pause, patienceMs() / 2, false);
       else await sleep(this.#hasTurn(keys) ? tries : pause);
-      if (leftMs() < 1) return result;
+      if (patienceMs() <= 0) return result;
     }
   }
 
@@ -88,14 +100,14 @@ export class TurnTaking {
    * Waits until the function may run again: for its turn, or for this time if there is none to wait for. `read` are the keys
    * that it has read: its commit checks them.
    */
-  async wait(why: Why, read: readonly string[], pause: number, leftMs: number): Promise<void> {
+  async wait(why: Why, read: readonly string[], pause: number, patienceMs: number): Promise<void> {
     const [key] = keysIn(why);
     if (key === undefined) return void (await sleep(pause));
     this.#hot.add(key);
     // Without a turn, its next commit waits in line for what it only writes: the function need not hold that while it runs.
     const wanted = (this.#held ? [...read, key] : read).filter((one) => this.#hot.has(one));
     // It keeps the turn that it has: one came in between that takes none.
-    if (!this.#hasTurn(wanted)) await this.#waitFor(wanted, pause, leftMs, read.length > 0);
+    if (!this.#hasTurn(wanted)) await this.#waitFor(wanted, pause, patienceMs, read.length > 0);
   }
 
   /** Adds hot keys to its turn before the function reads them: else it would learn of them one by one, and run again for each. */
@@ -114,7 +126,8 @@ export class TurnTaking {
    * burst would lose them at once, and a key that is lost twice takes the slower way through a coordinator.
    */
   end(): void {
-    const { keys, ticket = "" } = this.#held ?? {};
+    const { keys, ticket = "", since } = this.#held ?? {};
+    if (since !== undefined) this.#hot.turnTime.note(Math.min(performance.now() - since, TURN_MS));
     this.#held = undefined;
     const note = (metRival: boolean) => {
       for (const key of keys ?? []) this.#hot[metRival ? "add" : "remove"](key);
@@ -177,21 +190,27 @@ export class TurnTaking {
   }
 
   /** Waits for the turn at these keys; for this time if there is none. */
-  async #waitFor(keys: readonly string[], pause: number, leftMs: number, reads: boolean): Promise<void> {
+  async #waitFor(keys: readonly string[], pause: number, patienceMs: number, reads: boolean): Promise<void> {
     this.end();
-    this.#goesWithout = keys.length > 0 && !(await this.#take(keys, leftMs, { reads }));
+    this.#failure = keys.length > 0 ? await this.#take(keys, patienceMs, { reads }) : undefined;
     if (!this.#held) await sleep(pause);
   }
 
-  async #take(keys: readonly string[], leftMs: number, use: Pick<Place, "reads" | "adds">): Promise<boolean> {
+  async #take(keys: readonly string[], patienceMs: number, use: Pick<Place, "reads" | "adds">): Promise<Failure> {
     // Others that come meanwhile wait behind it. Forgotten, the keys would be lost by all of them at once.
     for (const key of keys) this.#hot.add(key);
     const [key = "", ...others] = keys;
     const place = { others, waitedMs: performance.now() - this.#since, ...use };
-    const ticket = await this.#turns?.take(key, Math.max(1, Math.floor(leftMs)), place).catch(() => undefined);
-    if (ticket !== undefined) this.#held = { keys: [...keys], ticket, since: performance.now() };
+    if (!this.#turns) return "no-turns";
+    try {
+      const ticket = await this.#turns.take(key, Math.max(1, Math.floor(patienceMs)), place);
+      if (ticket === undefined) return "too-many";
+      this.#held = { keys: [...keys], ticket, since: performance.now() };
+    } catch (error) {
+      return asAyesError(error).code === "overloaded" ? "too-many" : "no-turns";
+    }
     if (this.#hasLeft) this.end();
-    return ticket !== undefined;
+    return undefined;
   }
 }
 

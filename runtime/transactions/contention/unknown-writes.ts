@@ -7,47 +7,62 @@ import type { Subjects } from "./write-subjects.js";
 /** After this long, a write has either locked its keys or is no longer on its way. */
 const KEEP_MS = 60_000;
 
+type Index = Map<string, Set<string>>;
+/** `lookUp` is the question about its outcome that is in progress. All writes that wait share it. */
+type Unknown = { keys: readonly string[]; index: Index; lookUp?: Promise<boolean> | undefined };
+
 export class UnknownWrites {
   readonly #engine: Pick<Engine, "outcome">;
-  readonly #txns = new Map<string, Set<string>>();
-  readonly #keys = new Map<string, readonly string[]>();
+  /** The ids for each key. Additions are kept apart, because their order does not matter to other additions. */
+  readonly #additions: Index = new Map();
+  readonly #others: Index = new Map();
+  readonly #writes = new Map<string, Unknown>();
 
   constructor(engine: Pick<Engine, "outcome">) {
     this.#engine = engine;
   }
 
-  add(txn: string, keys: readonly string[]): void {
-    this.#keys.set(txn, keys);
-    for (const key of keys) this.#txns.set(key, (this.#txns.get(key) ?? new Set<string>()).add(txn));
+  add(txn: string, keys: readonly string[], onlyAdds: boolean): void {
+    const index = onlyAdds ? this.#additions : this.#others;
+    this.#writes.set(txn, { keys, index });
+    for (const key of keys) index.set(key, (index.get(key) ?? new Set<string>()).add(txn));
     setTimeout(() => this.#forget(txn), KEEP_MS).unref();
   }
 
   /** The keys that have such writes. */
   keys(): Iterable<string> {
-    return this.#txns.keys();
+    return [...this.#others.keys(), ...this.#additions.keys()];
   }
 
-  /** One of the writes to these keys whose outcome is still unknown. */
-  find({ written, sources }: Subjects): string | undefined {
-    if (this.#txns.size === 0) return undefined;
-    const key = [...written, ...sources].find((key) => this.#txns.has(key));
-    const [txn] = this.#txns.get(key ?? "") ?? [];
-    return txn;
+  /** One of the writes with an unknown outcome for which a write to these keys must wait. */
+  find({ written, sources }: Subjects, onlyAdds: boolean): string | undefined {
+    if (this.#writes.size === 0) return undefined;
+    for (const key of [...written, ...sources]) {
+      const [txn] = this.#others.get(key) ?? (onlyAdds ? undefined : this.#additions.get(key)) ?? [];
+      if (txn !== undefined) return txn;
+    }
+    return undefined;
   }
 
   /** Looks up the outcome once. Resolves with true if the write can no longer overtake a later one. */
   async lookUp(txn: string): Promise<boolean> {
-    const isOver = await this.#engine.outcome(txn).then(({ outcome }) => outcome !== "undecided", isFinal);
+    const write = this.#writes.get(txn);
+    if (!write) return true;
+    write.lookUp ??= this.#engine.outcome(txn).then(({ outcome }) => outcome !== "undecided", isFinal);
+    const isOver = await write.lookUp;
+    write.lookUp = undefined;
     if (isOver) this.#forget(txn);
     return isOver;
   }
 
   #forget(txn: string): void {
-    for (const key of this.#keys.get(txn) ?? []) {
-      const txns = this.#txns.get(key);
-      if (txns?.delete(txn) && txns.size === 0) this.#txns.delete(key);
+    const write = this.#writes.get(txn);
+    if (!write) return;
+    for (const key of write.keys) {
+      const txns = write.index.get(key);
+      if (txns?.delete(txn) && txns.size === 0) write.index.delete(key);
     }
-    this.#keys.delete(txn);
+    this.#writes.delete(txn);
   }
 }
 

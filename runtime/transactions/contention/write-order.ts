@@ -1,6 +1,6 @@
 /**
  * Orders the unconditional writes of one process. Writes to one key or file commit in the order of their calls, so the last one wins.
- * A write whose turn does not come within its deadline is aborted. A write whose key another client has locked waits in that key's queue.
+ * A write whose turn does not come while it has enough time left is aborted. A write whose key another client has locked waits in that key's queue.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +10,7 @@ import { AyesError, type Why } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Check, Operation, Result, TransactOptions } from "../../api/operations.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../../async/abort-signals.js";
-import { TIMED_OUT, within } from "../../async/deadline.js";
+import { Deadline, ServiceTime, TIMED_OUT, within } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
@@ -25,7 +25,7 @@ import { UnknownWrites } from "./unknown-writes.js";
 import { type Place, WriteQueue } from "./write-queue.js";
 import { type Subjects, subjectsOf, subjectsOfKey } from "./write-subjects.js";
 
-type Send = (leftMs: () => number) => Promise<Result>;
+type Send = (deadline: Deadline) => Promise<Result>;
 
 type Write = {
   subjects: Subjects;
@@ -33,6 +33,7 @@ type Write = {
   /** The number of its first place, which tells the order of the calls. */
   number: number;
   place: Place;
+  onlyAdds: boolean;
   /** The later write that has gone ahead and replaced its key. */
   winner?: string;
 };
@@ -43,6 +44,8 @@ export class WriteOrder {
   readonly #queue = new WriteQueue();
   readonly #slow = new SlowWrites();
   readonly #unknown: UnknownWrites;
+  /** A write reads this when its turn comes, which is right after the write in front of it has added its time. */
+  readonly #service = new ServiceTime();
   /** The operations that `transactLater` is waiting for. */
   readonly #preparing = new Set<Deferred<Operation | undefined>>();
 
@@ -64,13 +67,13 @@ export class WriteOrder {
     // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
     const onlyAdds = this.#engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
     const write = this.#enter(subjects, options, onlyAdds);
-    return this.#inTurn(write, (leftMs) => this.#commit(operations, options, leftMs));
+    return this.#inTurn(write, (deadline) => this.#commit(operations, options, deadline));
   }
 
   /** Orders a write of one key that commits in another way. `run` gets the options with the rest of the deadline. */
   run(key: string, options: TransactOptions, run: (options: TransactOptions) => Promise<Result>): Promise<Result> {
     if (!this.#orders(options)) return run(options);
-    return this.#inTurn(this.#enter(subjectsOfKey(key), options), (leftMs) => run(withDeadline(options, leftMs)));
+    return this.#inTurn(this.#enter(subjectsOfKey(key), options), (deadline) => run(withDeadline(options, deadline)));
   }
 
   /**
@@ -102,8 +105,7 @@ export class WriteOrder {
     if (sources.length === 0 || !this.#orders(options)) return undefined;
     // As for the source of a copy, a stalled write to one of these keys is not overtaken.
     const write = this.#enter({ written: [], sources, folders: [] }, options);
-    const until = performance.now() + options.deadlineMs;
-    const waiting = this.#wait(write, () => until - performance.now());
+    const waiting = this.#wait(write, new Deadline(options.deadlineMs));
     return unlessAborted(options.signal, waiting, () => CANCELLED).finally(write.place.leave);
   }
 
@@ -131,7 +133,7 @@ export class WriteOrder {
       if (!operation) return write.winner === undefined ? cancelled(options) : overtaken(write);
       if (slow.state === "overtaken") write.place = this.#enter(subjects, options).place;
       slow.state = "ready";
-      return await this.#inTurn(write, (leftMs) => this.#commit([operation], options, leftMs), remove);
+      return await this.#inTurn(write, (deadline) => this.#commit([operation], options, deadline), remove);
     } finally {
       remove();
       write.place.leave();
@@ -150,24 +152,25 @@ export class WriteOrder {
     const own = new Set([...subjects.written, ...subjects.sources]);
     const folders = [...new Set(subjects.folders)].filter((key) => !own.has(key));
     const place = onlyAdds ? this.#queue.enter([], [...own]) : this.#queue.enter([...own], folders);
-    return { subjects, options, number: place.number, place };
+    return { subjects, options, number: place.number, place, onlyAdds };
   }
 
   /** `onEnd` runs before the next write gets its turn. */
   async #inTurn(write: Write, send: Send, onEnd?: () => void): Promise<Result> {
-    const { subjects, options, number } = write;
-    const until = performance.now() + (options.deadlineMs ?? DEFAULT_DEADLINE_MS);
-    const leftMs = () => until - performance.now();
+    const { subjects, options, number, onlyAdds } = write;
+    const deadline = new Deadline(options.deadlineMs ?? DEFAULT_DEADLINE_MS);
     try {
       // Without a wait, the write is sent before the call returns, so that it commits even if the store is closed at once.
-      if (write.place.turn || this.#unknown.find(subjects) !== undefined) {
-        const why = await unlessAborted(options.signal, this.#wait(write, leftMs), () => CANCELLED);
+      if (write.place.turn || this.#unknown.find(subjects, onlyAdds) !== undefined) {
+        const why = await unlessAborted(options.signal, this.#wait(write, deadline), () => CANCELLED);
         if (why) return aborted(why);
       }
       if (write.winner !== undefined) return overtaken(write);
       if (this.#slow.hasEarlier(subjects.sources, number)) return aborted(late(write));
-      const result = await send(leftMs);
-      if (result.outcome === "unknown") this.#unknown.add(result.txn, subjects.written);
+      const sentAt = performance.now();
+      const result = await send(deadline);
+      this.#service.note(performance.now() - sentAt);
+      if (result.outcome === "unknown") this.#unknown.add(result.txn, subjects.written, onlyAdds);
       if (hasReplaced(result, subjects)) this.#slow.replaceEarlier(subjects.written, number, result.txn);
       return result;
     } finally {
@@ -177,30 +180,36 @@ export class WriteOrder {
   }
 
   /** Resolves with the reason if the turn of the write does not come in time. */
-  async #wait(write: Write, leftMs: () => number): Promise<Why | undefined> {
+  async #wait(write: Write, deadline: Deadline): Promise<Why | undefined> {
     const { subjects, place, options } = write;
     const isLate = async (ms: number, work: Promise<unknown>) => (await within(ms, work, { ref: false })) === TIMED_OUT;
-    if (place.turn && (await isLate(leftMs() / 2, place.turn))) {
+    if (place.turn && (await isLate(deadline.leftMs / 2, place.turn))) {
       if (options.signal?.aborted) return CANCELLED;
       this.#slow.overtake(subjects, place);
-      if ((await isLate(leftMs(), place.turn)) || leftMs() < 1) return late(write);
+      if (await isLate(deadline.patienceMs(), place.turn)) return late(write);
     }
-    for (let txn = this.#unknown.find(subjects), tries = 1; txn !== undefined; txn = this.#unknown.find(subjects)) {
-      const isOver = await within(leftMs(), this.#unknown.lookUp(txn));
+    const unknown = (): string | undefined => this.#unknown.find(subjects, write.onlyAdds);
+    for (let txn = unknown(), tries = 1; txn !== undefined; txn = unknown()) {
+      const isOver = await within(deadline.patienceMs(), this.#unknown.lookUp(txn));
       if (isOver === true) continue;
       const backoffMs = retryBackoffMs(tries++);
-      if (backoffMs >= leftMs() || options.signal?.aborted) return { ...late(write), winner: txn };
+      if (backoffMs >= deadline.patienceMs() || options.signal?.aborted) return { ...late(write), winner: txn };
       await sleep(backoffMs);
     }
-    return undefined;
+    return deadline.patienceMs(this.#service.ms) > 0 ? undefined : late(write);
   }
 
-  async #commit(operations: Operation[], options: TransactOptions, leftMs: () => number): Promise<Result> {
+  async #commit(operations: Operation[], options: TransactOptions, deadline: Deadline): Promise<Result> {
     const taking = new TurnTaking(this.#engine.capabilities.turns);
+    const patienceMs = (): number => deadline.patienceMs();
     try {
-      const entering = taking.enter(operations, [], leftMs() / 2);
+      const entering = taking.enter(operations, [], patienceMs() / 2);
       if (entering instanceof Promise) await unlessAborted(options.signal, entering, () => undefined);
-      return await taking.send(() => this.#engine.transact(operations, withDeadline(options, leftMs)), [], leftMs);
+      return await taking.send(
+        () => this.#engine.transact(operations, withDeadline(options, deadline)),
+        [],
+        patienceMs,
+      );
     } finally {
       taking.leave();
     }
@@ -216,8 +225,8 @@ function withChecks(options: TransactOptions | undefined, checks: readonly Check
   return checks.length === 0 ? options : { ...options, checks: [...(options?.checks ?? []), ...checks] };
 }
 
-function withDeadline(options: TransactOptions, leftMs: () => number): TransactOptions {
-  return { ...options, deadlineMs: Math.max(1, Math.ceil(leftMs())) };
+function withDeadline(options: TransactOptions, { deadlineMs }: Deadline): TransactOptions {
+  return { ...options, deadlineMs };
 }
 
 function aborted(why: Why): Result {
@@ -233,7 +242,7 @@ function late({ subjects, options: { deadlineMs = DEFAULT_DEADLINE_MS } }: Write
   return {
     code: "conflict",
     ...shownSubject(subjects.sources[0] ?? subjects.written[0]),
-    detail: `the write waited for earlier writes of this process, which did not finish within ${deadlineMs} ms (deadlineMs)`,
+    detail: `the write waited for earlier writes of this process, which left it too little of its ${deadlineMs} ms (deadlineMs)`,
     next: "await the earlier writes, or raise deadlineMs",
   };
 }

@@ -1,6 +1,6 @@
 /** Deadlines: the caller gets the result of the work or a timeout, and no timer is left behind. */
 
-import { TIMED_OUT, within, withinOrThrow } from "../../../runtime/async/deadline.js";
+import { Deadline, ServiceTime, TIMED_OUT, within, withinOrThrow } from "../../../runtime/async/deadline.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { t } from "../../tap.js";
 
@@ -38,4 +38,23 @@ t.test("only a wait without `ref: false` keeps the process alive", async (t) => 
   t.equal(timers(), before + 1);
   work.resolve();
   await Promise.all([background, foreground]);
+});
+
+t.test("work may wait until a tenth of its time is left, or twice as much as it takes", async (t) => {
+  let now = 0;
+  const clock = { now: () => now };
+  const [short, long] = [new Deadline(1000, clock), new Deadline(HOUR_MS, clock)];
+  now = 200;
+  t.same([short.leftMs, short.patienceMs(), short.patienceMs(150)], [800, 700, 500]);
+  t.equal(short.patienceMs(HOUR_MS), 300, "it may always wait for half of its time");
+  t.equal(long.leftMs - long.patienceMs(), 500, "a long deadline loses only half a second");
+});
+
+t.test("one slow request does not change the service time, and two do", async (t) => {
+  const service = new ServiceTime();
+  const after = (tookMs: number) => {
+    service.note(tookMs);
+    return service.ms;
+  };
+  t.same([5, 5, 3000, 5, 200, 300].map(after), [0, 5, 5, 5, 5, 200]);
 });

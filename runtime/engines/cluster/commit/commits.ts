@@ -1,14 +1,11 @@
-/** Takes all writes of a cluster. Additions to the same key wait for each other and commit as a batch. Other writes pass at once. */
+/** Assembles what commits the writes of a cluster, and passes the votes of the replicas to it. */
 
 import type { Message } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
-import type { Result } from "../../../api/operations.js";
 import type { HotKeys } from "../../hot-keys.js";
-import { AdditionLine } from "../key-queues/additions.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Router, RouterListener } from "../routing/router.js";
 import { Dispatcher } from "./dispatcher.js";
-import { JointCommits } from "./joint-commits.js";
 import type { ClusterFacts } from "./variant.js";
 import { VoteCounter } from "./vote-counter.js";
 import type { Client, Write } from "./write.js";
@@ -24,7 +21,6 @@ export class Commits implements RouterListener {
   readonly dispatcher: Dispatcher;
   readonly counter: VoteCounter;
   readonly #router: Router;
-  readonly #additions: AdditionLine<Write>;
 
   constructor({ router, hotKeys, claims, clusterFacts }: CommitsOptions) {
     this.#router = router;
@@ -36,16 +32,7 @@ export class Commits implements RouterListener {
         void askCoordinator(router, { txn, settle: true, gaveUp }, withinMs).then(then),
     });
     this.dispatcher = new Dispatcher({ router, counter: this.counter, claims, hotKeys }, clusterFacts);
-    this.#additions = new AdditionLine(new JointCommits(this.dispatcher));
     router.listen(this);
-  }
-
-  /**
-   * Never rejects. A write that could not even begin is `unknown`, because an earlier request with the same id may have
-   * committed. A caller that has just made the id turns that into `aborted` with `underFreshId`.
-   */
-  commit(write: Write): Promise<Result> {
-    return this.#additions.run(write);
   }
 
   /** PA10. Has the coordinator abort a transaction for which only the votes were requested. */
@@ -60,7 +47,7 @@ export class Commits implements RouterListener {
   }
 
   get size(): number {
-    return this.counter.size + this.#additions.size;
+    return this.counter.size;
   }
 
   onMessage(body: Message, source: NodeId): void {
@@ -72,12 +59,7 @@ export class Commits implements RouterListener {
   }
 
   onSweep(now: Millis): void {
-    if (now === Number.POSITIVE_INFINITY) {
-      this.#additions.look(now);
-      this.counter.close();
-    } else {
-      this.counter.look(now);
-      this.#additions.look();
-    }
+    if (now === Number.POSITIVE_INFINITY) this.counter.close();
+    else this.counter.look(now);
   }
 }

@@ -5,7 +5,7 @@
 
 import type { Result } from "../../../api/operations.js";
 import { commitTextbook } from "./textbook.js";
-import { type Client, refusalAt, resultFor, type Write } from "./write.js";
+import { type Client, countedOf, refusalAt, resultFor, type Write } from "./write.js";
 
 export async function commitCounted(client: Client, write: Write): Promise<Result> {
   // The coordinator takes no part in a commit, but it must be there to record an abort.
@@ -14,7 +14,7 @@ export async function commitCounted(client: Client, write: Write): Promise<Resul
   if (refusal) return refusal;
 
   // 1. Ask every replica to prepare, count the votes, and send the outcome to the replicas.
-  const end = await client.counter.count(write, coordinator);
+  const end = await client.counter.count(countedOf(write), coordinator);
 
   // 2. No replica logs a transaction that writes nothing. The coordinator runs it again, so that its id has an outcome.
   if (end === "read") return commitTextbook(client, write);

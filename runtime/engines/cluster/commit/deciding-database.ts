@@ -4,7 +4,7 @@ import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import type { Result } from "../../../api/operations.js";
 import { notBegun } from "../../../encoding/results.js";
 import { commitTextbook } from "./textbook.js";
-import { type Client, resultFor, type Write } from "./write.js";
+import { type Client, countedOf, resultFor, type Write } from "./write.js";
 
 export async function commitWithDecidingDatabase(client: Client, write: Write): Promise<Result> {
   const { router, counter, claims } = client;
@@ -17,9 +17,10 @@ export async function commitWithDecidingDatabase(client: Client, write: Write): 
 
   // 1. Ask every replica to prepare.
   const coordinator = router.coordinators.homeOf(write.txn);
-  const votes = await counter.count(write, coordinator);
+  const request = countedOf(write);
+  const votes = await counter.count(request, coordinator);
   if (votes === "read") return commitTextbook(client, write);
 
   // 2. Let the application commit in its database, and wait until it reports the outcome.
-  return resultFor(client, write, coordinator, await claims.decide(write, votes));
+  return resultFor(client, write, coordinator, await claims.decide(request, votes));
 }

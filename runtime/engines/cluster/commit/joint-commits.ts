@@ -11,7 +11,7 @@ import type { Commits, Ending } from "../key-queues/additions.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Dispatcher } from "./dispatcher.js";
 import type { End } from "./vote-counter.js";
-import { type Client, resultFor, type Write } from "./write.js";
+import { type Client, countedOf, resultFor, type Write } from "./write.js";
 
 /** Characters of a transaction that joins others: a large one would hold them up. */
 const SMALL = 4096;
@@ -43,7 +43,8 @@ export class JointCommits implements Commits<Write> {
   /** JOINT4. A replica that refuses the part keeps no record of that, and could still prepare the batch. */
   async #afterBatch(write: Write, batch: TxnId): Promise<Result> {
     const { router } = this.#client;
-    const report = await askCoordinator(router, { txn: batch, settle: true, gaveUp: GIVEN_UP }, write.deadlineMs);
+    const { deadlineMs } = write.deadline;
+    const report = await askCoordinator(router, { txn: batch, settle: true, gaveUp: GIVEN_UP }, deadlineMs);
     if (report && !report.refused) return this.#dispatcher.commit(write);
     return resultFor(this.#client, write, router.coordinators.homeOf(batch), undefined);
   }
@@ -51,7 +52,7 @@ export class JointCommits implements Commits<Write> {
   async together(writes: readonly Write[]): Promise<readonly Ending[]> {
     const { router, counter } = this.#client;
     const txn = newId();
-    const batch = jointOf(txn, writes, Math.min(...writes.map(({ deadlineMs }) => deadlineMs)));
+    const batch = jointOf(txn, writes, Math.min(...writes.map(({ deadline }) => deadline.deadlineMs)));
     batch.date = router.expiryClock.now();
     const end = await counter.count(batch, router.coordinators.homeOf(txn));
     if (end === "read") return writes.map(() => undefined);
@@ -68,8 +69,8 @@ export class JointCommits implements Commits<Write> {
     // JOINT2. A part that would also fail alone ends here. The other parts are sent again.
     const why = end.unfit?.find(({ txn }) => txn === write.txn)?.why;
     if (!why) return undefined;
-    return new Promise((resolve) =>
-      client.counter.refuse(write, coordinator, why, (own) => resolve(resultFor(client, write, coordinator, own))),
+    return new Promise<End>((resolve) => client.counter.refuse(countedOf(write), coordinator, why, resolve)).then(
+      (own) => resultFor(client, write, coordinator, own),
     );
   }
 
@@ -86,9 +87,9 @@ export class JointCommits implements Commits<Write> {
 
   /** A replica knows whether it has prepared an id, but only the coordinator may know of an abort. */
   onWait(write: Write): void {
-    const { txn, hasNewId, deadlineMs } = write;
+    const { txn, hasNewId, deadline } = write;
     if (hasNewId || !isTimeOrdered(txn) || !isFit(write)) return;
-    void askCoordinator(this.#client.router, { txn, settle: false }, deadlineMs).then((report) => {
+    void askCoordinator(this.#client.router, { txn, settle: false }, deadline.deadlineMs).then((report) => {
       if (report?.standing.state === "unseen") this.#unseen.add(write);
     });
   }

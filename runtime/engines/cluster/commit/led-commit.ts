@@ -21,7 +21,7 @@ export class LedCommit {
     this.#client = client;
     this.#write = write;
     this.#leader = leader;
-    this.exchange = client.router.exchange(write.deadlineMs);
+    this.exchange = client.router.exchange(begin.deadlineMs);
     this.exchange.send(leader, begin);
   }
 

@@ -179,7 +179,11 @@ export class VoteCounter {
     if (isRefused) this.#abort(counting, why);
     giveUp(txn, why, Math.max(0, counting.until - clock.now()), (end) => {
       if (!this.#open.delete(txn)) return;
-      if (end?.standing.state === "aborted" && !isRefused) this.#abort(counting, why);
+      if (end?.standing.state === "aborted" && !isRefused) {
+        this.#abort(counting, why);
+        // A replica that has stalled must find the abort before the next prepare, which would otherwise conflict with this one.
+        this.#tell(counting.count.silent, decisionOf(counting.count, why));
+      }
       counting.then(ended(end, why, isRefused));
     });
   }

@@ -2,7 +2,9 @@
 
 import type { Begin } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
+import type { Counted } from "../../../../actors/two-phase/vote-count.js";
 import type { Result } from "../../../api/operations.js";
+import type { Deadline } from "../../../async/deadline.js";
 import { notBegun, positionOf, resultOf } from "../../../encoding/results.js";
 import type { HotKeys } from "../../hot-keys.js";
 import type { Router } from "../routing/router.js";
@@ -10,8 +12,10 @@ import type { StoreClaims } from "./last-resource-decisions.js";
 import type { TransactionFacts } from "./variant.js";
 import type { End, VoteCounter } from "./vote-counter.js";
 
-export type Write = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs" | "date"> &
+export type Write = Pick<Begin, "txn" | "operations" | "checks" | "date"> &
   Pick<TransactionFacts, "protocol" | "namesProtocol" | "hasNewId"> & {
+    /** All waits of the write share it, and the nodes get what is left. It stands still while a person steps. */
+    readonly deadline: Deadline;
     /** PA10. While databases prepare, a client can ask for the replicas' votes in advance, and for the commit later. */
     asksFor: "commit" | "votes";
     /** The name and the scope of the deciding database. */
@@ -23,12 +27,21 @@ export type Client = { router: Router; counter: VoteCounter; claims: Pick<StoreC
 
 /** The request that asks a node to lead a write. `actors/message.ts` describes its fields. */
 export function beginOf(write: Write): Omit<Begin, "request"> {
-  const { txn, protocol, operations, checks, deadlineMs } = write;
+  const { txn, protocol, operations, checks } = write;
+  const { deadlineMs } = write.deadline;
   const begin: Omit<Begin, "request"> = { kind: "begin", txn, protocol, operations, checks, deadlineMs };
   if (write.date !== undefined) begin.date = write.date;
   if (write.hasNewId) begin.fresh = true;
   if (write.asksFor === "votes") begin.firstPhase = true;
   return begin;
+}
+
+/** The request whose votes the client counts. */
+export function countedOf({ txn, operations, checks, deadline, date, decider }: Write): Counted {
+  const counted: Counted = { txn, operations, checks, deadlineMs: deadline.deadlineMs };
+  if (date !== undefined) counted.date = date;
+  if (decider !== undefined) counted.decider = decider;
+  return counted;
 }
 
 /** The result of a write that this node cannot take now, or undefined if it can. */

@@ -9,10 +9,13 @@
 
 import type { Begin } from "../../../../actors/message.js";
 import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
+import type { Why } from "../../../api/errors.js";
 import type { Result } from "../../../api/operations.js";
+import { type Deadline, ServiceTime } from "../../../async/deadline.js";
 import { deferred } from "../../../async/deferred.js";
+import { shownSubject } from "../../../encoding/user-keys.js";
 
-export type Asked = Pick<Begin, "txn" | "operations" | "deadlineMs"> & { asksFor: "commit" | "votes" };
+export type Asked = Pick<Begin, "txn" | "operations"> & { deadline: Deadline; asksFor: "commit" | "votes" };
 /** How a transaction of several ended; undefined if it has to go again. */
 export type Ending = Promise<Result> | undefined;
 
@@ -33,6 +36,8 @@ type Entry<Of> = {
   asked: Of;
   readonly keys: ReadonlySet<Key>;
   readonly since: Millis;
+  /** When it was sent last. */
+  beganAt: Millis;
   readonly ending: Promise<Result>;
   end(result: Promise<Result>): void;
   isUnderWay: boolean;
@@ -43,6 +48,7 @@ type Group<Of> = { entries: Entry<Of>[] };
 
 /** The most transactions that commit as one. */
 const MOST = 256;
+const WAITED = "the write waited for earlier writes to this key until too little of its deadline (deadlineMs) was left";
 
 export class AdditionLine<Of extends Asked> {
   readonly #commits: Commits<Of>;
@@ -50,10 +56,12 @@ export class AdditionLine<Of extends Asked> {
   readonly #entries = new Map<TxnId, Entry<Of>>();
   /** How many of them write a key. */
   readonly #wanted = new Map<Key, number>();
-  /** The keys of those under way. */
-  readonly #busy = new Set<Key>();
+  /** For each key of the writes under way, the write that holds it. */
+  readonly #busy = new Map<Key, Entry<Of>>();
+  readonly #service = new ServiceTime();
   #waiting: Entry<Of>[] = [];
   #isDue = false;
+  #isClosed = false;
 
   constructor(commits: Commits<Of>) {
     this.#commits = commits;
@@ -77,20 +85,41 @@ export class AdditionLine<Of extends Asked> {
     return same.ending;
   }
 
-  /** Lets those go that have waited for half of their time: one that hangs does not take all of it. */
-  look(now = this.#commits.now()): void {
-    const isLate = ({ asked, since }: Entry<Of>) => now >= since + asked.deadlineMs / 2;
-    const late = this.#waiting.filter(isLate);
-    if (late.length === 0) return;
-    this.#waiting = this.#waiting.filter((entry) => !isLate(entry));
-    for (const entry of late) this.#begin([entry]);
+  /** To be called often. A refused write can have been the only reason for which later ones wait. */
+  sweep(): void {
+    if (this.#waiting.length > 0 && !this.#isDue) this.#next();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#refuseLate();
+  }
+
+  /** Refuses the writes that have waited too long. Sent alone, such a write would conflict with the one under way, and forbid batches. */
+  #refuseLate(): void {
+    for (const entry of this.#waiting.splice(0)) {
+      const isLate = this.#isClosed || entry.asked.deadline.patienceMs(this.#service.ms) <= 0;
+      if (isLate)
+        this.#leave(entry, Promise.resolve({ outcome: "unknown", txn: entry.asked.txn, why: this.#whyLate(entry) }));
+      else this.#waiting.push(entry);
+    }
+  }
+
+  /** A write that has waited for one transaction all the time has met a conflict. Otherwise the key has more writes than it can take. */
+  #whyLate({ keys, since }: Entry<Of>): Why {
+    const key = [...keys].find((key) => this.#busy.has(key)) ?? [...keys][0];
+    const holder = this.#busy.get(key ?? "");
+    const about = { ...shownSubject(key), detail: WAITED };
+    if (!holder || holder.beganAt > since) return { code: "overloaded", ...about };
+    return { code: "conflict", ...about, winner: holder.asked.txn };
   }
 
   #enter(asked: Of): Promise<Result> {
     const { promise: ending, resolve: end } = deferred<Result>();
     const keys = new Set(asked.operations.map(({ key }) => key));
     const isFree = asked.operations.every(({ key }) => !this.#wanted.has(key));
-    const entry = { asked, keys, since: this.#commits.now(), ending, end, isUnderWay: false, goesAlone: false };
+    const since = this.#commits.now();
+    const entry = { asked, keys, since, beganAt: since, ending, end, isUnderWay: false, goesAlone: false };
     this.#entries.set(asked.txn, entry);
     for (const key of keys) this.#wanted.set(key, (this.#wanted.get(key) ?? 0) + 1);
     if (isFree) this.#begin([entry]);
@@ -102,11 +131,13 @@ export class AdditionLine<Of extends Asked> {
   }
 
   #begin(entries: readonly Entry<Of>[]): void {
+    const now = this.#commits.now();
     for (const entry of entries) {
       entry.isUnderWay = true;
-      for (const key of entry.keys) this.#busy.add(key);
+      entry.beganAt = now;
+      for (const key of entry.keys) this.#busy.set(key, entry);
     }
-    const asked = entries.map((entry) => this.#inTime(entry));
+    const asked = entries.map((entry) => entry.asked);
     const [first] = asked;
     if (first === undefined || asked.length > 1) {
       void this.#commits.together(asked).then((endings) => this.#free(entries, endings));
@@ -118,6 +149,7 @@ export class AdditionLine<Of extends Asked> {
   }
 
   #free(entries: readonly Entry<Of>[], endings: readonly Ending[]): void {
+    this.#service.note(this.#commits.now() - (entries[0]?.beganAt ?? 0));
     const again: Entry<Of>[] = [];
     for (const [place, entry] of entries.entries()) {
       const ending = endings[place];
@@ -125,9 +157,11 @@ export class AdditionLine<Of extends Asked> {
       if (ending) this.#leave(entry, ending);
       else again.push(entry);
     }
+    // A batch that fails as a whole would fail again, unless it has only run out of the time of one part. That part is refused next.
+    const isUnfit = again.length === entries.length && entries.every(({ asked }) => asked.deadline.patienceMs() > 0);
     for (const entry of again) {
       entry.isUnderWay = false;
-      entry.goesAlone = again.length === entries.length;
+      entry.goesAlone = isUnfit;
     }
     this.#waiting.unshift(...again);
     if (this.#isDue || this.#waiting.length === 0) return;
@@ -149,6 +183,7 @@ export class AdditionLine<Of extends Asked> {
   /** Begins all that need not wait for others, in the order in which they came. */
   #next(): void {
     this.#isDue = false;
+    this.#refuseLate();
     const groups = new Map<Key, Group<Of>>();
     const passed = new Set<Key>();
     const waiting = this.#waiting;
@@ -178,11 +213,5 @@ export class AdditionLine<Of extends Asked> {
 
   #mayJoin({ asked, goesAlone }: Entry<Of>): boolean {
     return !goesAlone && this.#commits.mayJoin(asked);
-  }
-
-  /** The request, with the time that is left. */
-  #inTime({ asked, since }: Entry<Of>): Of {
-    const deadlineMs = Math.max(1, Math.ceil(asked.deadlineMs - (this.#commits.now() - since)));
-    return { ...asked, deadlineMs };
   }
 }

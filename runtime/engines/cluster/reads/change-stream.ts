@@ -14,10 +14,11 @@ import type { Change, NodeId, Position } from "../../../../actors/transaction.js
 import { sizeOf } from "../../../../storage/changes.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
+import { Admission } from "../../../async/admission.js";
+import { Deadline } from "../../../async/deadline.js";
 import { SingleFlight } from "../../../async/single-flight.js";
 import { Waiters } from "../../../async/wake-up.js";
 import { refuse } from "../../../encoding/results.js";
-import { Admission } from "../routing/admission.js";
 import type { FollowQuestion, Reads } from "../routing/reads.js";
 import type { Members } from "../routing/router.js";
 
@@ -33,7 +34,7 @@ export class ChangeStream {
   readonly #source: Source;
   #ring: RecentChanges | undefined;
   readonly #starting = new SingleFlight();
-  readonly #catchingUp = new Admission(CATCH_UP_SLOTS, CATCH_UP_MS);
+  readonly #catchingUp = new Admission(CATCH_UP_SLOTS, { slotMs: CATCH_UP_MS });
   #askedAt = 0;
   /** Questions that wait for the next change. */
   #waiting = new Waiters();
@@ -84,8 +85,9 @@ export class ChangeStream {
   #catchUp(question: Question): Promise<ChangeBatch> {
     const refusal = () =>
       this.#closed ? new AyesError("closed") : new AyesError("overloaded", "too many watchers are catching up");
-    return this.#catchingUp.run(question.deadlineMs, {
-      send: (deadlineMs) => this.#source({ ...question, deadlineMs }),
+    const deadline = new Deadline(question.deadlineMs);
+    return this.#catchingUp.run(deadline, {
+      send: () => this.#source({ ...question, deadlineMs: deadline.deadlineMs }),
       refuse: () => refuse(refusal()),
       isServed: () => true,
     });

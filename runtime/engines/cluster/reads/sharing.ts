@@ -10,6 +10,8 @@ import type { SharedCluster } from "../../../api/cluster/sharing.js";
 import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import { Admission } from "../../../async/admission.js";
+import { Deadline } from "../../../async/deadline.js";
 import { type ReadAnswer, refuse } from "../../../encoding/results.js";
 import type { StartHost } from "../../../nodes/hosts/host.js";
 import { Signals } from "../../../nodes/state/signals.js";
@@ -17,7 +19,6 @@ import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import type { ExpiryClock } from "../expiry/clock.js";
-import { Admission } from "../routing/admission.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
 
@@ -108,8 +109,9 @@ export class Sharing {
   }
 
   #askForScan(question: ReadQuestion, ask: (question: ReadQuestion) => Promise<ReadAnswer>): Promise<ReadAnswer> {
-    return this.#scans.run(question.deadlineMs, {
-      send: (deadlineMs) => ask({ ...question, deadlineMs }),
+    const deadline = new Deadline(question.deadlineMs);
+    return this.#scans.run(deadline, {
+      send: () => ask({ ...question, deadlineMs: deadline.deadlineMs }),
       refuse: () =>
         refuse(this.#isClosed ? new AyesError("closed") : new AyesError("overloaded", "too many scans are waiting")),
       isServed: () => true,

@@ -1,7 +1,6 @@
 /** Makes transactions wait for a moment while the cluster changes its members. */
 
-import type { Millis } from "../../../../actors/transaction.js";
-import { Deadline, TIMED_OUT, within } from "../../../async/deadline.js";
+import { type Deadline, TIMED_OUT, within } from "../../../async/deadline.js";
 import { deferred } from "../../../async/deferred.js";
 
 /** Transactions that may wait. More are refused at once. */
@@ -27,14 +26,11 @@ export class Barrier {
     };
   }
 
-  /**
-   * Lets a transaction pass, at once unless the barrier is shut. Returns the time that is left, or undefined: then it has not
-   * passed. What belongs to one that has passed before does not wait.
-   */
-  pass(patienceMs: Millis, hasPassed = false): Millis | Promise<Millis | undefined> {
-    if (this.#shut && !hasPassed) return this.#wait(patienceMs);
+  /** Returns whether the transaction has passed. It waits only while the barrier is shut, and never if it has passed before. */
+  pass(deadline: Deadline, hasPassed: boolean): true | Promise<boolean> {
+    if (this.#shut && !hasPassed) return this.#wait(deadline);
     this.#inside += 1;
-    return patienceMs;
+    return true;
   }
 
   /** To be called when a transaction that has passed is answered. */
@@ -42,18 +38,17 @@ export class Barrier {
     this.#inside -= 1;
   }
 
-  async #wait(patienceMs: Millis): Promise<Millis | undefined> {
-    if (this.#waiting >= MOST) return undefined;
-    const deadline = new Deadline(patienceMs);
+  async #wait(deadline: Deadline): Promise<boolean> {
+    if (this.#waiting >= MOST) return false;
     this.#waiting += 1;
     try {
       while (this.#shut) {
-        if ((await within(deadline.leftMs, this.#shut)) === TIMED_OUT) return undefined;
+        if ((await within(deadline.patienceMs(), this.#shut)) === TIMED_OUT) return false;
       }
     } finally {
       this.#waiting -= 1;
     }
     this.#inside += 1;
-    return deadline.deadlineMs;
+    return true;
   }
 }

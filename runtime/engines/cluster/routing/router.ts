@@ -32,7 +32,7 @@ export type RouterOptions = {
 
 /** A part of the client that takes messages outside of exchanges, such as votes. */
 export type RouterListener = {
-  onMessage(body: Message, source: NodeId): void;
+  onMessage?(body: Message, source: NodeId): void;
   onPeerDown?(node: NodeId): void;
   /** `now` is infinite when the router closes. */
   onSweep?(now: Millis): void;
@@ -118,7 +118,7 @@ export class Router {
       if (body.kind === "outcome") this.acknowledged = Math.max(this.acknowledged, positionOf(body));
       const isAnswer = body.kind === "outcome" || body.kind === "values" || body.kind === "changes";
       if (isAnswer) this.#exchanges.onAnswer(body, source);
-      else for (const listener of this.#listeners) listener.onMessage(body, source);
+      else for (const listener of this.#listeners) listener.onMessage?.(body, source);
     }
   }
 

@@ -159,6 +159,17 @@ t.test("a commit waits in line for a key that it only writes, and its function d
   turns.close();
 });
 
+t.test("a function whose turn does not come does not commit without it", async (t) => {
+  const turns = new TurnService();
+  t.teardown(() => turns.close());
+  const [first, second] = [new TurnTaking(turns), new TurnTaking(turns)];
+  await first.wait({ code: "conflict", key: "a" }, ["a"], 0, 60_000);
+  await second.wait({ code: "conflict", key: "a" }, ["a"], 0, 1);
+  t.same([first.isCrowdedOut, second.isCrowdedOut], [false, true]);
+  const entering = second.enter([{ op: "put", key: "a", value: 1 }], [{ key: "a", is: "absent" }], 60_000);
+  t.match(await entering, { code: "conflict", key: "a" });
+});
+
 t.test("a program that gets no turns counts all the same", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());

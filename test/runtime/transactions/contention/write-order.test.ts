@@ -44,6 +44,21 @@ t.test("a write waits for the outcome of an earlier one that was cancelled on it
   t.equal((await app.get("cancelled")).value, 3);
 });
 
+t.test("an addition does not wait for the outcome of another addition, but a put does", async (t) => {
+  const add = (options: object) => app.transact([{ op: "add", key: "sum", delta: 1 }], options);
+  await app.pause("n2");
+  const cancel = new AbortController();
+  const first = add({ signal: cancel.signal });
+  cancel.abort();
+  const { txn } = await first;
+  const ofThisProcess = { why: { winner: txn, detail: /earlier writes of this process/ } };
+  t.match(await app.put("sum", 0, { deadlineMs: 100 }), ofThisProcess);
+  t.match(await add({ deadlineMs: 100 }), { why: { detail: /earlier writes to this key/ } }, "it reaches the cluster");
+  await app.resume("n2");
+  t.match(await add({}), { outcome: "committed" });
+  t.equal((await app.get("sum")).value, 2);
+});
+
 t.test("a write that waits or is retried stores what it was given at the call", async (t) => {
   const content = Buffer.from("given");
   const writes = ["earlier", content].map((content) => app.transact([{ op: "writeFile", path: "given", content }]));

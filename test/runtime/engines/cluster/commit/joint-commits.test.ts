@@ -3,6 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { Message } from "../../../../../actors/message.js";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { Deadline } from "../../../../../runtime/async/deadline.js";
 import { Commits } from "../../../../../runtime/engines/cluster/commit/commits.js";
 import { JointCommits } from "../../../../../runtime/engines/cluster/commit/joint-commits.js";
 import { StoreClaims } from "../../../../../runtime/engines/cluster/commit/last-resource-decisions.js";
@@ -15,7 +16,7 @@ import { PortTransport } from "../../../../../runtime/nodes/transport/transport.
 import { t } from "../../../../tap.js";
 
 const write = (txn: string, deadlineMs: number, hasNewId: boolean): Write => ({
-  ...{ txn, protocol: "2pc", namesProtocol: false, deadlineMs, hasNewId, asksFor: "commit" },
+  ...{ txn, protocol: "2pc", namesProtocol: false, deadline: new Deadline(deadlineMs), hasNewId, asksFor: "commit" },
   ...{ operations: [{ op: "add", key: "sold", delta: 1 }], checks: [] },
 });
 

@@ -2,8 +2,9 @@
 
 import { setImmediate } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { Admission } from "../../../../../runtime/async/admission.js";
+import { Deadline } from "../../../../../runtime/async/deadline.js";
 import { type Deferred, deferred } from "../../../../../runtime/async/deferred.js";
-import { Admission } from "../../../../../runtime/engines/cluster/routing/admission.js";
 import { open } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 
@@ -13,7 +14,7 @@ function burstOf(t: Test, count: number, slots: number) {
   t.teardown(() => admission.close());
   const sent = new Map<number, Deferred<boolean>>();
   const results = Array.from({ length: count }, (_, number) =>
-    admission.run<boolean | "refused">(600_000, {
+    admission.run<boolean | "refused">(new Deadline(600_000), {
       send: () => sent.set(number, deferred<boolean>()).get(number)?.promise as Promise<boolean>,
       refuse: async () => "refused",
       isServed: (answer) => answer === true,
