@@ -5,6 +5,7 @@ import { Expiries } from "./data/expiry.js";
 import type { InDoubt, LogEvidence } from "./doubt.js";
 import { Followers, type Following } from "./followers.js";
 import type { ForcedOrder } from "./forced.js";
+import { type HeldWrite, HeldWrites, takesLocks } from "./held-writes.js";
 import type { HeldLocks } from "./locks.js";
 import { Membership } from "./membership/membership.js";
 import { type Request, RequestQueue, refusal } from "./membership/request-queue.js";
@@ -34,6 +35,8 @@ export type NodeOptions = Actor & {
 /** The memory of a node of membership `all`, as plain data. */
 export type NodeSnapshot = TransactionsSnapshot & {
   readers: Waiting[];
+  /** Absent if there are none. */
+  heldWrites?: HeldWrite[];
   followers: Following[];
   /** The last reports of the failure detector. */
   peers: [NodeId, PeerState][];
@@ -44,6 +47,7 @@ export class Node {
   readonly #options: NodeOptions;
   readonly #transactions: Transactions;
   readonly #readers = new Readers();
+  readonly #heldWrites = new HeldWrites(this.#readers);
   readonly #constraints = new Constraints();
   readonly #expiries: Expiries;
   readonly #followers = new Followers();
@@ -75,6 +79,7 @@ export class Node {
     this.#transactions.expire(turn.now);
     this.#convene(turn);
     for (const event of events) this.#dispatch(event, turn);
+    if (this.#heldWrites.size > 0) this.#wakeReaders(turn);
     if (this.#membership) this.#settle(this.#membership, turn);
     turn.send(this.#readers.wake(this.#transactions.locks, turn));
     turn.send(this.#followers.wake(turn));
@@ -112,7 +117,7 @@ export class Node {
   deadline(): Millis | undefined {
     const clients = [this.#readers.deadline(), this.#followers.deadline(this.#transactions.positions.frontier)];
     const members = [this.#membership?.deadline(), this.#requests.deadline()];
-    const wanted = [...this.#transactions.deadlines(), ...clients, ...members];
+    const wanted = [...this.#transactions.deadlines(), ...clients, ...members, this.#heldWrites.deadline()];
     const known = wanted.filter((at) => at !== undefined);
     return known.length > 0 ? Math.min(...known) : undefined;
   }
@@ -165,7 +170,7 @@ export class Node {
       ...this.#transactions.sizes(),
       readers: this.#readers.size,
       followers: this.#followers.size,
-      held: this.#requests.size,
+      held: this.#requests.size + this.#heldWrites.size,
     };
   }
 
@@ -179,21 +184,24 @@ export class Node {
    */
   assertInvariants(changed: readonly TxnId[]): void {
     this.#transactions.assertInvariants(changed);
+    this.#readers.assertInvariants(this.#transactions.locks);
   }
 
   snapshot(): NodeSnapshot {
     return {
       ...this.#transactions.snapshot(),
       readers: this.#readers.snapshot(),
+      ...(this.#heldWrites.size > 0 && { heldWrites: this.#heldWrites.snapshot() }),
       followers: this.#followers.snapshot(),
       peers: [...this.#peers],
     };
   }
 
   /** Continues from a snapshot; only for a new node with the same options. */
-  restore({ readers, followers, peers, ...transactions }: NodeSnapshot): void {
+  restore({ readers, heldWrites = [], followers, peers, ...transactions }: NodeSnapshot): void {
     this.#transactions.restore(transactions);
     this.#readers.restore(readers);
+    this.#heldWrites.restore(heldWrites);
     this.#followers.restore(followers);
     for (const [node, word] of peers) this.#peers.set(node, word);
   }
@@ -220,8 +228,9 @@ export class Node {
   }
 
   #dispatch(event: Event, turn: Turn): void {
+    for (const { source, body } of this.#heldWrites.releaseBefore(event)) this.#route(source, body, turn);
     if (event.kind === "message") {
-      this.#route(event.source, event.body, turn);
+      if (!this.#holds(event.source, event.body, turn)) this.#route(event.source, event.body, turn);
       return;
     }
     if (event.kind === "peer") this.#peers.set(event.node, { up: event.up, epoch: event.epoch });
@@ -230,6 +239,20 @@ export class Node {
     // EXP4. The failed replica no longer votes, and it may have told a reader that any of the due keys has expired.
     if (!event.up && this.#membership.serves) this.#expiries.foundAll(turn.date, turn);
     this.#take(this.#membership.onPeer(event, this.#localTransactions(turn), turn), turn);
+  }
+
+  /** READ3. A transaction that this node knows is never held, because the read may be waiting for it. */
+  #holds(source: Address, body: Message, turn: Turn): boolean {
+    if (!takesLocks(body)) return false;
+    this.#letOthersFirst(turn);
+    const isNew = (): boolean => this.#transactions.evidenceOf(body.txn).says === "unseen";
+    return this.#readers.size > 0 && isNew() && this.#heldWrites.hold(source, body, turn.now);
+  }
+
+  /** Answers the reads that can be answered, and then handles the writes that have waited behind them. */
+  #wakeReaders(turn: Turn): void {
+    turn.send(this.#readers.wake(this.#transactions.locks, turn));
+    for (const { source, body } of this.#heldWrites.releaseDue(turn.now)) this.#route(source, body, turn);
   }
 
   #route(source: Address, body: Message, turn: Turn): void {
@@ -259,7 +282,6 @@ export class Node {
         this.#enroll(body, turn);
         break;
       case "prepare": {
-        this.#letOthersFirst(turn);
         const objection = this.#membership?.objectionTo(body, turn);
         if (objection !== undefined) turn.send([this.#refusal(source, body, objection)]);
         else this.#take(this.#transactions.onMessage(source, body, turn), turn);
@@ -277,7 +299,7 @@ export class Node {
   #letOthersFirst(turn: Turn): void {
     if (!this.#transactions.hasFreed) return;
     this.#transactions.hasFreed = false;
-    turn.send(this.#readers.wake(this.#transactions.locks, turn));
+    this.#wakeReaders(turn);
     for (const output of this.#transactions.resume(turn)) this.#take(output, turn);
   }
 

@@ -1,27 +1,36 @@
-/** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided. */
+/** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided (READ1 to READ3). */
 
 import { flawIn } from "./data/check.js";
 import { BEFORE_EXPIRY } from "./data/expiry.js";
-import type { RangeQuery } from "./data/key-order.js";
+import { isWithin, type RangeQuery } from "./data/key-order.js";
 import { type Data, LiveData } from "./data/live-data.js";
 import { pageOf } from "./data/page.js";
 import type { LockTable } from "./locks.js";
 import type { Page, Read, Values } from "./message.js";
-import type { Env, Outgoing } from "./protocol.js";
-import type { Address, Key, Millis, Stored, TxnId } from "./transaction.js";
-
-export type Waiting = { client: Address; read: Read; until: Millis };
+import { assert, type Env, type Outgoing } from "./protocol.js";
+import type { Address, Key, KeyRange, Millis, Stored, TxnId } from "./transaction.js";
 
 type Blocked = { key: Key; txn: TxnId };
 
+/** The lock that a read waits for, and the ranges that its pages covered when it last built them. */
+type Wait = { blocked: Blocked; covered: readonly KeyRange[] };
+
+/** `holdsUntil`: the read was overtaken, and holds later writes until then. Recordings of 0.3.0 and earlier have no `wait`. */
+export type Waiting = { client: Address; read: Read; until: Millis; wait?: Wait; holdsUntil?: Millis };
+
+/** READ3. The shortest time for which an overtaken read holds writes. */
+const LEAST_HOLD_MS = 20;
+
 export class Readers {
   #waiting: Waiting[] = [];
+  /** The reads that hold writes, oldest first. */
+  readonly #holding = new Map<string, Waiting>();
 
   /** Answers at once, or lets the read wait. */
   onRead(client: Address, read: Read, locks: LockTable, env: Env): Outgoing[] {
-    const seen = look(read, locks, env);
-    if (!("txn" in seen)) return [answer(client, read, seen, false, env)];
-    this.#waiting.push({ client, read, until: env.now + read.deadlineMs });
+    const seen = look(read, [], locks, env);
+    if (!("covered" in seen)) return [answer(client, read, seen, false, env)];
+    this.#waiting.push({ client, read, until: env.now + read.deadlineMs, wait: seen });
     return [];
   }
 
@@ -29,14 +38,33 @@ export class Readers {
   wake(locks: LockTable, env: Env): Outgoing[] {
     if (this.#waiting.length === 0) return [];
     const answers: Outgoing[] = [];
-    this.#waiting = this.#waiting.filter(({ client, read, until }) => {
-      const seen = look(read, locks, env);
-      if (!("txn" in seen)) answers.push(answer(client, read, seen, true, env));
-      else if (env.now >= until) answers.push(answer(client, read, { blocked: seen }, true, env));
-      else return true;
-      return false;
-    });
+    const left: Waiting[] = [];
+    for (const waiting of this.#waiting) {
+      const { client, read, until, wait } = waiting;
+      // READ2.
+      const seen = wait && isLocked(wait.blocked, locks) ? wait : look(read, wait?.covered ?? [], locks, env);
+      if (!("covered" in seen)) answers.push(answer(client, read, seen, true, env));
+      else if (env.now >= until) answers.push(answer(client, read, { blocked: seen.blocked }, true, env));
+      else left.push(seen === wait ? waiting : { ...waiting, wait: seen, holdsUntil: holdOf(waiting, env) });
+    }
+    this.restore(left);
     return answers;
+  }
+
+  /** READ3. The oldest overtaken read that needs one of the keys which a transaction writes. */
+  holderOf(written: () => readonly Key[], now: Millis): { reader: string; until: Millis } | undefined {
+    let keys: ReadonlySet<Key> | undefined;
+    for (const [reader, { read, holdsUntil = 0 }] of this.#holding) {
+      if (now >= holdsUntil) continue;
+      keys ??= new Set(written());
+      if (needsAny(read, keys)) return { reader, until: holdsUntil };
+    }
+    return undefined;
+  }
+
+  /** Whether a read that `holderOf` has named still waits. */
+  isHolding(reader: string): boolean {
+    return this.#holding.has(reader);
   }
 
   deadline(): Millis | undefined {
@@ -60,13 +88,43 @@ export class Readers {
     return this.#waiting.length;
   }
 
+  /** READ2. After a turn, no read waits for a lock that has been released. */
+  assertInvariants(locks: LockTable): void {
+    for (const { wait } of this.#waiting)
+      assert(wait !== undefined && isLocked(wait.blocked, locks), "a read waits for a lock that nobody holds");
+  }
+
   snapshot(): Waiting[] {
     return [...this.#waiting];
   }
 
   restore(waiting: readonly Waiting[]): void {
     this.#waiting = [...waiting];
+    this.#holding.clear();
+    for (const one of waiting)
+      if (one.holdsUntil !== undefined) this.#holding.set(`${one.client} ${one.read.request}`, one);
   }
+}
+
+function isLocked({ key, txn }: Blocked, locks: LockTable): boolean {
+  return locks.writer(key) === txn;
+}
+
+/**
+ * READ3. Until when a read holds writes, now that one lock is released and it has met another. The time grows with its wait, so
+ * that it outlasts slow commits. A transaction that takes longer than `inquireAfterMs` is in doubt, and may not end soon.
+ */
+function holdOf({ read, until, holdsUntil = 0 }: Waiting, { now, settings }: Env): Millis {
+  if (now < holdsUntil) return holdsUntil;
+  const waitedMs = now - (until - read.deadlineMs);
+  return now + Math.max(LEAST_HOLD_MS, Math.min(2 * waitedMs, settings.inquireAfterMs));
+}
+
+/** Ranges count as they were asked for, because a page reaches further when keys in it are deleted. */
+function needsAny({ keys, ranges = [], held = [] }: Read, written: ReadonlySet<Key>): boolean {
+  const isWritten = (part: { key: Key } | { range: KeyRange }): boolean =>
+    "key" in part ? written.has(part.key) : [...written].some((key) => isWithin(key, part.range));
+  return keys.some((key) => written.has(key)) || ranges.some(isWritten) || held.some(isWritten);
 }
 
 export type Seen = Pick<Values, "values" | "pages" | "changed" | "blocked" | "isTooLarge">;
@@ -112,8 +170,8 @@ function seeWith(
 }
 
 /** Reads, or finds the undecided write that a linearizable read has to wait for. */
-function look(read: Read, locks: LockTable, env: Env): Seen | Blocked {
-  if (read.date === undefined || !env.hasExpiries()) return lookAt(env, read, locks);
+function look(read: Read, covered: Wait["covered"], locks: LockTable, env: Env): Seen | Wait {
+  if (read.date === undefined || !env.hasExpiries()) return lookAt(env, read, covered, locks);
   let extended: Blocked | undefined;
   const live = new LiveData(env, Math.max(read.date, env.expiries.upTo), (key) => {
     // EXP5. Whether this key has expired is undecided, so a `committed` read has to wait too.
@@ -122,17 +180,29 @@ function look(read: Read, locks: LockTable, env: Env): Seen | Blocked {
   });
   // EXP1. A key that is hidden is absent, however its removal ends.
   const isRemoved = (key: Key) => locks.isExpiry(locks.writer(key) ?? "") && live.read(key) === undefined;
-  const seen = lookAt(live, read, locks, isRemoved);
-  if ("txn" in seen) return seen;
-  if (extended) return extended;
+  const seen = lookAt(live, read, covered, locks, isRemoved);
+  if ("covered" in seen) return seen;
+  if (extended) return { blocked: extended, covered };
   env.expiries.found(live.hiddenUpTo);
   return seen;
 }
 
-function lookAt(data: Data, read: Read, locks: LockTable, ignores?: (key: Key) => boolean): Seen | Blocked {
+/** READ2. The locks are checked first, so no page is built while a known part of the read is undecided. */
+function lookAt(
+  data: Data,
+  read: Read,
+  known: Wait["covered"],
+  locks: LockTable,
+  ignores?: (key: Key) => boolean,
+): Seen | Wait {
+  const waitFor = (covered: Wait["covered"]): Wait | undefined => {
+    const blocked = read.consistency === "linearizable" ? undecided(read, covered, locks, ignores) : undefined;
+    return blocked && { blocked, covered };
+  };
+  const wait = waitFor(known);
+  if (wait) return wait;
   const pages = pagesOf(read, data);
-  const blocked = read.consistency === "linearizable" ? undecided(read, pages, locks, ignores) : undefined;
-  return blocked ?? seeWith(pages, read, data);
+  return (pages.length > 0 && waitFor(pages.map(({ covered }) => covered))) || seeWith(pages, read, data);
 }
 
 /**
@@ -141,7 +211,7 @@ function lookAt(data: Data, read: Read, locks: LockTable, ignores?: (key: Key) =
  */
 function undecided(
   { keys, held = [] }: Read,
-  pages: readonly Page[],
+  covered: Wait["covered"],
   locks: LockTable,
   ignores?: (key: Key) => boolean,
 ): Blocked | undefined {
@@ -150,7 +220,7 @@ function undecided(
     if (txn !== undefined && !ignores?.(key)) return { key, txn };
   }
   const ranges = held.flatMap((check) => ("range" in check ? [check.range] : []));
-  for (const range of [...pages.map(({ covered }) => covered), ...ranges]) {
+  for (const range of [...covered, ...ranges]) {
     const conflict = locks.writerIn(range, ignores);
     if (conflict) return { key: conflict.key, txn: conflict.winner };
   }

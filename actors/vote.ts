@@ -141,7 +141,7 @@ function leftBy(writes: readonly Write[], locked: readonly Key[]): Key[] {
  * The keys that a transaction locks. Its view is among them, since it relies on the members; so are all keys under a
  * constraint that it changes.
  */
-export function footprintOf({ operations, checks, view }: Prepare): Footprint {
+export function footprintOf({ operations, checks, view }: Pick<Prepare, "operations" | "checks" | "view">): Footprint {
   const keys = footprint(operations, checks, rowsOf, readBy);
   const { writes, reads, ranges } = concernsOwn(operations)
     ? { ...keys, ranges: [...keys.ranges, ...boundBy(operations)] }

@@ -55,7 +55,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   {
     name: "a read waits for a removal",
     test: GOLDEN,
-    patches: [{ file: READERS, find: "lookAt(live, read, locks, isRemoved)", put: "lookAt(live, read, locks)" }],
+    patches: [{ file: READERS, find: "covered, locks, isRemoved)", put: "covered, locks)" }],
   },
   {
     // Harmless by itself: whatever is there instead is left alone. But then a promise is not what was judged.

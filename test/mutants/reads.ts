@@ -4,6 +4,9 @@ import type { Mutant } from "./mutants.js";
 
 const READERS = "actors/readers.js";
 const CHECK = "actors/data/check.js";
+const HELD = "actors/held-writes.js";
+const NODE = "actors/node.js";
+const STEADY = "test/golden/steady-writes.test.js";
 const LOCKS = "actors/locks.js";
 const GOLDEN = "test/golden/golden.test.js";
 const TRANSACTIONS = "actors/transactions.js";
@@ -67,7 +70,77 @@ export const READS: readonly Mutant[] = [
   },
   {
     name: "a page does not wait for an undecided write in it",
-    patches: [{ file: READERS, find: "[...pages.map(({ covered }) => covered), ...ranges]", put: "ranges" }],
+    patches: [{ file: READERS, find: "[...covered, ...ranges]", put: "ranges" }],
+  },
+  {
+    name: "a read skips the locks that came after it",
+    patches: [
+      {
+        file: READERS,
+        find: "look(read, wait?.covered ?? [], locks, env)",
+        put: 'look({ ...read, consistency: "committed" }, [], locks, env)',
+      },
+    ],
+  },
+  {
+    name: "a read builds its pages while it knows of a lock in them",
+    test: STEADY,
+    patches: [{ file: READERS, find: "waitFor(known)", put: "waitFor([])" }],
+  },
+  {
+    name: "a read is woken while its lock is held",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "wait && isLocked(wait.blocked, locks) ?", put: "false ?" }],
+  },
+  {
+    name: "an overtaken read holds no writes",
+    test: STEADY,
+    patches: [{ file: READERS, find: "holdsUntil: holdOf(waiting, env)", put: "holdsUntil: undefined" }],
+  },
+  {
+    name: "the hold of a read does not grow with its wait",
+    test: STEADY,
+    patches: [{ file: READERS, find: "2 * waitedMs", put: "0" }],
+  },
+  {
+    name: "the hold of a read outlasts an in-doubt transaction",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "Math.min(2 * waitedMs, settings.inquireAfterMs)", put: "2 * waitedMs" }],
+  },
+  {
+    name: "a read holds writes of keys that it does not need",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "if (needsAny(read, keys))", put: "if (true)" }],
+  },
+  {
+    name: "a read holds the transaction that it waits for",
+    test: GOLDEN,
+    patches: [{ file: NODE, find: "&& isNew() &&", put: "&&" }],
+  },
+  {
+    name: "a read does not hold the request to a coordinator with data",
+    test: STEADY,
+    patches: [{ file: HELD, find: 'body.protocol === "3pc"', put: "false" }],
+  },
+  {
+    name: "a write is held behind a read for its whole deadline",
+    test: STEADY,
+    patches: [{ file: HELD, find: "now + body.deadlineMs / 2", put: "Infinity" }],
+  },
+  {
+    name: "a write stays held after the read is answered",
+    test: GOLDEN,
+    patches: [{ file: HELD, find: "!this.#readers.isHolding(reader)", put: "false" }],
+  },
+  {
+    name: "a message overtakes the write that a read holds",
+    test: GOLDEN,
+    patches: [{ file: HELD, find: "held ? this.#release([held]) : NONE", put: "NONE" }],
+  },
+  {
+    name: "a failure overtakes the write that a read holds",
+    test: GOLDEN,
+    patches: [{ file: HELD, find: "return this.#release([...this.#held.values()]);", put: "return NONE;" }],
   },
   {
     name: "a version is used again after a delete",

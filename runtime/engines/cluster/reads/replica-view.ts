@@ -7,8 +7,9 @@
  * 1. A replica raises the counts of the keys that it promises before its promise leaves, and lowers them after the
  *    commit that concludes is on disk and can be read. In between it raises the count of changes. The only replica, which
  *    promises nothing, raises them before that commit. (`runtime/nodes/loop.ts`)
- * 2. A look takes the count of changes, reads everything from one moment of the data that is not older than that, then
- *    finds the counts of its keys at zero, then finds the count of changes as it was.
+ * 2. A look takes the count of changes, pins one moment of the data that is not older than that, then finds the counts of
+ *    its keys at zero, then finds the count of changes as it was. Only then does it read, from that moment, so a write
+ *    that begins during a long scan does not make it read again (READ2).
  * 3. The moment of the answer is that at which the first of these zeros was found. Take any transaction that writes one
  *    of the keys, and that the replica had promised by then. It was concluded when its key was found free. Its commit
  *    had raised the count of changes by then: not during the look, as the second count shows; so before, and the look
@@ -99,17 +100,16 @@ export class ReplicaView {
       // A concluded key is free when its data is on disk. Until then the replica itself shows it, also to those that would
       // not wait for a decision. Ranges that they read may be some milliseconds behind.
       if ((isLinearizable || !question.ranges) && !isFree()) return undefined;
-      const seen = this.#see(question, changes);
-      if (!seen || (isLinearizable && !isFree())) return undefined;
+      if (!this.#renew(changes) || (isLinearizable && !isFree())) return undefined;
       if (isLinearizable && this.#signals.changes !== changes) continue;
-      return this.isServing ? lookedAt(seen, this.#position) : undefined;
+      const seen = this.#see(question);
+      return seen && this.isServing ? lookedAt(seen, this.#position) : undefined;
     }
     return undefined;
   }
 
-  /** Undefined if the reader has not caught up, or if a key has expired. */
-  #see(question: ReadQuestion, changes: number): Seen | undefined {
-    if (!this.#renew(changes)) return undefined;
+  /** Undefined if a key has expired. */
+  #see(question: ReadQuestion): Seen | undefined {
     this.#soonest = undefined;
     const seen = see(question, this.#sight);
     if (this.#soonest === undefined) return seen;
