@@ -20,7 +20,7 @@ import { ADAPTERS } from "./built-in-adapters.js";
 import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
 import { named, unavailable, withinText } from "./error-labels.js";
 import { Member } from "./member.js";
-import { Admission } from "./pool-admission.js";
+import { PoolAdmission } from "./pool-admission.js";
 import { Forgetting } from "./recovery/decision-cleanup.js";
 import { endLost } from "./recovery/lost-decider.js";
 import { StoreLog } from "./recovery/outage-log.js";
@@ -60,7 +60,7 @@ export class Coordinator {
   readonly #recovery: Recovery;
   readonly #log: StoreLog;
   readonly #forgetting = new Forgetting((judge, txns) => this.#forget(judge, txns));
-  readonly admission = new Admission();
+  readonly admission = new PoolAdmission();
   /** What recovery has found, for the metrics of an engine without a cluster. */
   readonly reports: StoreReports = new StoreReports();
   /** The database that holds the keys, which the SQL engine sets once its tables are ready. */

@@ -28,7 +28,7 @@ const FOR_ROOM =
 type Wait = { store: string; giveUp(error: AyesError): void };
 type Member = { holds: Set<string>; waits: Set<Wait> };
 
-export class Admission {
+export class PoolAdmission {
   /** Transactions that hold connections or want them, in the order of arrival. */
   readonly #members = new Map<string, Member>();
   /** Those that wait until there are fewer. */

@@ -27,10 +27,10 @@ import { checkDeadline, checkProtocol, requireFields, requireObject } from "../v
 import { Attempt } from "./attempt.js";
 import { AttemptCommit } from "./commit.js";
 import { TurnTaking } from "./contention/turn-taking.js";
-import { Deadline } from "./deadline.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
 import { Stagings } from "./files/stagings.js";
+import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
@@ -54,7 +54,7 @@ export async function runFunction<T>(
   const settings = checkFunctionOptions(options);
   const { signal } = settings;
   const { participants, folders, turns: queues, commitDelayMs = 0 } = engine.capabilities;
-  const deadline = new Deadline(settings.deadlineMs + commitDelayMs, signal);
+  const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
   const stagings = new Stagings(async () => deadline.sparing(fileTrafficOf(engine)));
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = new TurnTaking(queues);
@@ -97,7 +97,7 @@ export type Shared = {
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;
   settings: Settings;
-  deadline: Deadline;
+  deadline: FunctionDeadline;
   /** How much longer the function may wait for a turn or a retry. */
   patienceMs(): number;
   turns: TurnTaking;

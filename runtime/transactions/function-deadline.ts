@@ -7,7 +7,7 @@ import type { Moving } from "../participants/folder/staging.js";
 const FLOW_BYTES = 64 * 1024;
 const FLOW_WITHIN_MS = 60_000;
 
-export class Deadline {
+export class FunctionDeadline {
   /** Transfers of the function that are under way. */
   readonly #transfers = new Set<unknown>();
   #isRunning = false;
