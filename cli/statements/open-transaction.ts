@@ -25,6 +25,7 @@ const FAILED_STATEMENT: Why = {
 
 /** Makes the reads of a session one consistent snapshot, in the way in which a transaction function reads. */
 export class OpenTransaction {
+  readonly id: string | undefined;
   readonly #options: TxnOptions;
   readonly #attempt: Attempt;
   readonly #contents: SentContents;
@@ -35,6 +36,7 @@ export class OpenTransaction {
     const { deadlineMs } = options;
     this.#contents = new SentContents(bodies, cluster);
     this.#options = options;
+    this.id = options.id;
     // Any replica can tell whether what was read still holds: the loss of one is not the end.
     const look: Look = async (query) => (await cluster()).snapshot(query, deadlineMs ? { deadlineMs } : {});
     this.#attempt = new Attempt(look, new Stagings(async () => (await cluster()).traffic));

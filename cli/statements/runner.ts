@@ -10,6 +10,7 @@ import { Problem } from "../terminal/problem.js";
 import { harmless } from "../terminal/view.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
+import { wildcardHint } from "./families/wildcards.js";
 import { causesOfWrite, LONG_WAIT_MS } from "./long-waits.js";
 import type { OpenTransaction } from "./open-transaction.js";
 import { parse } from "./parsing/parse.js";
@@ -56,6 +57,7 @@ export class Runner {
   constructor(session: Session, printer: Printer, { atPrompt = false, isInteractive = false }: RunnerOptions = {}) {
     this.#isInteractive = isInteractive;
     this.session = session;
+    session.isAtTerminal = printer.view.terminal && !printer.view.json;
     this.#printer = printer;
     this.#atPrompt = atPrompt;
   }
@@ -143,6 +145,7 @@ export class Runner {
   async #one(statement: Statement, place: string | undefined): Promise<number> {
     if (statement.kind === "quit") return EXIT.done;
     if (statement.kind === "watch") return this.#watch(statement.statement, statement.everyMs, place);
+    if (statement.kind === "follow") this.#remarkWildcard(statement, undefined);
     if (statement.kind === "follow") return this.#follow(statement, place);
     if (statement.kind === "timing") {
       this.#timing = statement.on ?? !this.#timing;
@@ -157,7 +160,13 @@ export class Runner {
     if (reply.kind === "file" && !reply.bytes) return this.#pour(reply.file, place);
     const typed = place === undefined ? undefined : { text: "", place };
     this.#printer.show(reply, typed, this.#timing ? tookMs : undefined);
+    this.#remarkWildcard(statement, reply);
     return exitCode(reply);
+  }
+
+  #remarkWildcard(statement: Statement, reply: Reply | undefined): void {
+    const hint = this.session.isAtTerminal && wildcardHint(statement, reply, this.#printer.view.prefix);
+    if (hint) this.#printer.say(harmless(hint));
   }
 
   /** Tells a person why a statement takes long. */

@@ -10,6 +10,7 @@ import { type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { FileReader } from "../terminal/values.js";
 import type { FileStep } from "./families/files.js";
+import { type RepeatCheck, type Repeated, watchForRepeat } from "./families/repeated-ids.js";
 import { type Postponed, STEPPING } from "./families/stepping.js";
 import type { Ending, TxnOptions } from "./families/transaction.js";
 import type { Link } from "./link.js";
@@ -41,6 +42,8 @@ export class Session {
   postponed: Postponed | undefined;
   /** Is aborted by Ctrl-C. A write that has been sent then ends with the outcome `unknown`. */
   interrupted: AbortSignal | undefined;
+  /** Whether a person reads the answers. Only then do statements look up what would explain them. */
+  isAtTerminal = false;
   readonly #link: Link;
   readonly #bodies: Bodies;
   #open: OpenTransaction | undefined;
@@ -132,8 +135,11 @@ export class Session {
       throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
     const cluster = await this.cluster();
     try {
+      const repeatedIn = await this.#watchForRepeat(cluster, open.id);
       const { result, account } = await open.commit(cluster, this.#interruptible);
       this.#end();
+      const repeated = await repeatedIn?.(result);
+      if (repeated) return this.concluded(result, repeated);
       const changedBy = await lastWriterOf(result, account, cluster);
       return { ...this.concluded(result), account, ...(changedBy !== undefined && { changedBy }) };
     } catch (error) {
@@ -187,10 +193,17 @@ export class Session {
       const cluster = await this.cluster();
       // People see what becomes of each transaction, also when a second one would fare better.
       const how = { ...options, ...this.#interruptible, retry: false, ...(checks.length > 0 && { checks }) };
-      return this.concluded(await cluster.transact(operations, how));
+      const repeatedIn = await this.#watchForRepeat(cluster, options.id);
+      const result = await cluster.transact(operations, how);
+      return this.concluded(result, await repeatedIn?.(result));
     } finally {
       await contents.release();
     }
+  }
+
+  /** While a person steps through the protocol, the request must be held before they ask for the next step. */
+  #watchForRepeat(cluster: Cluster, id: string | undefined): Promise<RepeatCheck> | undefined {
+    return id !== undefined && this.isAtTerminal && !this.postponed ? watchForRepeat(cluster, id) : undefined;
   }
 
   get #interruptible(): Interruptible {
@@ -202,14 +215,14 @@ export class Session {
   }
 
   /** Makes the reply about a transaction that has ended. */
-  concluded(result: Ending): Extract<Reply, { kind: "result" }> {
+  concluded(result: Ending, repeated?: Repeated): Extract<Reply, { kind: "result" }> {
     if (result.txn !== undefined) this.remember(result.txn);
     if (result.outcome === "unknown") this.#link.failed(new AyesError(result.why.code));
     // The library's reason speaks of an AbortSignal.
     if ("why" in result && result.why.code === "cancelled") {
       return { kind: "result", result: { ...result, why: { ...result.why, detail: "Ctrl-C ended the wait" } } };
     }
-    return { kind: "result", result };
+    return { kind: "result", result, ...(repeated && { repeated }) };
   }
 
   remember(txn: string): void {

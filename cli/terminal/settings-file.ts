@@ -13,6 +13,8 @@ export type Setting = { name: string; value: string; place: string };
 
 const FILE = ".ayesrc";
 const LINE = /^([a-z][a-z0-9-]*)\s*=\s*(.*)$/;
+/** A name in the spelling of a variable or a flag. It is short and has a value, so it is no token with its padding. */
+const MISSPELT = /^(?:export\s+)?(?:ayes_|--)?([a-z][\w-]{0,31})\s*=\s*[^\s=]/i;
 const QUOTED = /^(["'])(.*?)\1\s*(?:#.*)?$/;
 const COMMENTED = /^(?:(.*?)\s+)?#.*$/;
 
@@ -52,6 +54,9 @@ function settingsIn(path: string, text: string): Setting[] {
     if (words === "" || words.startsWith("#")) return [];
     const place = `${path}:${index + 1}`;
     const [, name, value = ""] = LINE.exec(words) ?? [];
+    const meant = name ? undefined : MISSPELT.exec(words)?.[1]?.toLowerCase().replaceAll("_", "-");
+    if (meant)
+      throw new Problem(`${place}: a name is in lower case, with hyphens and no prefix. Did you mean ${meant}?`);
     // The line is not shown: it may hold a token.
     if (!name) throw new Problem(`${place}: expected a line of the form \`name = value\`, for example \`port = 7411\``);
     return [{ name, value: valueIn(value, { name, path, place }), place }];

@@ -6,6 +6,7 @@ import { DEFAULT_PORT, isUrl } from "./place.js";
 
 /** Two typos are forgiven only in a word of this length: `commit` is two edits from `compat`. */
 const LONG_WORD = 7;
+export const BY_PREFIX = "`scan PREFIX` reads the keys with a prefix, and `keys PREFIX` lists them";
 const OWNERS_MOST = 3;
 
 /** The clients of laboratory exercises use these names for --url. */
@@ -62,7 +63,8 @@ function placeAdvice(command: Command, flag: string, words: readonly string[]): 
   if (!own.includes("--url")) return undefined;
   if (URL_SYNONYMS.includes(flag)) return `${flag} takes a whole URL, such as ${urlIn([])}`;
   if (flag === "--protocol")
-    return `Use \`ayes tx --protocol ${valueIn(words, flag) ?? "3pc"} ...\` for one transaction, or pass --protocol to \`ayes up\``;
+    return `Use \`ayes tx --protocol ${valueIn(words, flag) ?? "3pc"} ...\` or \`ayes start\` for one transaction, or pass --protocol to \`ayes up\``;
+  if (flag === "--prefix" && /^(get|keys|scan)$/.test(command.name())) return BY_PREFIX;
   if (flag === "--port" || flag === "--host") return `To connect to that cluster, use --url ${urlIn(words)}`;
   if (flag !== "--data") return undefined;
   const start = `ayes up --data ${valueIn(words, flag) ?? "FOLDER"}`;

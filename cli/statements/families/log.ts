@@ -1,33 +1,25 @@
-/** `log`: the newest records of a node's write-ahead log, and which of them a restart would have to finish. */
+/** `log`: the newest transactions in a node's write-ahead log, and which of them a restart would have to finish. */
 
 import { isLast, isPassing, type LogRecord, roleOf } from "../../../actors/record.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { causeOf, type Why } from "../../../runtime/api/errors.js";
-import { LIMITS } from "../../../runtime/api/limits.js";
-import type { Key } from "../../../runtime/api/operations.js";
-import { positionText } from "../../../runtime/encoding/positions.js";
-import { coreKey, shownLocks } from "../../../runtime/encoding/user-keys.js";
-import { listed, plural, shortened } from "../../../runtime/support/text.js";
+import { listed, plural } from "../../../runtime/support/text.js";
 import { recordLabel } from "../../diagram/terms.js";
 import { harmlessTable } from "../../terminal/table.js";
-import type { Shown, View } from "../../terminal/view.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
+import { wrapped } from "../../terminal/width.js";
 import { jsonLine } from "../json.js";
 import { integerOf } from "../parsing/arguments.js";
 import type { Family } from "../statement-family.js";
+import type { LogContext, Story } from "./log-context.js";
 
 export type LogStatement = { kind: "log"; node: string; limit: number };
 
-/** The keys and files of a transaction. */
-type Subjects = { keys: readonly Key[]; files?: readonly string[] };
+/** Only a terminal shows the `context`. */
+export type LogReply = { kind: "log"; records: object[]; context?: LogContext };
 
-/** `subjects` is by transaction id. Only a prepare record holds keys itself, and the outcome replaces that record. */
-export type LogReply = { kind: "log"; records: object[]; subjects?: ReadonlyMap<string, Subjects> };
-
-const NAMES_SHOWN = 3;
-/** The traces also list transactions that left no record at this node. */
-const MORE_TRACES = 100;
-/** The changes end before the oldest in-doubt transaction, so a request for later ones would wait. */
-const CHANGES_DEADLINE_MS = 200;
+/** The least width of the last column. */
+const ROOM_LEAST = 30;
+const REPLACED = "A record in parentheses has been replaced by the next one. Only the trace still has it.";
 
 export const LOG = {
   commands: {
@@ -41,10 +33,13 @@ export const LOG = {
         "abort       the transaction has aborted",
         "end         all replicas have acknowledged the commit. This record replaces the coordinator's commit record",
         "",
-        "A record is marked UNFINISHED if the node would have to act on it after a restart.",
-        "Keys that the log no longer holds come from the traces or the recent changes. A pipe gets the records as JSON.",
+        REPLACED,
+        "A transaction is marked UNFINISHED if the node would have to act on it after a restart.",
+        "A coordinator has no record of a commit whose client has counted the votes, as applications normally do.",
+        "Only a prepare record holds values. Other operations come from the traces or the recent changes.",
+        "The log of a node that is down is read from its disk. A pipe gets only the records, as JSON.",
       ],
-      examples: ["log n1", "log n1 5"],
+      examples: ["log n1", "log c1 5"],
       names: "node",
       parse: (input) => {
         const node = input.text("the node");
@@ -57,50 +52,58 @@ export const LOG = {
     log: async ({ node, limit }, session) => {
       const cluster = await session.cluster();
       const records = await cluster.log(node, limit);
-      return { kind: "log", records, subjects: await subjectsOf(records as LogRecord[], cluster) };
+      if (!session.isAtTerminal) return { kind: "log", records };
+      const { contextOf } = await import("./log-context.js");
+      return { kind: "log", records, context: await contextOf(cluster, node, records as LogRecord[], limit) };
     },
   },
   outputs: { log: { text: logText, json: ({ records }) => records } },
 } satisfies Family<LogStatement, LogReply>;
 
-/** The log must be readable while the cluster is in trouble, so a source that fails only leaves keys unknown. */
-async function subjectsOf(records: readonly LogRecord[], cluster: Cluster): Promise<Map<string, Subjects>> {
-  const traces = await cluster.tracing
-    .traces({ limit: Math.min(LIMITS.traces, records.length + MORE_TRACES) })
-    .catch(() => []);
-  const subjects = new Map<string, Subjects>(traces.map((trace) => [trace.txn, trace]));
-  for (const record of records) {
-    if (record.kind !== "prepared") continue;
-    subjects.set(record.txn, shownLocks([...record.writes.map(({ key }) => key), ...record.reads].map(coreKey)));
-  }
-  const positions = records.flatMap((record) =>
-    "outcome" in record && record.position && !subjects.has(record.txn) ? [record.position] : [],
-  );
-  if (positions.length === 0) return subjects;
-  for (const [txn, keys] of await changedKeys(Math.min(...positions), records.length, cluster).catch(() => [])) {
-    if (!subjects.has(txn)) subjects.set(txn, { keys });
-  }
-  return subjects;
-}
-
-async function changedKeys(first: number, count: number, cluster: Cluster): Promise<[string, Key[]][]> {
-  const since = positionText((await cluster.status()).cluster, first - 1);
-  const limit = Math.min(LIMITS.changes, count);
-  const { events } = await cluster.changes({ since, limit, deadlineMs: CHANGES_DEADLINE_MS });
-  return events.map(({ txn, changes }) => [txn, changes.map(({ key }) => key)]);
-}
-
-function logText(view: View, { records, subjects }: LogReply): Shown {
-  if (records.length === 0) return { remark: "the log is empty" };
+function logText(view: View, { records, context }: LogReply): Shown {
+  const remarks = [...(records.length === 0 ? ["the log is empty"] : []), ...remarksOn(view, context)];
+  const remark = remarks.length > 0 && { remark: paint(view, "dim", remarks.join("\n")) };
+  if (records.length === 0) return { ...remark };
   if (!view.terminal) return { result: records.map((record) => jsonLine(record)).join("\n") };
-  const unfinished = unfinishedIn(records as LogRecord[]);
-  const rows = (records as LogRecord[]).map((record) => {
-    const txn = "txn" in record ? record.txn : undefined;
-    const note = unfinished.has(record) ? `UNFINISHED: a restart would ${dutyOf(record)}` : noteOf(record);
-    return [txn ?? "-", recordLabel(record), namesOf(subjects?.get(txn ?? "")), note];
+  const byTransaction = new Map<unknown, LogRecord[]>();
+  for (const record of records as LogRecord[]) {
+    const subject = "txn" in record ? record.txn : record;
+    byTransaction.set(subject, [...(byTransaction.get(subject) ?? []), record]);
+  }
+  const entries = [...byTransaction].map(([txn, own]) =>
+    typeof txn === "string" ? entryOf(txn, own, context?.stories.get(txn)) : entryOf("-", own),
+  );
+  const widest = (column: number) => Math.max("transaction".length, ...entries.map((one) => one[column]?.length ?? 0));
+  const room = view.columns && Math.max(ROOM_LEAST, view.columns - widest(0) - widest(1) - 4);
+  const rows = entries.flatMap(([txn = "", names = "", ...texts]) => {
+    const lines = wrapped(texts.map(harmless).join("\n") || "-", room);
+    return lines.split("\n").map((line, index) => (index === 0 ? [txn, names, line] : ["", "", line]));
   });
   // Without the terminal's width, the table neither folds its rows nor takes out a column that is the same in all of them.
-  return { result: harmlessTable({ ...view, columns: undefined }, ["transaction", "record", "keys", ""], rows) };
+  const result = harmlessTable({ ...view, columns: undefined }, ["transaction", "records", "operations"], rows);
+  return { result, ...remark };
+}
+
+/** The id, the names of the records, and then the operations and the notes on the records. */
+function entryOf(txn: string, records: readonly LogRecord[], story?: Story): string[] {
+  const replaced = (story?.replaced ?? []).map((record) => `(${recordLabel(record)})`);
+  const unfinished = unfinishedIn(records);
+  const notes = records.map((record) =>
+    unfinished.has(record) ? `UNFINISHED: a restart would ${dutyOf(record)}` : noteOf(record),
+  );
+  const texts = new Set([story?.operations ?? "", ...notes].filter(Boolean));
+  return [txn, [...replaced, ...records.map(recordLabel)].join(" "), ...texts];
+}
+
+function remarksOn(view: View, context: LogContext | undefined): string[] {
+  if (!context) return [];
+  const { node, isDown, stories, bypassed, replica } = context;
+  return [
+    isDown && `${node} is down or does not respond. This is the log on its disk.`,
+    [...stories.values()].some(({ replaced }) => replaced.length > 0) && REPLACED,
+    bypassed > 0 &&
+      `${node} has no record of ${plural(bypassed, "recent commit")}, because writes of applications normally need no coordinator. See: ${view.prefix}log ${replica}`,
+  ].filter((line) => typeof line === "string");
 }
 
 /** Finds the latest record of each transaction that has no final record yet. A node can have two roles in one transaction. */
@@ -147,12 +150,4 @@ function noteOf(record: LogRecord): string {
     default:
       return "why" in record && record.why ? causeOf(record.why as Why) : "";
   }
-}
-
-function namesOf({ keys, files = [] }: Subjects = { keys: [] }): string {
-  const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
-  // One long name would widen the column in every line.
-  const shown = names.slice(0, NAMES_SHOWN).map((name) => shortened(name));
-  const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "";
-  return `${shown.join(" ")}${more}` || "-";
 }

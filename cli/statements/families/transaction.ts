@@ -14,6 +14,7 @@ import { deadline } from "../read-options.js";
 import type { Reply } from "../reply.js";
 import type { Step } from "../statement.js";
 import type { Family, Language } from "../statement-family.js";
+import type { Repeated } from "./repeated-ids.js";
 
 export type TxnOptions = { id?: string; protocol?: ProtocolName; deadlineMs?: number };
 
@@ -37,8 +38,8 @@ export type Ending =
 
 export type TransactionReply =
   /** With an account after `commit`, and the files that are called like keys that it has deleted. */
-  | { kind: "result"; result: Ending; account?: Account; files?: string[]; changedBy?: string }
-  | { kind: "race"; answers: Reply[] }
+  | { kind: "result"; result: Ending; account?: Account; files?: string[]; changedBy?: string; repeated?: Repeated }
+  | { kind: "race"; answers: Reply[]; hasAddition?: boolean }
   | { kind: "outcome"; answer: OutcomeAnswer };
 
 const TXN_OPTIONS = { "--id": "ID", "--protocol": "2pc|3pc", "--deadline": "MS" };
@@ -122,6 +123,7 @@ export const TRANSACTION = {
       details: [
         "This provokes a conflict. The first transaction to arrive locks its key until it is decided.",
         "Another transaction that arrives meanwhile aborts, and its answer names the winner.",
+        "Additions do not conflict: their order does not change the sum, so they wait for each other.",
       ],
       examples: ["race put seat Ann, put seat Bob"],
       promptOnly: true,
@@ -149,7 +151,9 @@ export const TRANSACTION = {
       session.requireNone();
       await session.cluster();
       const answers = await Promise.all(steps.map((step) => session.run({ kind: "tx", steps: [step], options: {} })));
-      return { kind: "race", answers };
+      const keys = steps.map((step) => JSON.stringify("key" in step && step.key));
+      const hasAddition = steps.some(({ kind }, at) => kind === "add" && keys.filter((key) => key === keys[at])[1]);
+      return { kind: "race", answers, hasAddition };
     },
     outcome: async ({ txn }, session) => {
       session.remember(txn);
@@ -158,7 +162,7 @@ export const TRANSACTION = {
   },
   outputs: {
     // The answers of a reply are printed after the reply itself.
-    race: { text: () => ({}), json: () => [] },
+    race: { text: raceText, json: () => [] },
     result: {
       text: (view, { result, ...about }) => endingText(view, result, about),
       json: ({ result, account }) => [{ ...result, ...account }],
@@ -212,6 +216,16 @@ function isWhole(tokens: readonly Token[], input: Arguments, language: Language)
   return tryOr(false, () => language.step(tokens, input) !== undefined);
 }
 
+/** A race without a loser would otherwise look like a fault. */
+function raceText(view: View, { answers, hasAddition }: Extract<TransactionReply, { kind: "race" }>): Shown {
+  const isWon = (answer: Reply) => answer.kind === "result" && answer.result.outcome === "committed";
+  if (!view.terminal || answers.length < 2 || !answers.every(isWon)) return {};
+  const why = hasAddition
+    ? "the order of additions does not change their sum, so writes wait behind an addition instead of aborting"
+    : "the transactions wrote different keys, or each was decided before the next one arrived";
+  return { remark: `  no conflict: ${why}` };
+}
+
 /** The cause, whether anything was written, and the advice, in the words of the error that the API throws. */
 function reasonText({ outcome, txn }: Ending | OutcomeAnswer, why: Why): string {
   if (outcome !== "aborted" && outcome !== "unknown") return explain(why);
@@ -240,13 +254,16 @@ function endingText(
     account,
     files = [],
     changedBy,
-  }: Pick<Extract<TransactionReply, { kind: "result" }>, "account" | "files" | "changedBy"> = {},
+    repeated,
+  }: Omit<Extract<TransactionReply, { kind: "result" }>, "kind" | "result"> = {},
 ): Shown {
   const { outcome, txn = "-" } = answer;
   const why = "why" in answer ? answer.why : undefined;
   const gap = view.terminal ? "  " : " ";
   const fields = [paint(view, OUTCOMES[outcome].style, outcome), harmless(txn), ...(why ? [why.code] : [])];
   const remark = [
+    repeated && `this id had already ${outcome}, so nothing ran now. To run it again, use a new id`,
+    ...(repeated?.armed ?? []).map((id) => `${id} is still set to crash. To cancel, run: ${view.prefix}restart ${id}`),
     changedBy === undefined
       ? why && reasonText(answer, why)
       : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again to retry.`,

@@ -39,6 +39,9 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   select: "`scan` and `get` read keys",
   insert: "`put` sets a key",
   update: "`put` sets a key",
+  exists: "`check KEY exists` tests a key",
+  clear: "in a terminal, Ctrl-L clears the screen. `del PREFIX --prefix` deletes a range of keys",
+  flushall: '`del "" --prefix` deletes all keys',
 };
 
 /** The commands of `ayes` that are not statements. A test compares this list with the program. */

@@ -3,6 +3,7 @@
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
+import { BY_PREFIX } from "../../terminal/suggestions.js";
 import type { Statement, Step } from "../statement.js";
 import type { Language } from "../statement-family.js";
 import { Arguments, quote } from "./arguments.js";
@@ -135,6 +136,7 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
   ) {
     throw new Problem(`remove the space before the parenthesis: ${name}(...)`, second.start);
   }
+  refuseForeignOptions(name, rest);
   const options = command.readsOptions ? undefined : (command.options ?? {});
   const within = takesOperations(name) ? STEP_OPTIONS : [];
   const input = new Arguments(first, rest, command.usage, options, { around, within });
@@ -143,6 +145,17 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
     : { kind: "step", step: command.step(input) };
   input.end((token) => (commandNamed(token.text) && token.end > token.start ? SEPARATE_STATEMENTS : undefined));
   return statement;
+}
+
+/** Says where an option belongs that people carry over from a transaction, or from `etcdctl`. */
+function refuseForeignOptions(name: (typeof STEP_NAMES)[number], tokens: readonly Token[]): void {
+  for (const { text, start } of tokens.filter(({ bare, behindOptions }) => bare && !behindOptions)) {
+    const [option] = (describe(name).step && /^--(protocol|id|deadline)(?==|$)/.exec(text)) || [];
+    const forms = `\`tx ${option} VALUE ${name} ...\`, or \`start ID 2pc|3pc ${name} ...\``;
+    if (option) throw new Problem(`unknown option ${option}. It belongs to a transaction: ${forms}`, start);
+    if (text === "--prefix" && /^(get|keys|scan)$/.test(name))
+      throw new Problem(`unknown option ${text}. ${BY_PREFIX}`, start);
+  }
 }
 
 function wholeCall<T>(call: T, [more]: readonly Token[], advice: string): T {

@@ -174,7 +174,7 @@ export interface Cluster<Joined = NoStores>
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
   /** Lists the locks that transactions hold, for each node. */
   locks(): Promise<LockStatus[]>;
-  /** Returns the latest records of a node's write-ahead log, oldest first. `limit` is 1 to 10,000. Default: 100. */
+  /** Returns the latest records of a node's write-ahead log, oldest first, also if it is down. `limit` is 1 to 10,000. Default: 100. */
   log(node: string, limit?: number): Promise<object[]>;
   /** Crashes a node, immediately or at a crash point of a later transaction. Requires the option `chaos`. */
   crash(node: string, plan?: CrashPlan): Promise<void>;

@@ -62,7 +62,7 @@ class View {
     const expiryClock = reads?.expiryClock ?? new ExpiryClock();
     const parts = { folder, shape: this.#shape, supervisor, examiners, tasks, expiryClock };
     const keeping = new BackupService({ ...parts, checkOpen: ignore });
-    const inspection = new Inspection(supervisor, [self], ignore, expiryClock);
+    const inspection = new Inspection(supervisor, [self], ignore, expiryClock, examiners);
     const faults = new FaultInjector(supervisor, this.#shape, ignore);
     const doubt = new DoubtService(supervisor, faults, ignore, NO_STORES, log);
     const refuse = async (): Promise<never> => {

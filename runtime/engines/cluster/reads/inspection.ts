@@ -5,25 +5,42 @@ import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { LockStatus } from "../../../api/cluster/status.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
+import { withinOrThrow } from "../../../async/deadline.js";
 import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
 import type { Host } from "../../../nodes/hosts/host.js";
+import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
+import { callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { checkPrefix } from "../../../validation/keys.js";
 import { checkLimit, checkNode } from "../../../validation/requests.js";
+import type { Examiner, Examiners } from "../examiner/examiner.js";
 import type { ExpiryClock } from "../expiry/clock.js";
+
+/** A node that was frozen while it held a lock of LMDB would make the reader of its storage wait for ever. */
+const READ_WITHIN_MS = 30_000;
 
 export class Inspection {
   readonly #supervisor: Supervisor;
   readonly #replicas: readonly NodeId[];
   readonly #requireOpen: () => void;
   readonly #clock: ExpiryClock;
+  readonly #examiners: Examiners;
+  /** Concurrent calls share a read, so that requests cannot start any number of processes. */
+  readonly #reading = new Map<NodeId, Promise<LogRecord[]>>();
 
   /** `requireOpen` throws after the cluster was closed. */
-  constructor(supervisor: Supervisor, replicas: readonly NodeId[], requireOpen: () => void, clock: ExpiryClock) {
+  constructor(
+    supervisor: Supervisor,
+    replicas: readonly NodeId[],
+    requireOpen: () => void,
+    clock: ExpiryClock,
+    examiners: Examiners,
+  ) {
     this.#supervisor = supervisor;
     this.#replicas = replicas;
     this.#requireOpen = requireOpen;
     this.#clock = clock;
+    this.#examiners = examiners;
   }
 
   /** Lists keys of one replica. */
@@ -55,8 +72,21 @@ export class Inspection {
   async log(node: string, limit?: number): Promise<object[]> {
     this.#requireOpen();
     const most = checkLimit(limit);
-    const records = await this.#up(checkNode(node)).control.call((control) => control.log(most));
-    return records.map(shownRecord);
+    const child = this.#supervisor.child(checkNode(node));
+    const live = await callIfUp(child, (control) => control.log(most));
+    return (live ?? (await this.#storedLog(child.spec)).slice(-most)).map(shownRecord);
+  }
+
+  /** Reads the log of a node that is down or does not respond, in another process, because its storage may be damaged. */
+  #storedLog(spec: NodeSpec): Promise<LogRecord[]> {
+    const node = spec.self;
+    const next = "start it, or run `ayes debug` with its data folder on its machine";
+    if (spec.machine) throw new AyesError("unavailable", `${node} and its log are unreachable`, { node, next });
+    const late = () => new AyesError("unavailable", `the storage of ${node} could not be read in time`, { node });
+    const read = (examiner: Examiner) => withinOrThrow(READ_WITHIN_MS, recordsIn(examiner, spec), late);
+    const reading = this.#reading.get(node) ?? this.#examiners.start().closeAfter(read);
+    this.#reading.set(node, reading);
+    return reading.finally(() => this.#reading.delete(node));
   }
 
   records(node: NodeId, txn: TxnId): Promise<readonly LogRecord[]> {
@@ -73,6 +103,14 @@ export class Inspection {
       throw new AyesError("unavailable", `${node} is down`, { node, next: `start it with \`restart ${node}\`` });
     return host;
   }
+}
+
+async function recordsIn(examiner: Examiner, spec: NodeSpec): Promise<LogRecord[]> {
+  await examiner.ready;
+  await examiner.open(targetOf(spec));
+  const { records, damages } = await examiner.past({ rows: false, changes: [] });
+  if (damages.length === 0) return records;
+  throw new AyesError("corrupt-log", `the log of ${spec.self} is damaged`, { node: spec.self });
 }
 
 /** The records of a transaction in a node's log; none while the node is down. */

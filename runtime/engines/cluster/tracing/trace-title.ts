@@ -19,7 +19,10 @@ const HEARTBEAT = "program";
 
 /** Returns a title such as `put stock = 8, job for mails`. Steps that contain no operations give no title. */
 export function titleOf(steps: readonly Step[]): Title {
-  const { operations, checks } = requestIn(steps);
+  return titleOfRequest(requestIn(steps));
+}
+
+export function titleOfRequest({ operations, checks }: Request): Title {
   const visible = operations.filter(({ op, key }) => op !== "expire" && isUserKey(key));
   const jobs = queuesSentTo(operations).map((queue) => `job for ${queue}`);
   const named = [...visible.slice(0, NAMED_MOST).map(operationText), ...jobs].slice(0, NAMED_MOST);

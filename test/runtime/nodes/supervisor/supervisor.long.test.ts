@@ -138,7 +138,6 @@ t.test("only the node that died is restarted, and comes back as a new incarnatio
 t.test("calls on a node that is down are refused with its name", async (t) => {
   const { cluster } = await clusterOf(t);
   await cluster.crash("c1", { restart: false });
-  await t.rejects(cluster.log("c1"), { code: "unavailable", message: /c1 is down.*`restart c1`/ });
   await t.rejects(cluster.crash("c1"), {
     code: "unavailable",
     message: /c1 cannot be crashed, because it is not up \(its state is held\).*`restart c1`/,
