@@ -8,7 +8,6 @@ export type Span = { from: number; to: number };
 export type Sent = { dueAt: number; endedAt?: number; attempts?: number; error?: string };
 
 const TICK_MS = 2;
-const CALLERS = 64;
 
 export class OpenLoop {
   readonly sent: Sent[] = [];
@@ -58,7 +57,7 @@ export function spanOfMs(ms: number): Promise<Span> {
 }
 
 /** The successes per second of callers that each wait for their answer. Such a closed loop cannot overload its target. */
-export async function maximumOf(request: Request, forMs: number): Promise<number> {
+export async function maximumOf(request: Request, callers: number, forMs: number): Promise<number> {
   const until = performance.now() + forMs;
   let [number, successes] = [0, 0];
   const caller = async () => {
@@ -68,6 +67,6 @@ export async function maximumOf(request: Request, forMs: number): Promise<number
       if (isSuccess && performance.now() < until) successes += 1;
     }
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  await Promise.all(Array.from({ length: callers }, caller));
   return (1000 * successes) / forMs;
 }

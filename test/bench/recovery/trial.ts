@@ -23,8 +23,9 @@ export async function runTrial(target: Target, plan: Plan, random: Random): Prom
   if (!load || !disturbance) throw new Error(`There is no load ${plan.load}, or no disturbance ${plan.disturbance}.`);
   await addSessions(target.operator);
   const request = await load.start(target, plan);
-  await maximumOf(request, MEASURED_MS / 2);
-  const maximum = await maximumOf(request, MEASURED_MS);
+  let maximum = 0;
+  // The first round warms up. Callers of one key can hinder each other, so a single one may be the fastest.
+  for (const callers of [16, 1, 64]) maximum = Math.max(maximum, await maximumOf(request, callers, MEASURED_MS));
   const loop = new OpenLoop(request, EASY_SHARE * maximum);
   const measure = () => levelOf(loop, target.operator, deadlineMs);
   let before = await measure();
