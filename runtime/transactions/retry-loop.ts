@@ -53,11 +53,11 @@ export async function runFunction<T>(
   requireOutside();
   const settings = checkFunctionOptions(options);
   const { signal } = settings;
-  const { participants, folders, turns: queues, commitDelayMs = 0 } = engine.capabilities;
+  const { participants, folders, commitDelayMs = 0 } = engine.capabilities;
   const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
   const stagings = new Stagings(async () => deadline.sparing(fileTrafficOf(engine)));
   const folderStagings = new FolderStagings(deadline.moving);
-  const turns = new TurnTaking(queues);
+  const turns = TurnTaking.forFunction(engine);
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
   let branches: Branches | undefined;
   let expected = NOTHING;
@@ -68,7 +68,7 @@ export async function runFunction<T>(
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
-      const ended = await run.go(work);
+      const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause >= patienceMs() || turns.isCrowdedOut;
       const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
@@ -135,11 +135,11 @@ class Run {
    * One attempt. What ends the function for good may rest on what has changed since it was read: then it is why the attempt has
    * failed. Else rejects with what the function throws.
    */
-  async go<T>(work: TransactionFunction<T>): Promise<FunctionEnd<T>> {
+  async go<T>(work: TransactionFunction<T>, isLast: boolean): Promise<FunctionEnd<T>> {
     const startedAt = performance.now();
     let ended: FunctionEnd<T> | { thrown: unknown };
     try {
-      ended = await this.#go(work);
+      ended = await this.#go(work, isLast);
     } catch (thrown) {
       ended = { thrown };
     }
@@ -158,7 +158,7 @@ class Run {
     return ended;
   }
 
-  async #go<T>(work: TransactionFunction<T>): Promise<FunctionEnd<T>> {
+  async #go<T>(work: TransactionFunction<T>, isLast: boolean): Promise<FunctionEnd<T>> {
     const attempt = this.#attempt;
     const { engine, turns, patienceMs } = this.#shared;
     const ended = await this.#call(work);
@@ -175,7 +175,8 @@ class Run {
     engine.capabilities.requireFit?.(operations, options.checks);
     const entering = turns.enter(operations, options.checks, patienceMs());
     const why = entering && (await entering);
-    if (why) return { outcome: "aborted", why };
+    // The last attempt tries to commit even at a hot key, because the function could not run again in its turn.
+    if (why && !isLast) return { outcome: "aborted", why };
     let result: Ended;
     try {
       result = await commit.run(this.#enlisted);

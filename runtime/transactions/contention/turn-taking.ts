@@ -12,7 +12,8 @@ import type { Check, Key, Operation, Result, Value } from "../../api/operations.
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { coreKey, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
-import { TURN_MS, type TurnService } from "../../engines/cluster/key-queues/turn-service.js";
+import { TURN_MS, TurnService } from "../../engines/cluster/key-queues/turn-service.js";
+import type { Engine } from "../../engines/engine.js";
 import { HotKeys } from "../../engines/hot-keys.js";
 import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
@@ -24,8 +25,13 @@ type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
 /** How a wait for a turn has failed. An older server gives no turns, and neither does one for a token that is limited to some keys. */
 type Failure = "no-turns" | "too-many" | undefined;
 
+/** The turns among the functions of this process, for each engine that gives none. */
+const localTurns = new WeakMap<Engine, Turns>();
+
 export class TurnTaking {
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
+  /** Whether other processes write the keys without these turns. */
+  readonly #areLocal: boolean;
   readonly #hot: HotKeys;
   readonly #since = performance.now();
   #held: { keys: string[]; ticket: string; since: number } | undefined;
@@ -36,9 +42,17 @@ export class TurnTaking {
   #failure: Failure;
   #hasLeft = false;
 
-  constructor(turns: Turns | undefined) {
+  constructor(turns: Turns | undefined, areLocal = false) {
     this.#turns = turns;
+    this.#areLocal = areLocal;
     this.#hot = turns ? HotKeys.of(turns) : new HotKeys();
+  }
+
+  /** Without turns, each commit of a key would make all functions that have read it run again, and an overload would stop them all. */
+  static forFunction(engine: Engine): TurnTaking {
+    if (engine.capabilities.turns) return new TurnTaking(engine.capabilities.turns);
+    if (!localTurns.has(engine)) localTurns.set(engine, withoutValues(new TurnService()));
+    return new TurnTaking(localTurns.get(engine), true);
   }
 
   /** How long a turn takes at present. */
@@ -103,6 +117,7 @@ export class TurnTaking {
   async wait(why: Why, read: readonly string[], pause: number, patienceMs: number): Promise<void> {
     const [key] = keysIn(why);
     if (key === undefined) return void (await sleep(pause));
+    if (this.#areLocal) await sleep(pause);
     this.#hot.add(key);
     // Without a turn, its next commit waits in line for what it only writes: the function need not hold that while it runs.
     const wanted = (this.#held ? [...read, key] : read).filter((one) => this.#hot.has(one));
@@ -212,6 +227,11 @@ export class TurnTaking {
     if (this.#hasLeft) this.end();
     return undefined;
   }
+}
+
+/** Such turns do not pass on what a function has written, because another process may have overwritten it. */
+function withoutValues(service: TurnService): Turns {
+  return { take: service.take.bind(service), reserve: service.reserve.bind(service), end: (id) => service.end(id) };
 }
 
 /** The key that was lost to another transaction, if it is known. */
