@@ -1,7 +1,9 @@
 /** Costs of a transaction: messages, forced writes and time, beside the numbers of the theory. */
 
-import type { NodeId, ProtocolName } from "../../actors/transaction.js";
-import { CLIENT, flushOf, isOutside, type Order, type Point } from "./causality.js";
+import type { Prepare } from "../../actors/message.js";
+import { type LogRecord, wayOf } from "../../actors/record.js";
+import type { NodeId, ProtocolName, Way } from "../../actors/transaction.js";
+import { CLIENT, flushOf, isOutside, type Order, type Passage, type Point } from "./causality.js";
 
 /**
  * Lengths of the longest chains of messages: until the client has its answer, and until the last message. `toAnswer` is 0
@@ -11,7 +13,10 @@ export type Rounds = { toAnswer: number; inAll: number };
 
 export type Costs = {
   protocol: ProtocolName;
-  /** Between nodes. */
+  way: Way;
+  /** JOINT1. The number of transactions that commit together, if there are several. */
+  batch?: number;
+  /** Between nodes, and between the replicas and a client that counts their votes. */
   messages: number;
   forcedWrites: number;
   rounds: Rounds;
@@ -25,22 +30,33 @@ export type Costs = {
 
 export function accountOf(order: Order): Costs {
   const { trace, passages, points } = order;
-  const { participants, refusing, readers, protocol, coordinator, isAlone } = castOf(order);
+  const { participants, refusing, readers, protocol, coordinator, way, batch } = castOf(order);
   const holdsData = participants.length === 0 || participants.includes(coordinator ?? "");
-  const isPlain = trace.source === "journal" && readers === 0 && !holdsData && !isAlone;
+  const isPlain = trace.source === "journal" && readers === 0 && !holdsData && way !== "alone";
+  const isCounted = way === "counted";
+  const isOfProtocol = ({ source, target, body }: Passage) =>
+    (!isOutside(source) && !isOutside(target)) || (isCounted && "attempt" in body);
+  const formula = isCounted
+    ? countedFormulaOf(participants.length)
+    : formulaOf(protocol, participants.length, refusing);
   return {
     protocol,
-    messages: passages.filter(({ source, target }) => !isOutside(source) && !isOutside(target)).length,
+    way,
+    ...(batch !== undefined && { batch }),
+    messages: passages.filter(isOfProtocol).length,
     forcedWrites: trace.steps.reduce((sum, { records }) => sum + records.filter(({ forced }) => forced).length, 0),
-    rounds: roundsOf(order),
-    ...(isPlain && { formula: formulaOf(protocol, participants.length, refusing) }),
+    rounds: isCounted && isCommittedByClient(order) ? { toAnswer: 2, inAll: 3 } : roundsOf(order),
+    ...(isPlain && (!isCounted || isCommittedByClient(order)) && { formula }),
     disturbed: points.some(({ life }) => life !== undefined && life.state !== "up"),
-    spans: spansOf(order),
+    spans: isCounted && isCommittedByClient(order) ? countedSpansOf(order) : spansOf(order),
   };
 }
 
 export type Cast = {
   protocol: ProtocolName;
+  way: Way;
+  batch: number | undefined;
+  /** If the client counts the votes, this is the node that would log an abort. A replica that decides alone has none. */
   coordinator: NodeId | undefined;
   participants: readonly NodeId[];
   yes: NodeId[];
@@ -48,8 +64,6 @@ export type Cast = {
   /** How many voted no, and how many only read. */
   refusing: number;
   readers: number;
-  /** Whether the only participant was asked to decide. */
-  isAlone: boolean;
 };
 
 /** Finds coordinator, participants and their votes. */
@@ -57,28 +71,54 @@ export function castOf({ passages, trace }: Order): Cast {
   const begin = passages.find(({ body }) => body.kind === "begin");
   // A program that asks its stores names no participants.
   const prepare = passages.find(({ body }) => body.kind === "prepare" && body.participants.length > 0);
+  const request = prepare?.body.kind === "prepare" ? prepare.body : undefined;
   const records = trace.steps.flatMap(({ records }) => records.map(({ record }) => record));
-  const promise = records.find(({ kind }) => kind === "prepared");
-  const participants =
-    (prepare?.body.kind === "prepare" && prepare.body.participants) ||
-    (promise?.kind === "prepared" && promise.participants) ||
-    [];
+  const promise = records.find((record) => record.kind === "prepared");
   const protocol =
-    (prepare?.body.kind === "prepare" && prepare.body.protocol) ||
-    (begin?.body.kind === "begin" && begin.body.protocol) ||
-    (promise?.kind === "prepared" && promise.membership ? "3pc" : "2pc");
+    request?.protocol || (begin?.body.kind === "begin" && begin.body.protocol) || (promise?.membership ? "3pc" : "2pc");
+  const way = protocol === "3pc" ? "led" : wayIn(request, records);
+  const asker = way === "counted" ? request?.settler : prepare?.source;
   const cast: Cast = {
     protocol,
-    coordinator: begin?.target ?? prepare?.source ?? (promise?.kind === "prepared" ? promise.coordinator : undefined),
-    participants,
+    way,
+    batch: request?.parts?.length,
+    coordinator: begin?.target ?? asker ?? promise?.coordinator,
+    participants: request?.participants ?? promise?.participants ?? [],
     yes: [],
     no: [],
     refusing: 0,
     readers: 0,
-    isAlone: prepare?.body.kind === "prepare" && prepare.body.alone !== undefined,
   };
   for (const { body, source } of passages) if (body.kind === "vote") count(body.vote, source, cast);
-  return cast;
+  const isDirect = begin && !request && asksItself(begin.target, trace);
+  return isDirect ? { ...cast, way: "alone", coordinator: undefined, participants: [begin.target] } : cast;
+}
+
+/** ONE5. */
+function asksItself(node: NodeId, { steps }: Order["trace"]): boolean {
+  return steps.some(({ messages }) => messages.some(({ target, body }) => target === node && body.kind === "prepare"));
+}
+
+function wayIn(request: Prepare | undefined, records: readonly LogRecord[]): Way {
+  if (request?.alone !== undefined) return "alone";
+  const record = records.find((one) => one.kind === "prepared" || one.kind === "concluded");
+  return request?.way ?? (record && (!request || record.kind === "prepared") ? wayOf(record) : "led");
+}
+
+/** Whether the client has counted a yes from every replica. Otherwise the coordinator has ended the transaction, or still has to. */
+export function isCommittedByClient({ passages }: { passages: readonly Pick<Passage, "source" | "body">[] }): boolean {
+  return passages.some(
+    ({ source, body }) => source === CLIENT && body.kind === "decide" && body.outcome === "committed",
+  );
+}
+
+function countedSpansOf({ points, passages }: Order): Costs["spans"] {
+  const [begins = 0, ends = 0] = [points[0]?.at, points.findLast(({ step }) => step)?.at];
+  const counted = passages.find(({ source, body }) => source === CLIENT && body.kind === "decide")?.leaves.at ?? ends;
+  return [
+    { name: "voting", ms: Math.max(0, counted - begins) },
+    { name: "notifying the participants", ms: Math.max(0, ends - counted) },
+  ];
 }
 
 function count(vote: "yes" | "no" | "read", source: NodeId, cast: Cast): void {
@@ -149,6 +189,11 @@ function roundsOf({ passages }: Order): Rounds {
 }
 
 export type Formula = { messages: number; forcedWrites: number; says: { messages: string; forcedWrites: string } };
+
+/** VOTE1. A PREPARE, a vote and a COMMIT for each replica, which logs a prepare record and a commit record. */
+function countedFormulaOf(n: number): Formula {
+  return { messages: 3 * n, forcedWrites: 2 * n, says: { messages: "3n", forcedWrites: "2n" } };
+}
 
 /** Costs for n participants that write, of which `refusing` vote no, and a coordinator without data. */
 export function formulaOf(protocol: ProtocolName, n: number, refusing = 0): Formula {

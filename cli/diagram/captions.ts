@@ -7,7 +7,7 @@ import { CLIENT, type PlayedTrace } from "./causality.js";
 import type { Arrow, Break, Diagram, Fold, Mark } from "./diagram.js";
 import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
-import { isFinalReply, meaningOf } from "./meanings.js";
+import { isCountedCommitPoint, isFinalReply, meaningOf } from "./meanings.js";
 import { sceneAt } from "./scene.js";
 import { cutsIn, cutText } from "./suspicions.js";
 import { ALL_TO_ALL, messageLabel, recordLabel, roleOf } from "./terms.js";
@@ -221,7 +221,8 @@ function subjectOf(lanes: readonly string[], diagram: Diagram): string {
 
 /** Explains the event that matters most for the outcome. */
 function explanationOf({ received, written, sent }: Events, diagram: Diagram): string {
-  const outcome = written.find(({ record }) => "outcome" in record);
+  const outcome =
+    written.find((mark) => isCountedCommitPoint(mark, diagram)) ?? written.find(({ record }) => "outcome" in record);
   if (outcome) return meaningOf({ is: "record", of: outcome }, diagram);
   const decisive = sent.find(
     ({ body, source }) =>

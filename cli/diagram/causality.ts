@@ -46,6 +46,7 @@ export function isOutside(lane: string): boolean {
 
 /** Further than any real turn lies from the next: what clients do is put right beside what it causes or follows from. */
 const BESIDE_MS = 0.001;
+const TOGETHER_MS = 250;
 
 export function orderOf(trace: PlayedTrace): Order {
   // Databases, folders and other programs need not be among the nodes.
@@ -115,7 +116,59 @@ function passagesOf(points: readonly Point[], lanes: readonly string[], trace: T
       if (event.kind === "message") arrive({ source: event.source, body: event.body, arrives }, passages, lanes, trace);
     }
   }
-  return passages;
+  addCounting(passages);
+  // ONE5. The only replica is its own coordinator, and what it tells itself is no part of the protocol.
+  const isAlone = passages.some(({ body }) => body.kind === "begin" && body.onePhase);
+  return isAlone ? passages.filter(({ source, target }) => source !== target) : passages;
+}
+
+/** VOTE1. A client that counts the votes has no journal, so its steps follow from what the replicas have received and sent. */
+function addCounting(passages: Passage[]): void {
+  const sent = passages.filter(({ source }) => source === CLIENT);
+  const prepares = sent.filter(({ body }) => body.kind === "prepare" && body.way === "counted");
+  const [first] = prepares.toSorted((one, other) => one.leaves.at - other.leaves.at);
+  if (first?.body.kind !== "prepare") return;
+  const { body, leaves } = first;
+  for (const target of body.participants) {
+    const taken = prepares.find((one) => one.target === target);
+    if (taken) taken.leaves = leaves;
+    else passages.push({ body, source: CLIENT, target, leaves });
+  }
+  const received = passages.filter(({ target }) => target === CLIENT);
+  joinVotes(received.filter((one) => one.body.kind === "vote" && body.participants.includes(one.source)));
+  for (const passage of sent)
+    passage.leaves = lastArrivalOf(causesOf(passage, received, body.participants)) ?? passage.leaves;
+}
+
+/** The messages that a counting client must have received before it sent this one. */
+function causesOf({ body, target }: Passage, received: readonly Passage[], replicas: readonly string[]): Passage[] {
+  const votes = received.filter((one) => one.body.kind === "vote" && replicas.includes(one.source));
+  const refusal = votes.filter(isRefusal).slice(0, 1);
+  if (body.kind === "ask" && body.gaveUp) return refusal;
+  if (body.kind !== "decide" || !replicas.includes(target)) return [];
+  if (body.outcome === "committed") return votes;
+  // VOTE2. Without a refusal, the client aborts only when the coordinator has logged the abort.
+  const cause = refusal.length > 0 ? refusal : received.filter((one) => one.body.kind === "outcome").slice(0, 1);
+  return [...cause, ...votes.filter(({ source }) => source === target)];
+}
+
+function isRefusal({ body }: Passage): boolean {
+  return body.kind === "vote" && body.vote === "no";
+}
+
+/** A vote arrives after its flush. Yes votes that arrive close together are one step of the client. */
+function joinVotes(votes: readonly Passage[]): void {
+  for (const { arrives } of votes) {
+    if (arrives) [arrives.at, arrives.lateMs] = [arrives.at + (arrives.lateMs ?? 0), 0];
+  }
+  const last = lastArrivalOf(votes);
+  if (!last || votes.some(isRefusal)) return;
+  for (const vote of votes) if (last.at - (vote.arrives?.at ?? 0) <= TOGETHER_MS) vote.arrives = last;
+}
+
+function lastArrivalOf(passages: readonly Passage[]): Point | undefined {
+  const points = passages.flatMap(({ arrives }) => arrives ?? []);
+  return points.sort((one, other) => one.at - other.at).at(-1);
 }
 
 function drop({ source, target, kind }: Loss, point: Point, passages: readonly Passage[]): void {

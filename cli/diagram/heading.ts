@@ -2,14 +2,16 @@
 
 import type { Diagram } from "./diagram.js";
 import { durationText } from "./spans.js";
+import { variantText } from "./terms.js";
 
 export function headOf({ txn, end, costs, source, isCut }: Diagram): string[] {
   const { protocol, messages, forcedWrites, rounds, formula, disturbed } = costs;
   const title = `transaction ${txn}  ${end.blocked ? "blocked" : end.outcome}  ${protocol}`;
+  const variant = costs.way === "led" ? [] : [`${variantText(costs)}.`];
   if (source === "logs") {
     const note =
       "This transaction was not traced. The diagram is rebuilt from the nodes' logs, which contain no messages.";
-    return [title, end.sentence, note];
+    return [title, ...variant, end.sentence, note];
   }
   const said = (count: number, is: number | undefined, says: string | undefined) =>
     is === undefined ? `${count}` : `${count} (${disturbed ? "without failures " : ""}${says} = ${is})`;
@@ -20,7 +22,7 @@ export function headOf({ txn, end, costs, source, isCut }: Diagram): string[] {
       ? `rounds ${rounds.toAnswer} until the reply, ${rounds.inAll} in total`
       : `rounds ${rounds.inAll} in total`,
   ];
-  return [title, end.sentence, ...end.learned.slice(0, LEARNED_MOST), counted.join("; ")];
+  return [title, ...variant, end.sentence, ...end.learned.slice(0, LEARNED_MOST), counted.join("; ")];
 }
 
 const LEARNED_MOST = 6;

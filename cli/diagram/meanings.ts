@@ -6,7 +6,9 @@ import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
 import { listed } from "../../runtime/support/text.js";
+import { isCommittedByClient } from "./account.js";
 import type { PhaseName } from "./bars.js";
+import { CLIENT } from "./causality.js";
 import type { Arrow, Diagram, Mark } from "./diagram.js";
 import type { Item } from "./drawing.js";
 import { beliefText } from "./suspicions.js";
@@ -66,9 +68,9 @@ const LIVES: Readonly<Record<string, string>> = {
 export function meaningOf(item: Item, diagram: Diagram): string {
   switch (item.is) {
     case "message":
-      return messageMeaning(item.of, diagram);
+      return directMeaning(item.of, diagram) ?? messageMeaning(item.of, diagram);
     case "record":
-      return recordMeaning(item.of, diagram);
+      return isCountedCommitPoint(item.of, diagram) ? COUNTED_COMMIT_POINT : recordMeaning(item.of, diagram);
     case "phase":
       return PHASES[item.of.phase];
     case "wait":
@@ -86,6 +88,37 @@ export function isFinalReply(body: Message): boolean {
   return body.kind === "outcome" && (body.standing.state === "committed" || body.standing.state === "aborted");
 }
 
+const COUNTED_COMMIT_POINT =
+  "This is the commit point. Every replica now has its prepare record on disk, so no crash can undo the transaction.";
+
+/** VOTE1. The prepare record that comes last in the picture completes the commit. */
+export function isCountedCommitPoint(mark: Mark, { costs, marks, arrows }: Diagram): boolean {
+  if (costs.way !== "counted" || !isCommittedByClient({ passages: arrows })) return false;
+  return mark === marks.findLast(({ record }) => record.kind === "prepared");
+}
+
+/** Explains a message between the client and a replica, in the variants that bypass the coordinator. */
+function directMeaning({ body, source, target }: Arrow, { costs, coordinator }: Diagram): string | undefined {
+  if (costs.way === "alone" && body.kind === "begin" && coordinator === undefined)
+    return "The only replica has nobody to agree with, so the client asks it directly.";
+  if (costs.way !== "counted" || (source !== CLIENT && target !== CLIENT)) return undefined;
+  switch (body.kind) {
+    case "prepare":
+      return "The client asks every replica for its vote. A commit needs no coordinator.";
+    case "vote":
+      if (body.vote === "no") return conflictMeaning(body, source) ?? "After one NO, the client can only abort.";
+      return body.vote === "yes" ? "To commit, the client needs YES from all replicas." : undefined;
+    case "decide":
+      return body.outcome === "committed"
+        ? "All replicas voted yes, so the application gets its answer now. Nobody waits for an acknowledgement."
+        : "The transaction can no longer commit, so the prepared replicas may release their locks.";
+    case "ask":
+      return "The client gives up. The coordinator must log the abort, or a late prepare record could still complete the commit.";
+    default:
+      return undefined;
+  }
+}
+
 function messageMeaning(arrow: Arrow, diagram: Diagram): string {
   const { body, source, row } = arrow;
   const { breaks, coordinator } = diagram;
@@ -95,7 +128,7 @@ function messageMeaning(arrow: Arrow, diagram: Diagram): string {
   }
   if (isFinalReply(body))
     return "The reply tells the client the outcome. It is final, even if a participant has not learned it yet.";
-  if (body.kind === "vote") return conflictMeaning(body) ?? VOTES[body.vote];
+  if (body.kind === "vote") return conflictMeaning(body, source) ?? VOTES[body.vote];
   if (body.kind !== "decide") return MESSAGES[body.kind] ?? "";
   if (body.presumed) return "The coordinator has no commit record for this transaction, so it presumes an abort.";
   const hasRestarted = breaks.some((one) => one.lane === source && one.state === "starting" && one.row < row);
@@ -113,11 +146,12 @@ function claimMeaning({ source, target }: Arrow, { coordinator }: Diagram): stri
   return `${source} has no decision from the coordinator. After a timeout or a crash of the coordinator, it proposes an abort. ${rule}`;
 }
 
-function conflictMeaning(body: Message): string | undefined {
+/** In a race, each replica can have another winner, so the text names the replica. */
+function conflictMeaning(body: Message, voter: string): string | undefined {
   if (body.kind !== "vote" || body.why?.winner === undefined) return undefined;
   const { key, file, winner } = shownWhy(body.why);
-  const subject = (key ?? file) === undefined ? "A key" : JSON.stringify(key ?? file);
-  return `${subject} is locked by ${winner}, which arrived first. A participant votes no instead of waiting.`;
+  const subject = (key ?? file) === undefined ? "a key" : JSON.stringify(key ?? file);
+  return `At ${voter}, ${subject} is locked by ${winner}, which arrived there first. A participant votes no instead of waiting.`;
 }
 
 /** Explains a record that a node writes because it mistakes a cut link for a crash. */
@@ -165,6 +199,8 @@ function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagr
     return abortReason(mark, record, diagram) + flush;
   }
   if (diagram.costs.protocol === "3pc") return threePhaseCommitMeaning(mark, diagram);
+  if (diagram.costs.way === "counted")
+    return "A replica was in doubt, so the coordinator has asked the replicas. All of them had voted yes, so it logs the commit.";
   return mark.forced
     ? "This is the commit point. Once the commit record is on disk, no crash can undo the decision."
     : "The decision is already on disk elsewhere, so this record need not be flushed.";
@@ -195,10 +231,10 @@ function conclusionMeaning(mark: Mark, record: Concluded, diagram: Diagram): str
   if (leads) return decisionMeaning(mark, record, diagram);
   if (isPrepared) return releaseMeaning(mark, isCommit);
   const refusal = sent.find((body) => body.kind === "vote" && body.vote === "no");
-  if (refusal) return conflictMeaning(refusal) ?? VOTES.no;
+  if (refusal) return conflictMeaning(refusal, mark.lane) ?? VOTES.no;
   if (isTold) return "The node adopts the decision.";
   return isCommit
-    ? "A single participant decides by itself (one-phase commit)."
+    ? "This is the commit point. A single participant decides by itself, and flushes its data (one-phase commit)."
     : "A node that has not voted yes may abort on its own.";
 }
 

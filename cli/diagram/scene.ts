@@ -189,11 +189,21 @@ function clientAt(client: Facts, past: Past): Member {
   if (reply && isTurnedAway(reply)) return { ...client, phase: "aborted", says: "refused" };
   const state = reply?.standing.state;
   if (state === "committed" || state === "aborted") return { ...client, phase: state, says: state };
+  if (diagram.costs.way === "counted") return countingClientAt(client, past);
   const request = diagram.arrows.findLast((arrow) => arrow.body.kind === "begin" && arrow.row <= past.row);
   // An explored request has no deadline, and a client's deadline does not expire during stepping.
   const deadlineMs = !diagram.trace.stepped && request?.body.kind === "begin" && request.body.deadlineMs;
   const isLate = (diagram.times[past.row] ?? 0) > (request?.sentAt ?? 0) + (deadlineMs || Number.POSITIVE_INFINITY);
   return { ...client, phase: undefined, says: reply || isLate ? "outcome unknown" : "waiting for a reply" };
+}
+
+/** VOTE1, VOTE2. It reports a commit after the last yes, and an abort once the coordinator has logged it. */
+function countingClientAt(client: Facts, past: Past): Member {
+  const sent = sentBy(client.lane, past);
+  const decision = sent.find((body) => body.kind === "decide");
+  if (decision) return { ...client, phase: decision.outcome, says: decision.outcome };
+  const says = sent.some(({ kind }) => kind === "ask") ? "has given up" : coordinatorText(client.lane, "working", past);
+  return { ...client, phase: undefined, says };
 }
 
 function voteOf(lane: string, past: Past): "yes" | "no" | "read" | undefined {

@@ -1,6 +1,7 @@
 /** Lays out a scene: a card for each participant, and a label for each message on its way from card to card. */
 
 import { REGISTER } from "../../actors/two-phase/register.js";
+import { CLIENT } from "./causality.js";
 import type { Diagram } from "./diagram.js";
 import type { Flight } from "./film.js";
 import { fitted, widthOf } from "./fitting.js";
@@ -71,19 +72,20 @@ const CELLAR = 74;
 const HANDLE = 24;
 export const LABEL = { high: 22, size: 12, most: 140, narrowMost: 110 };
 
-export function stageOf(diagram: Pick<Diagram, "lanes" | "coordinator">, width: number): Stage {
+type Seated = Pick<Diagram, "lanes" | "coordinator"> & Partial<Pick<Diagram, "costs">>;
+
+export function stageOf(diagram: Seated, width: number): Stage {
   return stageFor(seatingOf(diagram), width);
 }
 
 /** The client and the coordinator stand above those who vote. */
-export function seatingOf({ lanes, coordinator }: Pick<Diagram, "lanes" | "coordinator">): Seating {
+export function seatingOf({ lanes, coordinator, costs }: Seated): Seating {
+  const hub = costs?.way === "counted" ? CLIENT : (coordinator ?? CLIENT);
   const isAbove = (id: string, isClient: boolean) => isClient || id === coordinator || id === REGISTER;
   return {
     above: lanes.filter(({ id, isClient }) => isAbove(id, isClient)).map(({ id }) => id),
     below: lanes.filter(({ id, isClient }) => !isAbove(id, isClient)).map(({ id }) => id),
-    ways: lanes.flatMap(({ id }): Pair[] =>
-      coordinator === undefined || id === coordinator ? [] : [[coordinator, id]],
-    ),
+    ways: lanes.flatMap(({ id }): Pair[] => (id === hub ? [] : [[hub, id]])),
   };
 }
 

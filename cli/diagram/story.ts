@@ -5,7 +5,7 @@ import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import type { Why } from "../../runtime/api/errors.js";
 import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
-import { type Cast, castOf, stillPrepared } from "./account.js";
+import { type Cast, castOf, isCommittedByClient, stillPrepared } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";
 import { beliefText, cutsIn, cutText, suspicionsOf } from "./suspicions.js";
@@ -93,12 +93,15 @@ function sentenceOf(outcome: End["outcome"], why: Why | undefined, cast: Cast, o
 }
 
 function committed(cast: Cast, order: Order): string {
-  const { yes, participants, coordinator = "the coordinator", readers, isAlone } = cast;
+  const { yes, participants, coordinator = "the coordinator", readers, way } = cast;
   const { trace, points } = order;
   if (trace.source === "logs")
     return `Committed: the commit is in the logs of ${listed(trace.steps.map(({ node }) => node))}.`;
   if (participants.length === 0) return "Committed.";
-  if (isAlone) return `Committed: with one replica, ${listed(participants)} decided alone (one-phase commit).`;
+  if (way === "counted" && isCommittedByClient(order)) {
+    return `Committed: ${listed(participants)} voted yes to the client. The commit point was the flush of the last prepare record.`;
+  }
+  if (way === "alone") return `Committed: with one replica, ${listed(participants)} decided alone (one-phase commit).`;
   const read = readers > 0 ? ` (${readers} voted read-only)` : "";
   if (yes.length === 0) return `Committed: all participants voted read-only, so ${coordinator} had nothing to log.`;
   if (order.passages.some(({ source, body }) => source === REGISTER && body.kind === "decide")) {
@@ -137,10 +140,10 @@ function waited(waits: readonly Wait[]): string {
 type Waiting = { nodes: string[]; missing: string; isSilent: boolean };
 
 /** Finds nodes that have promised and wait for a coordinator that is down. */
-function waitsFor(order: Order, { coordinator }: Cast): Waiting | undefined {
+function waitsFor(order: Order, { coordinator, way }: Cast): Waiting | undefined {
   const last = new Map(order.points.flatMap(({ lane, life }) => (life ? [[lane, life.state] as const] : [])));
   const isDown = (node: string) => last.has(node) && last.get(node) !== "up";
-  if (coordinator === undefined || !isDown(coordinator)) return undefined;
+  if (coordinator === undefined || way === "counted" || !isDown(coordinator)) return undefined;
   const nodes = stillPrepared(order.trace.steps).filter((node) => !isDown(node));
   return nodes.length > 0 ? { nodes, missing: coordinator, isSilent: last.get(coordinator) === "silent" } : undefined;
 }
@@ -154,9 +157,9 @@ function waitingFor({ nodes, missing, isSilent }: Waiting, outcome: End["outcome
 }
 
 /** Questions and vain answers are told for all nodes together: each asks each. */
-function learnedIn({ passages }: Order, { coordinator, isAlone }: Cast): string[] {
+function learnedIn({ passages }: Order, { coordinator, way }: Cast): string[] {
   const taken = passages.filter(({ source, target, arrives }) => arrives && source !== CLIENT && target !== CLIENT);
-  const ofPeers = isAlone ? [] : taken.filter(({ source }) => source !== coordinator);
+  const ofPeers = way === "alone" ? [] : taken.filter(({ source }) => source !== coordinator);
   const questions = taken.filter(({ body }) => body.kind === "inquire" || body.kind === "consult");
   const askers = listed(questions.map(({ source }) => source));
   const unsure = listed(ofPeers.flatMap(({ body, source }) => (body.kind === "undecided" ? [source] : [])));

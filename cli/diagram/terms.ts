@@ -2,10 +2,11 @@
 
 import type { Message, OutcomeReport } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
-import type { Outcome } from "../../actors/transaction.js";
+import type { Outcome, Way } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
+import type { Costs } from "./account.js";
 import { CLIENT } from "./causality.js";
 import type { Diagram } from "./diagram.js";
 
@@ -82,6 +83,19 @@ export function recordLabel({ kind, outcome = "aborted" }: NamedRecord): string 
     case "forgotten":
       return "forget";
   }
+}
+
+const VARIANTS: Readonly<Record<Way, string>> = {
+  led: "Textbook two-phase commit",
+  counted: "Two-phase commit in which the client counts the votes",
+  alone: "One-phase commit",
+  register: "Two-phase commit with an external decision log",
+  store: "Two-phase commit with a deciding database",
+};
+
+export function variantText({ protocol, way, batch }: Costs): string {
+  if (protocol === "3pc") return "Three-phase commit";
+  return VARIANTS[way] + (batch === undefined ? "" : `, for a batch of ${batch} transactions`);
 }
 
 /** A node that coordinates and also holds data is shown as the coordinator. */

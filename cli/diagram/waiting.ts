@@ -7,7 +7,10 @@ import type { Order, Point } from "./causality.js";
 export type Wait = { lane: string; missing: string; begins: Point; ends?: Point };
 
 export function waitsOf(order: Order): Wait[] {
-  const watch = new Watch(castOf(order));
+  const cast = castOf(order);
+  // A client that counts the votes can still commit while the coordinator is down.
+  if (cast.way === "counted") return [];
+  const watch = new Watch(cast);
   for (const point of order.points) watch.see(point);
   // A stepped trace can end before a participant has asked a peer that could help it.
   return order.trace.stepped && watch.canPeerHelp()

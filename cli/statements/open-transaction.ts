@@ -8,6 +8,7 @@ import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads
 import { isAbout } from "../../runtime/engines/retries.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
 import { Stagings } from "../../runtime/transactions/files/stagings.js";
+import { textbookOn } from "../../runtime/transactions/textbook.js";
 import { Problem } from "../terminal/problem.js";
 import type { FileStep } from "./families/files.js";
 import type { Pending, PendingPage } from "./families/reads.js";
@@ -109,6 +110,7 @@ export class OpenTransaction {
     if (this.#attempt.onlyReads) return { outcome: "committed" };
     const checks = [...read, ...required];
     return cluster.transact(written, {
+      ...textbookOn(cluster),
       ...this.#options,
       ...options,
       retry: false,

@@ -5,6 +5,7 @@ import { AyesError, asAyesError } from "../../runtime/api/errors.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
 import { compact } from "../../runtime/support/defined-properties.js";
+import { textbookOn } from "../../runtime/transactions/textbook.js";
 import type { Confirm } from "../terminal/confirm.js";
 import { type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
@@ -178,8 +179,9 @@ export class Session {
   async #changeFile(step: FileStep): Promise<Reply> {
     const contents = this.#newContents();
     try {
-      const { files } = await this.cluster();
-      return this.concluded(await changeFile(files, step, contents, this.#interruptible));
+      const cluster = await this.cluster();
+      const how = { ...textbookOn(cluster), ...this.#interruptible };
+      return this.concluded(await changeFile(cluster.files, step, contents, how));
     } finally {
       await contents.release();
     }
@@ -194,7 +196,7 @@ export class Session {
       // People see what becomes of each transaction, also when a second one would fare better.
       const how = { ...options, ...this.#interruptible, retry: false, ...(checks.length > 0 && { checks }) };
       const repeatedIn = await this.#watchForRepeat(cluster, options.id);
-      const result = await cluster.transact(operations, how);
+      const result = await cluster.transact(operations, { ...textbookOn(cluster), ...how });
       return this.concluded(result, await repeatedIn?.(result));
     } finally {
       await contents.release();

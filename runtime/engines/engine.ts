@@ -103,6 +103,8 @@ type OfEveryCluster = "files" | "constraints" | "turns" | "count" | "listKeys";
 export interface ClusterEngine extends Engine {
   readonly capabilities: Capabilities & Required<Pick<Capabilities, OfEveryCluster>>;
   readonly admin: ClusterAdmin;
+  /** The cluster's default protocol. Servers up to 0.3.0 do not report it. */
+  readonly protocol?: ProtocolName | undefined;
 }
 
 /** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */

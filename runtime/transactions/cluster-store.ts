@@ -15,6 +15,7 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly turns: Cluster["turns"];
   readonly keeping: Cluster["keeping"];
   readonly nodes: Cluster["nodes"];
+  readonly protocol: ClusterEngine["protocol"];
 
   constructor(engine: ClusterEngine, options?: StoreOptions) {
     super(engine, options);
@@ -27,6 +28,7 @@ export class ClusterStore extends EngineStore implements Cluster {
     this.turns = capabilities.turns;
     this.keeping = admin.keeping;
     this.nodes = admin.nodes;
+    this.protocol = engine.protocol;
   }
 
   readonly constraints: Cluster["constraints"] = () => this.#constraints.constraints();

@@ -19,7 +19,7 @@ import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { sendingRows } from "./jobs/sending.js";
 import { machineRows } from "./machines.js";
 import { openingRows } from "./opening.js";
-import { serverRows } from "./servers.js";
+import { serverRows, tracingRows } from "./servers.js";
 
 const { values } = parseArgs({
   options: {
@@ -62,6 +62,7 @@ const NAMED: typeof USUAL = {
   workers: () => workerRows(ROUNDS),
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside),
   servers: () => serverRows(ROUNDS, FOR_MS, values.beside),
+  tracing: () => tracingRows(ROUNDS, FOR_MS),
   machines: () => machineRows(ROUNDS),
   opening: () => openingRows(ROUNDS),
 };

@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { cpus } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "./median.js";
 
 /** Is called with a number that counts its calls. */
@@ -16,6 +17,8 @@ export type Plan = {
   forMs: number;
   /** Calls of each kind before the first round. Node compiles code after some thousands. */
   warmUp: number;
+  /** Each client pauses this long after a call, except in the warm-up. Default: 0. */
+  pauseMs?: number;
 };
 
 /** The longest turn of one kind. */
@@ -26,7 +29,7 @@ const FLUSHES = 15;
 /** The medians of all rounds, for each kind. */
 export async function inTurn<Kind extends string>(
   works: Readonly<Record<Kind, Work>>,
-  { atOnce, rounds, forMs, warmUp }: Plan,
+  { atOnce, rounds, forMs, warmUp, pauseMs = 0 }: Plan,
 ): Promise<Record<Kind, Measured>> {
   const kinds = Object.entries<Work>(works).map(([name, work]) => {
     let count = 0;
@@ -34,15 +37,20 @@ export async function inTurn<Kind extends string>(
   });
   for (const { next, isCold } of kinds) await repeat(next, atOnce, isCold);
   for (let round = 0; round < rounds; round += 1) {
-    for (const { next, seen } of kinds) seen.push(await measure(next, atOnce, Math.min(forMs, TURN_MS)));
+    for (const { next, seen } of kinds) seen.push(await measure(next, atOnce, Math.min(forMs, TURN_MS), pauseMs));
   }
   return Object.fromEntries(kinds.map(({ name, seen }) => [name, medians(seen)])) as Record<Kind, Measured>;
 }
 
 /** One turn. */
-async function measure(work: () => Promise<unknown>, atOnce: number, forMs: number): Promise<Measured> {
+async function measure(
+  work: () => Promise<unknown>,
+  atOnce: number,
+  forMs: number,
+  pauseMs: number,
+): Promise<Measured> {
   const [busyMs, flushes, start] = [processorMs(), diskFlushes(), performance.now()];
-  const took = await repeat(work, atOnce, () => performance.now() - start < forMs);
+  const took = await repeat(work, atOnce, () => performance.now() - start < forMs, pauseMs);
   const calls = took.length;
   const rate = (calls * 1000) / (performance.now() - start);
   const processorUs = ((processorMs() - busyMs) * 1000) / calls;
@@ -61,13 +69,19 @@ export function costOf({ processorUs, flushes }: Measured): string {
 }
 
 /** Resolves with the milliseconds of each call. */
-async function repeat(work: () => Promise<unknown>, atOnce: number, goesOn: () => boolean): Promise<number[]> {
+async function repeat(
+  work: () => Promise<unknown>,
+  atOnce: number,
+  goesOn: () => boolean,
+  pauseMs = 0,
+): Promise<number[]> {
   const took: number[] = [];
   const client = async () => {
     while (goesOn()) {
       const start = performance.now();
       await work();
       took.push(performance.now() - start);
+      if (pauseMs > 0) await sleep(pauseMs);
     }
   };
   await Promise.all(Array.from({ length: atOnce }, client));

@@ -6,8 +6,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
-import { LOAD, type Row, ratio } from "./applications.js";
+import { atMost, LOAD, type Row, ratio } from "./applications.js";
 import { inTurn, type Measured, type Work } from "./in-turn.js";
 import { type Peer, startEtcd, startPostgres, startRedis, VALUE } from "./peers.js";
 
@@ -18,6 +19,8 @@ const HERE = fileURLToPath(new URL("../../../", import.meta.url));
 const SLICE_MS = 500;
 /** V8 optimizes the code of the server and the replicas during the first thousands of calls. */
 const WARM_UP = { concurrent: 10_000, alone: 3000 };
+/** With the time of the put itself, this gives about 30 puts a second. */
+const LIGHT_PAUSE_MS = 30;
 /** It has no divisor in common with the number of keys, so no two clients write the same key at the same time. */
 const STEP = 7919;
 
@@ -27,7 +30,7 @@ export async function serverRows(rounds: number, forMs: number, beside?: string)
   process.setMaxListeners(20);
   const cluster = await open({ temporary: true, aborts: "throw" });
   const readable: Record<string, Server> = {
-    Ayes: await startAyes(HERE, ["--no-trace"]),
+    Ayes: await startAyes(HERE, []),
     "Ayes, embedded": {
       put: (key) => cluster.put(key, VALUE),
       get: (key) => cluster.get(key),
@@ -51,6 +54,27 @@ export async function serverRows(rounds: number, forMs: number, beside?: string)
   ];
 }
 
+/** Compares the default server, which traces a light load, with `--no-trace` and with etcd. A round is one turn of each server. */
+export async function tracingRows(rounds: number, forMs: number): Promise<Row[]> {
+  const all = {
+    Ayes: await startAyes(HERE, []),
+    untraced: await startAyes(HERE, ["--no-trace"]),
+    etcd: await startEtcd(),
+  };
+  const puts = worksOf<Peer>(all, (peer, count) => peer.put(keyOf(count)));
+  const alone = await inTurn(puts, { rounds, forMs, atOnce: 1, warmUp: WARM_UP.alone });
+  await until("the default server traces again", all.Ayes.isTracing);
+  const light = await inTurn(puts, { rounds, forMs, atOnce: 1, warmUp: 0, pauseMs: LIGHT_PAUSE_MS });
+  if (!(await all.Ayes.isTracing())) throw new Error("the default server has not traced the light load");
+  for (const peer of Object.values(all)) await peer.stop();
+  const ms = (name: string) => light[name]?.medianMs ?? Number.NaN;
+  return [
+    atMost("median put, light load: default / etcd", ms("Ayes"), ms("etcd"), 1.5),
+    atMost("median put, light load: untraced / etcd", ms("untraced"), ms("etcd")),
+    ...rowsOf("puts, 1 client", alone, { untraced: 0.9 }),
+  ];
+}
+
 function keyOf(count: number): string {
   return `key/${(count * STEP) % LOAD.keys}`;
 }
@@ -69,7 +93,10 @@ function rowsOf(work: string, { Ayes, ...others }: Record<string, Measured>, lea
   });
 }
 
-async function startAyes(checkout: string, flags: readonly string[]): Promise<Server> {
+async function startAyes(
+  checkout: string,
+  flags: readonly string[],
+): Promise<Server & { isTracing(): Promise<boolean> }> {
   const data = mkdtempSync(join(tmpdir(), "ayes-bench-"));
   const words = [join(checkout, "dist/bundled/cli-main.cjs"), "up", "--data", data, "--port", "0", "--quiet", ...flags];
   const server = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "inherit"] });
@@ -81,6 +108,7 @@ async function startAyes(checkout: string, flags: readonly string[]): Promise<Se
   return {
     put: (key) => link.put(key, VALUE),
     get: (key) => link.get(key),
+    isTracing: async () => (await link.status()).traced === true,
     async stop() {
       await link.close();
       server.kill();

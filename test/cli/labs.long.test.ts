@@ -51,7 +51,7 @@ const LESSONS: Readonly<Record<string, readonly [step: number, RegExp][]>> = {
     [3, /After a timeout or a crash.*The external decision log holds the abort/s],
   ],
   "total-failure": [[1, /(Participant n\d crashes.*){3}Coordinator c1 crashes/s]],
-  "first-arrival": [[2, /seat: locked by Ann.*"seat" is locked by Ann, which arrived first/s]],
+  "first-arrival": [[2, /seat: locked by Ann.*"seat" is locked by Ann, which arrived there first/s]],
 };
 
 for (const lab of LABS) {

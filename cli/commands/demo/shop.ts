@@ -36,13 +36,16 @@ export class Shop {
 
   /** Resolves with the id of the transaction. */
   async sell(id: number, count: number): Promise<string> {
-    const { outcome, txn = "" } = await this.cluster.transaction(async (t) => {
-      const orders = await t.join("orders");
-      await orders.query("insert into orders values ($1, $2, $3)", [id, ITEM, count]);
-      const { value: stock = STOCK } = await t.get<number>(["stock", ITEM]);
-      t.put(["stock", ITEM], stock - count);
-      await t.files.write(`invoices/${id}.txt`, `Invoice ${id}: ${count} x ${ITEM}\n`);
-    });
+    const { outcome, txn = "" } = await this.cluster.transaction(
+      async (t) => {
+        const orders = await t.join("orders");
+        await orders.query("insert into orders values ($1, $2, $3)", [id, ITEM, count]);
+        const { value: stock = STOCK } = await t.get<number>(["stock", ITEM]);
+        t.put(["stock", ITEM], stock - count);
+        await t.files.write(`invoices/${id}.txt`, `Invoice ${id}: ${count} x ${ITEM}\n`);
+      },
+      { protocol: "2pc" },
+    );
     if (outcome !== "committed") throw new Error(`order ${id} did not commit: its outcome is ${outcome}`);
     return txn;
   }

@@ -33,7 +33,7 @@ export const flushes: Check = {
     if (memory || ms < IMPOSSIBLE_MS) return [lie(ground, ms, memory)];
     const flaw = networkFlaw(ground);
     if (flaw) return [{ says: flaw.says, fix: `${flaw.next}: ayes up --data FOLDER` }];
-    const says = `a flush to disk takes at least ${ms.toFixed(2)} ms, and each commit waits for two flushes in a row`;
+    const says = `a flush to disk takes at least ${ms.toFixed(2)} ms, and each commit waits for one or two flushes`;
     return [ms > SLOW_MS ? { says, fix: "move the data folder to a faster disk, or accept slow commits" } : { says }];
   },
 };

@@ -59,10 +59,7 @@ export function addUp(program: Command): void {
     .option("--json", "print the ready line as JSON")
     .option("-q, --quiet", "print only the ready line")
     .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
-    .option(
-      "--no-trace",
-      "do not keep traces for `ayes trace`, so that a single client's writes need one flush instead of two",
-    )
+    .option("--no-trace", "do not keep traces for `ayes trace` and the dashboard")
     .option("--record <file>", "record all activity to a new file, for `ayes replay`")
     .option("--show-requests", "print each message of `ayes room` as an HTTP request")
     .addOption(new Option("--detour <folder>", "dial links between nodes at FOLDER/SOURCE-TARGET").hideHelp())

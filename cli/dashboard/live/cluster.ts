@@ -35,6 +35,11 @@ export function followCluster(): void {
   void follow();
 }
 
+/** The option with which a write of this page runs all phases of the cluster's protocol, as the statements at a prompt do. */
+export function textbook(): Partial<Pick<Status, "protocol">> {
+  return cluster.value ? { protocol: cluster.value.protocol } : {};
+}
+
 /** Asks at once, and often for a while. */
 export function hurry(): void {
   hurryUntil = Date.now() + HURRY_MS;

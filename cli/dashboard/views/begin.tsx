@@ -7,7 +7,7 @@ import { explain } from "../../../runtime/api/errors.js";
 import type { Result } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask, type Refusal, tell } from "../live/ask.js";
-import { refresh } from "../live/cluster.js";
+import { refresh, textbook } from "../live/cluster.js";
 import { may, mayWithChaos, session } from "../live/session.js";
 import { hrefOf } from "../parts/route.js";
 import { Text } from "../parts/text.js";
@@ -77,7 +77,7 @@ async function putText(key: string, value: string): Promise<Done> {
   const began = performance.now();
   try {
     const operations = [{ op: "put", key: typedKey(key), value: typedValue(value) }];
-    const result = await tell<Result>("v1/transactions", "transaction", { operations });
+    const result = await tell<Result>("v1/transactions", "transaction", { ...textbook(), operations });
     const { outcome } = result;
     const took = spanText(performance.now() - began);
     if (outcome === "committed") return { says: `Committed at all replicas, in ${took}.`, good: true };

@@ -11,7 +11,7 @@ import { filmOf, type Moment } from "../../diagram/film.js";
 import { folded } from "../../diagram/folding.js";
 import { showOf } from "../../diagram/shows/show.js";
 import { spanText } from "../../diagram/spans.js";
-import { inTextbookTerms } from "../../diagram/terms.js";
+import { inTextbookTerms, variantText } from "../../diagram/terms.js";
 import { hrefOf, refine, route } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { Player } from "../player/player.js";
@@ -157,7 +157,7 @@ export function Ending({ diagram: { end, source }, isOurs = false }: { diagram: 
 type CostProps = { costs: Costs; isCut: boolean };
 
 function Cost({ costs, isCut }: CostProps) {
-  const { protocol, messages, forcedWrites, rounds, formula, disturbed, spans } = costs;
+  const { messages, forcedWrites, rounds, formula, disturbed, spans } = costs;
   const without = disturbed ? "undisturbed" : "theory";
   const beside = (count: number, theory: number | undefined, says: string | undefined) => (
     <>
@@ -166,7 +166,7 @@ function Cost({ costs, isCut }: CostProps) {
   );
   return (
     <div class="card">
-      <h2>{protocol === "2pc" ? "Two-phase commit" : "Three-phase commit"}</h2>
+      <h2>{variantText(costs)}</h2>
       <dl class="costs">
         <dt>Messages</dt>
         <dd>

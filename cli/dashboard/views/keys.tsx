@@ -3,6 +3,7 @@
 import type { Key } from "../../../runtime/api/operations.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { ask, tell } from "../live/ask.js";
+import { textbook } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { may } from "../live/session.js";
 import { many } from "../parts/amounts.js";
@@ -140,7 +141,11 @@ function Changes({ entry, again }: { entry: Entry; again(): void }) {
 /** The check keeps a change from overwriting what the application has written since the page read the key. */
 function change(operation: { op: string; key: Key; value?: unknown }, seen: Entry | undefined): Promise<unknown> {
   const check = seen ? { is: "version", version: seen.version } : { is: "absent" };
-  return tell("v1/transactions", "keys", { operations: [operation], checks: [{ key: operation.key, ...check }] });
+  return tell("v1/transactions", "keys", {
+    ...textbook(),
+    operations: [operation],
+    checks: [{ key: operation.key, ...check }],
+  });
 }
 
 function askToPut(seen: Entry | undefined, again: () => void): void {

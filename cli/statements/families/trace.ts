@@ -60,7 +60,8 @@ function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = fa
   if (traces.length === 0 && isFiltered) return { remark: "no transaction matches" };
   if (traces.length === 0)
     return { remark: "no transaction has been traced yet. Use `outcome ID` to look up an older one" };
-  const rows = traces.map(({ txn, protocol, outcome, why, keys, files = [], tookMs, messages, forcedWrites }) => {
+  const rows = traces.map(({ txn, way, outcome, why, keys, files = [], tookMs, messages, forcedWrites, ...trace }) => {
+    const protocol = way && view.terminal ? `${trace.protocol} ${way}` : trace.protocol;
     const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
     const shown = names.length > KEYS_SHOWN ? [...names.slice(0, KEYS_SHOWN), `… ${names.length} in total`] : names;
     const took = tookMs === undefined ? "-" : `${tookMs.toFixed(1)} ms`;

@@ -7,6 +7,7 @@ import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
 import { plural } from "../../../runtime/support/text.js";
+import { textbookOn } from "../../../runtime/transactions/textbook.js";
 import type { Confirm } from "../../terminal/confirm.js";
 import { Problem } from "../../terminal/problem.js";
 import type { ValueSource } from "../../terminal/values.js";
@@ -164,7 +165,7 @@ async function deletePage(cluster: Cluster, query: ScanQuery) {
     for (const { key } of page.entries) t.del(key);
     next = page.next;
     return page.entries.length;
-  });
+  }, textbookOn(cluster));
   return { result, next };
 }
 

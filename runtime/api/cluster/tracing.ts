@@ -74,7 +74,7 @@ export type TraceSummary = {
   startedAt: number;
   /** The time until the outcome was sent to the client, in milliseconds. */
   tookMs?: number;
-  /** The number of messages between nodes. */
+  /** The number of messages between nodes, and between the replicas and a client that counts their votes. */
   messages: number;
   /** The number of log records that had to be flushed to disk. */
   forcedWrites: number;

@@ -17,6 +17,7 @@ export class DelegatingEngine implements ClusterEngine {
   readonly capabilities: ClusterEngine["capabilities"];
   readonly doubt: Doubts;
   readonly admin: ClusterAdmin;
+  protocol: ClusterEngine["protocol"];
   readonly snapshot: Engine["snapshot"];
   readonly transact: Engine["transact"];
   readonly changes: Engine["changes"];

@@ -1,12 +1,11 @@
 /** Assembles an embedded cluster: its parts, how they know each other, and in which order they begin and end. */
 
-import type { NodeId, TxnId } from "../../../actors/transaction.js";
+import type { NodeId } from "../../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
 import { isFull } from "../../../storage/lmdb/space.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Result } from "../../api/operations.js";
 import { handled } from "../../async/handled-promises.js";
-import { isTraced } from "../../diagnostics/tracing.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import { PausableClock, SystemClock } from "../../nodes/clock.js";
 import type { StartHost } from "../../nodes/hosts/host.js";
@@ -207,16 +206,17 @@ export class Assembly {
 
   #commitsOf(): Commits {
     const hotKeys = HotKeys.of(this.turns);
-    return new Commits({ router: this.router, hotKeys, claims: this.#claims, clusterFacts: (txn) => this.#facts(txn) });
+    const parts = { router: this.router, hotKeys, claims: this.#claims, spans: this.#spans };
+    return new Commits({ ...parts, clusterFacts: () => this.#facts() });
   }
 
-  #facts(txn: TxnId): ClusterFacts {
+  #facts(): ClusterFacts {
     const { shape, distance, options } = this.#parts;
     return {
       replicas: shape.replicas.length,
       hasDecisionLog: shape.register === true,
       isStepped: this.stepping.isOn || this.faults.isArmed,
-      isObserved: !this.faults.none || this.tracing.isSampled(txn) || isTraced(),
+      isObserved: !this.faults.none || this.tracing.isRecording,
       areReplicasReady: distance === undefined && shape.replicas.every((node) => this.router.isReady(node)),
       retainsOutcomes: (options.settings?.retainedOutcomes ?? REMEMBERED_LEAST) >= REMEMBERED_LEAST,
     };

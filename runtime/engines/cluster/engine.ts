@@ -24,6 +24,7 @@ export class EmbeddedEngine implements ClusterEngine {
   readonly capabilities: ClusterEngine["capabilities"];
   readonly doubt: Doubts;
   readonly admin: ClusterAdmin;
+  readonly protocol: ClusterEngine["protocol"];
   readonly #parts: Parts;
   readonly #inner: Assembly;
   readonly #retries = new Retries(async (node) => {
@@ -35,6 +36,7 @@ export class EmbeddedEngine implements ClusterEngine {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.protocol = parts.shape.protocol;
     this.#inner = new Assembly(parts, {
       checkOpen: () => void this.#opened,
       checkTried: () => void this.#withChaos,

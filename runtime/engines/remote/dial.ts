@@ -12,7 +12,7 @@ import { FrameReader } from "../../network/frames.js";
 import { tlsIn } from "../../network/tls-options.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
-import { CLIENT_HEADER, isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
+import { CLIENT_HEADER, type Greeting, isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
 
 const GREETING_TIMEOUT_MS = 5000;
 const REFUSAL_MOST = 16 * 1024;
@@ -26,6 +26,7 @@ export type DialedLink = {
   cluster: string;
   delayMs: number;
   connection: string | undefined;
+  protocol: Greeting["protocol"];
   /** The secret with which a later connection replaces this one. */
   client: string;
   reader: FrameReader;
@@ -166,10 +167,10 @@ function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Omit<D
   });
 }
 
-function greetedBy(url: URL, greeting: unknown): Pick<DialedLink, "cluster" | "delayMs" | "connection"> {
+function greetedBy(url: URL, greeting: unknown): Pick<DialedLink, "cluster" | "delayMs" | "connection" | "protocol"> {
   if (!isGreeting(greeting)) throw noCluster(url, "the server there did not send an Ayes handshake");
-  const { ayes, cluster, delayMs = 0, connection } = greeting;
-  if (ayes === LINK_VERSION) return { cluster, delayMs, connection };
+  const { ayes, cluster, delayMs = 0, connection, protocol } = greeting;
+  if (ayes === LINK_VERSION) return { cluster, delayMs, connection, protocol };
   const detail = `the server at ${url.origin} uses protocol version ${ayes}, but this client uses version ${LINK_VERSION}`;
   const next = "use the same release of Ayes on both sides";
   throw new AyesError("other-version", detail, { next });

@@ -35,7 +35,9 @@ export async function connectRemote(
 ): Promise<RemoteEngine> {
   const parsed = parseUrl(url, options);
   const link = await dialPatiently(parsed, options, openingMs);
-  return new RemoteEngine(new LinkCalls(parsed, options, link), 2 * link.delayMs);
+  const engine = new RemoteEngine(new LinkCalls(parsed, options, link), 2 * link.delayMs);
+  engine.protocol = link.protocol;
+  return engine;
 }
 
 export class RemoteEngine extends DelegatingEngine implements ClusterEngine {

@@ -1,6 +1,7 @@
 /** Wire format of a link: the greeting, then calls and replies in batches. */
 
 import type { Duplex } from "node:stream";
+import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Why } from "../../api/errors.js";
 import { encodeFrame, FRAME_LIMIT_BYTES } from "../../network/frames.js";
 import { METHODS, type Method } from "../calls/table.js";
@@ -22,6 +23,8 @@ export type Greeting = {
   delayMs?: number;
   /** VOTE7. The name of this connection, for the ids that the client makes. Servers up to 0.2.0 send none. */
   connection?: string;
+  /** The cluster's default protocol. Servers up to 0.3.0 send none. */
+  protocol?: ProtocolName;
 };
 /** A call, with a number that its client has chosen. */
 export type Call = { id: number; method: Method; args: readonly unknown[] };

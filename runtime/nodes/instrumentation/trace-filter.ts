@@ -1,10 +1,10 @@
 /** Filters the journal of a node for traces: a share of all transactions, with long values cut. */
 
 import { Hash } from "../../../actors/data/hash.js";
-import type { Message } from "../../../actors/message.js";
+import type { Begin, Message, Prepare } from "../../../actors/message.js";
 import type { Event } from "../../../actors/protocol.js";
 import type { Append, LogRecord } from "../../../actors/record.js";
-import type { Check, Operation, TxnId } from "../../../actors/transaction.js";
+import type { Check, NodeId, Operation, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 
 /**
@@ -39,16 +39,21 @@ function shownIn({ inputs, records, messages }: JournalLine, share: number): Set
 
 /** Cuts long texts, bytes and lists in a line. The result is for people, not to be run again. */
 export function cutLine(line: JournalLine): JournalLine {
-  const { inputs, records, messages } = line;
-  return { ...line, inputs: inputs.map(cutInput), records: records.map(cut), messages: messages.map(cut) };
+  const { node, records, messages } = line;
+  const inputs = line.inputs.map((event) => cutInput(event, node));
+  return { ...line, inputs, records: records.map(cut), messages: messages.map(cut) };
 }
 
-/** The request to the coordinator keeps all keys, as the only one of many copies. */
-function cutInput(event: Event): Event {
-  if (event.kind !== "message" || event.body.kind !== "begin") return cut(event);
+/** One of the many copies of a request keeps all keys: the coordinator's, or the first replica's if the client counts the votes. */
+function cutInput(event: Event, node: NodeId): Event {
+  if (event.kind !== "message" || !isRequestAt(node, event.body)) return cut(event);
   const { operations, checks } = event.body;
   const body = { ...cut(event.body), operations: operations.map(cutEntry), checks: checks.map(cutEntry) };
   return { ...event, body };
+}
+
+function isRequestAt(node: NodeId, body: Message): body is Begin | Prepare {
+  return body.kind === "begin" || (body.kind === "prepare" && body.way === "counted" && body.participants[0] === node);
 }
 
 function cutEntry<Entry extends Operation | Check>(entry: Entry, index: number): Entry {
@@ -116,8 +121,8 @@ function cutAny(data: unknown): unknown {
   if (typeof data !== "object" || data === null) return data;
   if (data instanceof Uint8Array) return `${data.length} bytes`;
   if (Array.isArray(data)) return data.slice(0, ITEMS_MOST).map(cutAny);
-  // Part of a key would be another key.
+  // Part of a key would be another key, and each part of a batch must find the batch.
   return Object.fromEntries(
-    Object.entries(data).map(([name, value]) => [name, name === "key" ? value : cutAny(value)]),
+    Object.entries(data).map(([name, value]) => [name, name === "key" || name === "parts" ? value : cutAny(value)]),
   );
 }

@@ -28,6 +28,7 @@ import { shared } from "../../jobs/keys/dispatch/dispatcher.js";
 import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
 import { ClusterStore } from "../../transactions/cluster-store.js";
 import { isStaged } from "../../transactions/files/files.js";
+import { textbookOn } from "../../transactions/textbook.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkReadOptions } from "../../validation/requests.js";
 import { checkTransaction } from "../../validation/transactions.js";
@@ -75,6 +76,7 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
     close: async () => undefined,
   };
   const engine = new DelegatingEngine(parts, streams, sharedDispatch(cluster, rights));
+  engine.protocol = textbookOn(cluster).protocol;
   return new ClusterStore(engine, { meter: jobsIn(cluster).meter });
 }
 

@@ -29,6 +29,7 @@ import {
   writeBatch,
 } from "../../engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
+import { textbookOn } from "../../transactions/textbook.js";
 import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
 import { patienceOf } from "./protocol/connection-limits.js";
@@ -71,7 +72,7 @@ export class ServedLink {
     const { backups, decisions } = this.#resources;
     this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions, jobs: this.#jobs };
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINK_NAME}\r\n\r\n`);
-    const greeting: Greeting = { ayes: LINK_VERSION, cluster: name, connection: this.#name };
+    const greeting: Greeting = { ayes: LINK_VERSION, cluster: name, connection: this.#name, ...textbookOn(cluster) };
     socket.write(encodeFrame(delayMs === undefined ? greeting : { ...greeting, delayMs }));
     // The close event follows.
     socket.on("error", () => {});

@@ -24,7 +24,7 @@ t.test("on a cluster", async (t) => {
   const hostile = 'a<img src=x onerror="alert(1)">\u001b[2J';
   const { txn } = await cluster.put(hostile, 1, { id: "order & <7>" });
   await cluster.validate("n1", { rule: "no-next" });
-  t.match(await cluster.put("b", 2), { outcome: "aborted" });
+  t.match(await cluster.put("b", 2, { protocol: "2pc" }), { outcome: "aborted" });
   await until("all is told", async () => {
     const told = await cluster.tracing.traces();
     return told.length === 2 && told.every(({ outcome }) => outcome !== "undecided");

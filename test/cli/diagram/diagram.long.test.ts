@@ -26,10 +26,13 @@ for (const protocol of PROTOCOLS) {
     });
     t.teardown(() => cluster.close());
     await cluster.put("other", 1);
-    const { txn } = await cluster.transact([
-      { op: "put", key: "a", value: 1 },
-      { op: "add", key: "b", delta: 2 },
-    ]);
+    const { txn } = await cluster.transact(
+      [
+        { op: "put", key: "a", value: 1 },
+        { op: "add", key: "b", delta: 2 },
+      ],
+      { protocol },
+    );
     const isTold = ({ costs }: Diagram) =>
       costs.messages === costs.formula?.messages && costs.forcedWrites === costs.formula.forcedWrites;
     await until("all is told", async () => isTold(await diagram(cluster, txn)));
@@ -79,7 +82,7 @@ t.test("why it was aborted, and who won", async (t) => {
   const cluster = await defaultDeadlines.open({ temporary: true, trace: true });
   t.teardown(() => cluster.close());
   await cluster.validate("n2", { rule: "no-next" });
-  const { txn, outcome } = await cluster.put("a", 1);
+  const { txn, outcome } = await cluster.put("a", 1, { protocol: "2pc" });
   t.equal(outcome, "aborted");
   await until("it is told", async () => (await diagram(cluster, txn)).end.outcome === "aborted");
   const { end, phases, costs } = await diagram(cluster, txn);

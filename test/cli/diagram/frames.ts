@@ -90,7 +90,10 @@ const EXPLANATIONS: readonly [RegExp, (truth: Truth) => boolean][] = [
     /is dropped|enough to abort|survivors abort|presumes an abort|aborts at once/,
     ({ outcome }) => outcome !== "committed",
   ],
-  [/commit point/, anyNode(({ records }) => records.some((one) => nameOf(one) === "commit" && one.forced))],
+  [
+    /commit point\. (?!Every replica)/,
+    anyNode(({ records }) => records.some((one) => nameOf(one) === "commit" && one.forced)),
+  ],
   [/become visible/, anyNode((now, past) => has(now, "commit") && has(past, "prepare"))],
   [/is dropped/, anyNode((now, past) => has(now, "abort") && has(past, "prepare"))],
   [/abort need not be flushed/, anyNode(unflushedAbort)],

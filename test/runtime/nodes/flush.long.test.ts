@@ -72,7 +72,7 @@ t.test(
 t.test("votes, decisions and acks leave only after their own flush", unless, async (t) => {
   const { data, cluster: slow, lines } = await cluster(t);
   for (const node of ["c1", ...REPLICAS]) afflict(data, node, SLOW_MS);
-  await Promise.all([slow.put("a", 1, DECIDED), slow.put("b", 2, DECIDED), slow.put("c", 3)]);
+  await Promise.all([slow.put("a", 1, DECIDED), slow.put("b", 2, DECIDED), slow.put("c", 3, DECIDED)]);
   await settled(slow);
   for (const node of ["c1", ...REPLICAS]) afflict(data, node, "none");
   let compared = 0;
@@ -115,7 +115,7 @@ async function survivesRefusals(t: Test, node: string): Promise<void> {
     return now.state !== "up" && now.restarts > before.restarts;
   });
   t.match(reason, /a commit failed|cannot open the storage/, reason);
-  const answer = await refusing.put("while/refused", 1, { deadlineMs: 200 });
+  const answer = await refusing.put("while/refused", 1, { ...DECIDED, deadlineMs: 200 });
   t.not(answer.outcome, "committed");
   // What was promised before may be decided, and what was decided before may be told, only now.
   let committed = -1;

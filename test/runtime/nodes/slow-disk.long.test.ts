@@ -19,6 +19,8 @@ const LATE_MS = 1500;
 /** Longer than a node may take for an answer. */
 const STUCK_MS = 3000;
 const NODES = ["c1", "n1", "n2", "n3"];
+/** The timers under test are those of a coordinator and its participants. */
+const LED = { protocol: "2pc" } as const;
 const ROUNDS = 2;
 const AT_ONCE = 4;
 
@@ -38,12 +40,12 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
 
   await t.test("commits go on without a needless question, word or abort", async (t) => {
     for (const node of NODES) afflict(data, node, SLOW_MS);
-    t.match(await cluster.put("measured", 1), { outcome: "committed" });
+    t.match(await cluster.put("measured", 1, LED), { outcome: "committed" });
     await settled(cluster);
     lines.length = 0;
     const watched = watch(cluster);
     for (let round = 0; round < ROUNDS; round += 1) {
-      const results = Array.from({ length: AT_ONCE }, (_, index) => cluster.put(`${round}/${index}`, "v"));
+      const results = Array.from({ length: AT_ONCE }, (_, index) => cluster.put(`${round}/${index}`, "v", LED));
       for (const result of await Promise.all(results)) t.match(result, { outcome: "committed" });
     }
     await settled(cluster);
@@ -63,13 +65,16 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
     // In a flush of its last records the coordinator would hear of votes and deadline in the same moment.
     await sleep(2 * SLOW_MS);
     afflict(data, "c1", LATE_MS);
-    t.match(await cluster.put("late", 1, { deadlineMs: 100 }), { outcome: "aborted", why: { code: "unavailable" } });
+    t.match(await cluster.put("late", 1, { ...LED, deadlineMs: 100 }), {
+      outcome: "aborted",
+      why: { code: "unavailable" },
+    });
     afflict(data, "c1", SLOW_MS);
   });
 
   await t.test("a node that stands in a flush is up, and the status says what it does", async (t) => {
     afflict(data, "n2", STUCK_MS);
-    const writing = cluster.put("stuck", 1, { deadlineMs: 30_000 });
+    const writing = cluster.put("stuck", 1, { ...LED, deadlineMs: 30_000 });
     let seen: NodeStatus | undefined;
     await until("the status was asked for in a flush", async () => {
       seen = nodeOf(await cluster.status(), "n2");
@@ -82,7 +87,7 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
 
   await t.test("a cluster that is closed lets what is under way come to its end", async (t) => {
     for (const node of NODES) afflict(data, node, SLOW_MS);
-    const last = cluster.put("last", 1);
+    const last = cluster.put("last", 1, LED);
     await cluster.close();
     t.match(await last, { outcome: "committed" });
   });

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { ask, Refusal, tell } from "../../live/ask.js";
+import { textbook } from "../../live/cluster.js";
 import { usePolled } from "../../live/polled.js";
 import { operationsFor, TEXTS } from "../../live/questions.js";
 import { session } from "../../live/session.js";
@@ -88,7 +89,7 @@ type Proposed = { text: string; name: string; by: string; deadlineMs: number };
 async function propose({ text, name, by, deadlineMs }: Proposed): Promise<void> {
   const operations = operationsFor({ text, name: name || nameFor(text), by });
   try {
-    await tell("v1/transactions", "transaction", { deadlineMs, operations });
+    await tell("v1/transactions", "transaction", { ...textbook(), deadlineMs, operations });
   } catch (error) {
     if (error instanceof Refusal && (error.code === "invalid" || error.code === "too-large")) throw error;
   }

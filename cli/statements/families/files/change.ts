@@ -9,6 +9,7 @@ import type { FileOperation, Operation } from "../../../../runtime/api/operation
 import { mayPass, retryBackoffMs } from "../../../../runtime/engines/retries.js";
 import { Attempt } from "../../../../runtime/transactions/attempt.js";
 import { Stagings } from "../../../../runtime/transactions/files/stagings.js";
+import { textbookOn } from "../../../../runtime/transactions/textbook.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { Problem } from "../../../terminal/problem.js";
 import type { Ending } from "../transaction.js";
@@ -98,7 +99,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
       `${written.length} files would change, but the limit for one transaction is ${LIMITS.fileOperations}. ${IN_PARTS}`,
     );
   }
-  const options = { checks: read, deadlineMs: COMMIT_MS };
+  const options = { ...textbookOn(cluster), checks: read, deadlineMs: COMMIT_MS };
   try {
     return await cluster.transact(written, options);
   } catch (error) {

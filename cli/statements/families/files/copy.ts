@@ -6,6 +6,7 @@ import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat } from "../../../../runtime/api/files.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { systemRefusal } from "../../../../runtime/participants/folder/disk-names.js";
+import { textbookOn } from "../../../../runtime/transactions/textbook.js";
 import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, prefixOf } from "./change.js";
 import { downloadFile, downloadFolder } from "./download.js";
@@ -88,7 +89,7 @@ function copyFolder(cluster: Cluster, from: End, to: End, options: FolderOptions
 }
 
 async function copyOne(cluster: Cluster, source: string, target: string): Promise<Copied> {
-  const ending = await cluster.files.copy(source, target);
+  const ending = await cluster.files.copy(source, target, textbookOn(cluster));
   return { ending, written: 1, same: 0, deleted: 0, bytes: 0, skipped: [] };
 }
 

@@ -2,19 +2,21 @@
 
 import type { Message } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { Spans } from "../../../nodes/instrumentation/spans.js";
 import type { HotKeys } from "../../hot-keys.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Router, RouterListener } from "../routing/router.js";
 import { Dispatcher } from "./dispatcher.js";
 import type { ClusterFacts } from "./variant.js";
 import { VoteCounter } from "./vote-counter.js";
-import type { Client, Write } from "./write.js";
+import type { Client } from "./write.js";
 
 export type CommitsOptions = {
   router: Router;
   hotKeys: HotKeys;
   claims: Client["claims"];
-  clusterFacts(txn: Write["txn"]): ClusterFacts;
+  spans: Pick<Spans, "add">;
+  clusterFacts(): ClusterFacts;
 };
 
 export class Commits implements RouterListener {
@@ -22,7 +24,7 @@ export class Commits implements RouterListener {
   readonly counter: VoteCounter;
   readonly #router: Router;
 
-  constructor({ router, hotKeys, claims, clusterFacts }: CommitsOptions) {
+  constructor({ router, hotKeys, claims, spans, clusterFacts }: CommitsOptions) {
     this.#router = router;
     this.counter = new VoteCounter({
       replicas: router.members.replicas,
@@ -30,6 +32,7 @@ export class Commits implements RouterListener {
       post: (node, body) => router.tell(node, body),
       giveUp: (txn, gaveUp, withinMs, then) =>
         void askCoordinator(router, { txn, settle: true, gaveUp }, withinMs).then(then),
+      onVoted: (txn, beganAt, endedAt) => spans.add([{ txn, phase: "vote", beganAt, endedAt }], "client"),
     });
     this.dispatcher = new Dispatcher({ router, counter: this.counter, claims, hotKeys }, clusterFacts);
     router.listen(this);

@@ -23,22 +23,22 @@ const COMMITS: Readonly<Record<Variant, Commit>> = {
 
 export class Dispatcher {
   readonly client: Client;
-  readonly #clusterFacts: (txn: Write["txn"]) => ClusterFacts;
+  readonly #clusterFacts: () => ClusterFacts;
 
-  constructor(client: Client, clusterFacts: (txn: Write["txn"]) => ClusterFacts) {
+  constructor(client: Client, clusterFacts: () => ClusterFacts) {
     this.client = client;
     this.#clusterFacts = clusterFacts;
   }
 
   /** The variant that this write would take at this moment. */
   variantOf(write: Write): Variant {
-    return variantOf(this.#factsOf(write), this.#clusterFacts(write.txn));
+    return variantOf(this.#factsOf(write), this.#clusterFacts());
   }
 
   commit(write: Write): Promise<Result> {
     write.date = this.client.router.expiryClock.now();
     const transaction = this.#factsOf(write);
-    const cluster = this.#clusterFacts(write.txn);
+    const cluster = this.#clusterFacts();
     return COMMITS[variantOf(transaction, cluster)](this.client, write, transaction, cluster);
   }
 

@@ -23,7 +23,7 @@ export type ClusterFacts = {
   hasDecisionLog: boolean;
   /** A person steps through transactions, or has set a crash point. */
   isStepped: boolean;
-  /** This transaction is traced, or a fault is injected. */
+  /** A fault is injected, or a recording is in progress. Tracing does not count: it must show what runs without it. */
   isObserved: boolean;
   /** Every replica runs on this machine, is up and answers. */
   areReplicasReady: boolean;

@@ -29,6 +29,8 @@ export type VoteCounterOptions = {
   post(node: NodeId, body: Message): void;
   /** VOTE2. Has the coordinator of this id record an abort, unless it has found a commit. */
   giveUp(txn: TxnId, why: Why, withinMs: Millis, then: (end: End) => void): void;
+  /** Is called when the voting on a transaction has ended. */
+  onVoted?(txn: TxnId, beganAt: Millis, endedAt: Millis): void;
 };
 
 type Counting = {
@@ -189,10 +191,12 @@ export class VoteCounter {
   }
 
   /** The phases as a coordinator has them. The promises are on disk, so to decide takes no time. */
-  #measure({ settler, at }: Counting, isCommitted: boolean): void {
+  #measure({ count, settler, at }: Counting, isCommitted: boolean): void {
     const phases = this.phases.get(settler) ?? { vote: new Buckets(), decision: new Buckets() };
     this.phases.set(settler, phases);
-    phases.vote.add(this.#options.clock.now() - at);
+    const now = this.#options.clock.now();
+    phases.vote.add(now - at);
+    this.#options.onVoted?.(count.txn, at, now);
     if (isCommitted) phases.decision.add(0);
   }
 

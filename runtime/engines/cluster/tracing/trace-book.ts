@@ -8,6 +8,7 @@ import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import { cutLine, splitByTransaction } from "../../../nodes/instrumentation/trace-filter.js";
+import { Bounded } from "../../../support/bounded-map.js";
 import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { textOf } from "./recording-format.js";
@@ -43,6 +44,8 @@ export class TraceBook {
   readonly #kept = new Map<TxnId, Step[]>();
   /** How many steps of the middle were dropped, of those that had too many. */
   readonly #omitted = new Map<TxnId, number>();
+  /** JOINT1. The latest batch of each transaction that was part of one. */
+  readonly #batches = new Bounded<TxnId>(KEPT_MOST);
   #bytes = 0;
   #lives: Life[] = [];
 
@@ -95,16 +98,21 @@ export class TraceBook {
   /** A transaction as it was heard from its beginning on, without a look at logs. */
   heard(txn: TxnId): Trace | undefined {
     this.#recall();
-    const steps = this.#kept.get(txn);
-    return steps && isFromBeginning(steps) ? this.#traceOf(txn, steps, "journal") : undefined;
+    const steps = this.#stepsOf(txn);
+    return isFromBeginning(steps) ? this.#traceOf(txn, steps, "journal") : undefined;
   }
 
   async traces(query?: TraceQuery): Promise<TraceSummary[]> {
     this.#recall();
     const nodes = this.#options.nodes();
-    return findTraces(query, [...this.#kept.keys()].reverse(), (txn) =>
-      summaryOf(txn, this.#kept.get(txn) ?? [], nodes),
-    );
+    return findTraces(query, [...this.#kept.keys()].reverse(), (txn) => summaryOf(txn, this.#stepsOf(txn), nodes));
+  }
+
+  /** A part of a batch has the steps of that batch, unless it was sent again alone. Its own final record adds nothing to them. */
+  #stepsOf(txn: TxnId): readonly Step[] {
+    const own = this.#kept.get(txn) ?? [];
+    const batch = this.#kept.get(this.#batches.get(txn) ?? "");
+    return batch && !isFromBeginning(own) ? [...batch, ...own.filter(({ messages }) => messages.length > 0)] : own;
   }
 
   #traceOf(txn: TxnId, steps: readonly Step[], source: Trace["source"]): Trace {
@@ -132,6 +140,10 @@ export class TraceBook {
   }
 
   #add(txn: TxnId, step: Step): void {
+    for (const event of step.inputs) {
+      if (event.kind !== "message" || event.body.kind !== "prepare") continue;
+      for (const part of event.body.parts ?? []) this.#batches.set(part.txn, txn);
+    }
     const steps = this.#kept.get(txn);
     if (!steps) this.#kept.set(txn, [step]);
     else if (steps.push(step) > STEPS_MOST) {

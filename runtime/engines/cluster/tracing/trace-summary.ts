@@ -64,6 +64,8 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     waiting: new Set(),
   };
   for (const step of steps) if (!isStoreLane(step.node)) note(step, found);
+  const counting = countingIn(steps, nodes);
+  found.answeredAt ??= counting.committedAt;
   const instants = steps.map(({ at }) => at).filter((at) => at > 0);
   const startedAt = instants.length > 0 ? Math.min(...instants) : 0;
   const { keys, files } = shownLocks([...new Set(found.keys)]);
@@ -85,7 +87,7 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     startedAt,
     messages: steps.reduce(
       (sum, { messages }) => sum + messages.filter(({ target }) => nodes.includes(target)).length,
-      0,
+      counting.messages,
     ),
     forcedWrites: steps.reduce((sum, { records }) => sum + records.filter(({ forced }) => forced).length, 0),
     ...(way !== "led" && { way }),
@@ -94,6 +96,20 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     ...(files.length > 0 && { files }),
     ...(answeredAt !== undefined && { tookMs: Math.max(0, answeredAt - startedAt) }),
   };
+}
+
+/** VOTE1. The messages to and from a client that counts the votes, and the time of the last vote if the client has committed. */
+function countingIn(steps: readonly Step[], nodes: readonly NodeId[]): { messages: number; committedAt?: Millis } {
+  const isOfCount = (peer: string, body: Message) => !nodes.includes(peer) && "attempt" in body;
+  const own = steps.filter(({ node }) => !isStoreLane(node));
+  const received = own.flatMap(({ inputs }) =>
+    inputs.flatMap((event) => (event.kind === "message" && isOfCount(event.source, event.body) ? event.body : [])),
+  );
+  if (!received.some((body) => body.kind === "prepare" && body.way === "counted")) return { messages: 0 };
+  const votes = own.filter(({ messages }) => messages.some(({ target, body }) => isOfCount(target, body)));
+  const messages = received.length + votes.length;
+  if (!received.some((body) => body.kind === "decide" && body.outcome === "committed")) return { messages };
+  return { messages, committedAt: Math.max(...votes.map(({ at, flushedAfterMs = 0 }) => at + flushedAfterMs)) };
 }
 
 function outcomeOf({ outcome, answeredAt, waiting, isRefused }: Findings): TraceSummary["outcome"] {
@@ -139,5 +155,6 @@ function noteInput(body: Message, node: NodeId, found: Findings): void {
   if (body.kind !== "begin" && body.kind !== "prepare") return;
   found.isRefused = false;
   found.protocol ??= body.protocol;
+  if (body.kind === "prepare" && body.way === "counted") found.way ??= body.way;
   for (const entry of [...body.operations, ...body.checks]) if ("key" in entry) found.keys.push(entry.key);
 }

@@ -2,6 +2,7 @@
 
 import { pathIn } from "../../../../actors/data/file.js";
 import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
+import type { Message } from "../../../../actors/message.js";
 import type { Check, Operation, Value } from "../../../../actors/transaction.js";
 import type { Step } from "../../../api/cluster/tracing.js";
 import { hiddenParts } from "../../../encoding/hidden-keys.js";
@@ -56,9 +57,9 @@ export function isUserKey(key: string): boolean {
 /** Prefers the client's request, because the other copies in a trace are truncated. */
 function requestIn(steps: readonly Step[]): Request {
   const bodies = steps.flatMap(({ inputs }) => inputs.flatMap((event) => (event.kind === "message" ? event.body : [])));
-  const request =
-    bodies.find((body) => body.kind === "begin") ??
-    bodies.find((body) => body.kind === "prepare" && body.operations.length > 0);
+  const sizeOf = (body: Message) => (body.kind === "prepare" ? body.operations.length + body.checks.length : 0);
+  const [longest] = bodies.filter(sizeOf).sort((one, other) => sizeOf(other) - sizeOf(one));
+  const request = bodies.find((body) => body.kind === "begin") ?? longest;
   if (request && "operations" in request) return request;
   const records = steps.flatMap((step) => step.records.map(({ record }) => record));
   const writes = records.find((record) => record.kind === "prepared")?.writes ?? [];

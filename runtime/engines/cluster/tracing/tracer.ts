@@ -37,6 +37,8 @@ const MIN_PACE_MS = 50;
  * a burst, or are in doubt.
  */
 const BACKLOG = 500;
+/** A node reports its vote while the client still waits for the others. The report is set aside until the reply has left. */
+const DEFERRED_MS = 5;
 
 export class Tracer implements Tracing {
   readonly #options: TracerOptions;
@@ -51,6 +53,10 @@ export class Tracer implements Tracing {
   /** Transactions a second, recently. */
   #rate = 0;
   #share = 0;
+  #deferred: JournalLine[] = [];
+  /** The number of events in these lines. */
+  #deferredEvents = 0;
+  #deferral: NodeJS.Timeout | undefined;
 
   constructor(options: TracerOptions) {
     this.#options = options;
@@ -68,6 +74,7 @@ export class Tracer implements Tracing {
 
   close(): void {
     clearInterval(this.#pacer);
+    this.#catchUp();
     this.#book.close();
     this.#observers.clear();
   }
@@ -82,9 +89,19 @@ export class Tracer implements Tracing {
     this.#options.whole?.(line);
     this.#recorder?.line(line);
     if (this.#share === 0) return;
-    // The line is whole during a recording, and it can be older than the latest change of the share.
-    const share = this.#share;
-    for (const kept of this.#book.take(line, (txn) => isAmong(txn, share))) this.#show(kept);
+    this.#deferred.push(line);
+    this.#deferredEvents += line.inputs.length;
+    // An observer follows the cluster live, and a backlog must lower the share at once.
+    if (this.#observers.size > 0 || this.#deferredEvents > BURST) this.#catchUp();
+    else this.#deferral ??= setTimeout(() => this.#catchUp(), DEFERRED_MS).unref();
+  }
+
+  #catchUp(): void {
+    const lines = this.#deferred;
+    clearTimeout(this.#deferral);
+    [this.#deferred, this.#deferredEvents, this.#deferral] = [[], 0, undefined];
+    // A line is whole during a recording, and it can be older than the latest change of the share.
+    for (const line of lines) for (const kept of this.#book.take(line, (txn) => this.isSampled(txn))) this.#show(kept);
   }
 
   /** Takes what a program tells of a store, if its transaction is traced. */
@@ -101,7 +118,12 @@ export class Tracer implements Tracing {
     return this.#share > 0;
   }
 
+  get isRecording(): boolean {
+    return this.#recorder !== undefined;
+  }
+
   live(life: Life): void {
+    this.#catchUp();
     this.#book.live(life);
     this.#tell({ kind: "life", life });
     this.#recorder?.life(life);
@@ -118,10 +140,12 @@ export class Tracer implements Tracing {
   }
 
   trace(txn: string): Promise<Trace> {
+    this.#catchUp();
     return this.#book.trace(txn);
   }
 
   traces(query?: TraceQuery): Promise<TraceSummary[]> {
+    this.#catchUp();
     return this.#book.traces(query);
   }
 

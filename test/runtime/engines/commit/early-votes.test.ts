@@ -1,5 +1,5 @@
 /**
- * The replicas of a cluster vote while stores promise (PA10) if a coordinator leads: over a connection, and while it is traced. A
+ * The replicas of a cluster vote while stores promise (PA10) if a coordinator leads: over a connection, and if the protocol is named. A
  * program that counts the votes itself asks for them afterwards.
  */
 
@@ -23,7 +23,7 @@ const LONG_MS = 60_000;
 
 async function embedded(t: Test): Promise<Scene> {
   const stores = { orders: new PlainStore() };
-  const shop = await open({ temporary: true, replicas: HOLDERS, stores, trace: true });
+  const shop = await open({ temporary: true, replicas: HOLDERS, stores });
   t.teardown(() => shop.close());
   return { shop, cluster: shop, ...stores };
 }
@@ -53,7 +53,7 @@ for (const [how, begin] of sample(Object.entries({ embedded, connected }), { fir
           (await t.join("orders")).set(id, "tea");
           t.put(["sold", id], "tea");
         },
-        { maxAttempts: 1, deadlineMs: LONG_MS },
+        { maxAttempts: 1, deadlineMs: LONG_MS, ...(how === "embedded" && { protocol: "2pc" }) },
       );
     const sold = async (id: string) => [orders.committed.has(id), (await shop.get(["sold", id])).value === "tea"];
 

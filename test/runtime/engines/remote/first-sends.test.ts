@@ -76,12 +76,12 @@ t.test("the server counts the votes on a write with a new id", async (t) => {
   t.notOk(await wasCounted((await link.put("d", 1, { protocol: "2pc" })).txn), "nor for a named protocol");
 });
 
-t.test("a server that traces lets the coordinator lead", async (t) => {
+t.test("a server that traces counts the votes, too", async (t) => {
   await using traced = await open({ temporary: true, replicas: 2, trace: true });
   const server = await serve(traced);
   t.teardown(() => server.close());
   const link = await linked(t, server.url);
-  t.notOk(await wasCounted((await link.put("a", 1)).txn, traced));
+  t.ok(await wasCounted((await link.put("a", 1)).txn, traced));
 });
 
 t.test("a repeated send gets the outcome of the first one, on any connection", async (t) => {

@@ -42,6 +42,7 @@ t.test("a part that is sent again begins only when the batch is settled", async 
     router,
     hotKeys: new HotKeys(),
     claims: new StoreClaims({ replicas: members.replicas, tell: (node, body) => router.tell(node, body) }),
+    spans: { add: () => undefined },
     clusterFacts: () => ({
       ...{ replicas: 2, hasDecisionLog: false, isStepped: false, isObserved: false },
       ...{ areReplicasReady: true, retainsOutcomes: true },

@@ -24,7 +24,7 @@ const CONDITIONS: Record<string, Partial<Facts>> = {
   'the write names `protocol: "2pc"`': { namesProtocol: true },
   "you step through transactions, or have set a crash point": { isStepped: true },
   "the cluster has one replica": { replicas: 1 },
-  "transactions are traced, or a fault is injected": { isObserved: true },
+  "a fault is injected, or a recording is in progress": { isObserved: true },
   "the write has your own `id`, or is sent again": { hasNewId: false },
   "other transactions keep losing one of its keys": { isContested: true },
   "a replica is down, silent or on another machine": { areReplicasReady: false },

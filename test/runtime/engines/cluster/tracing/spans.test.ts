@@ -42,6 +42,11 @@ t.test("spans", async (t) => {
     }
   });
 
+  await t.test("a write whose votes the client counts has one phase, as it has without an SDK", async (t) => {
+    const [span, phases] = await spansOf((await cluster.put("counted", 1)).txn, 1);
+    t.match(phases, [{ name: "ayes.vote", parent: span?.spanId, attributes: { "ayes.node": "client" } }]);
+  });
+
   await t.test("an abort says why, and is no failure", async (t) => {
     t.match(await cluster.put("a", 2, { id: "two", checks: [{ key: "a", is: "absent" }] }), { outcome: "aborted" });
     const [span] = await spansOf("two", 1);

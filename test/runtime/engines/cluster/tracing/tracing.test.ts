@@ -22,7 +22,7 @@ t.test("the latest transactions, filtered, over a link and HTTP too; bad questio
   t.equal(second.outcome, "aborted");
   await until("all is told", async () => {
     const told = await link.tracing.traces();
-    return told.length === 2 && told.every(({ outcome }) => outcome !== "undecided");
+    return told.length === 2 && told.every(({ tookMs }) => tookMs !== undefined);
   });
   const ids = async (query: object) => (await link.tracing.traces(query)).map(({ txn }) => txn);
   t.same(await ids({}), [second.txn, first.txn], "newest first");
@@ -63,6 +63,7 @@ t.test("a transaction of a thousand keys has them all, however long", async (t) 
   t.teardown(() => cluster.close());
   const keys = Array.from({ length: 1000 }, (_, number) => `${"x".repeat(number === 999 ? 900 : 1)}/${number}`);
   const { txn } = await cluster.transact(keys.map((key) => ({ op: "put", key, value: 1 })));
+  await until("it is traced", async () => (await cluster.tracing.traces({ key: "/999" })).length > 0);
   const [found, ...others] = await cluster.tracing.traces({ key: "/999" });
   t.equal(others.length, 0);
   t.match(found, { txn });
@@ -90,7 +91,7 @@ t.test("what happens now, as server-sent events: steps, and what befalls nodes",
   })().catch(() => undefined);
   await until("it is told what share is shown", async () => events.length > 0);
   t.match(events[0], { kind: "share", share: 1 }, "looking on wakes it");
-  const { txn } = await cluster.put("a", "x".repeat(5000));
+  const { txn } = await cluster.put("a", "x".repeat(5000), { protocol: "2pc" });
   await until("all have acknowledged", async () => JSON.stringify(events).includes('"kind":"ended"'));
   const steps = events.filter((event) => event.kind === "step" && event.txn === txn);
   t.ok(steps.length > 8);

@@ -1,0 +1,109 @@
+/** A traced write takes the variant that it takes without tracing, and its picture shows that variant. Statements run the textbook's. */
+
+import { captionOf } from "../../../cli/diagram/captions.js";
+import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
+import { filmOf } from "../../../cli/diagram/film.js";
+import { sceneAt } from "../../../cli/diagram/scene.js";
+import { textOf } from "../../../cli/diagram/text.js";
+import { embedded } from "../../../cli/statements/link.js";
+import { parse } from "../../../cli/statements/parsing/parse.js";
+import { type Request, Session } from "../../../cli/statements/session.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import type { Cluster } from "../../../runtime/client.js";
+import { connect, NO_RESENDS, open, serve, settled } from "../../fixture.js";
+import { contains, t } from "../../tap.js";
+
+const cluster = await open({ temporary: true, trace: true, replicas: 2, settings: NO_RESENDS });
+const served = await serve(cluster);
+const link = await connect(served.url);
+t.teardown(async () => {
+  await link.close();
+  await served.close();
+  await cluster.close();
+});
+
+/** Waits until this many nodes have reported a record of the outcome. */
+function finished(txn: string, nodes: number, { tracing }: Cluster = cluster): Promise<Diagram> {
+  const read = async () => diagramOf(await tracing.trace(txn));
+  return poll(
+    read,
+    ({ marks, source }) => source === "journal" && marks.filter(({ record }) => "outcome" in record).length >= nodes,
+  );
+}
+
+function captionsOf(diagram: Diagram): string[] {
+  const film = filmOf(diagram);
+  return film.moments.map((_, index) => Object.values(captionOf(film, index + 1)).join(" "));
+}
+
+t.test(
+  "a write over connect: the client counts the votes, and the last prepare record is the commit point",
+  async (t) => {
+    const { txn } = await link.put("a", 1);
+    const diagram = await finished(txn, 2);
+    t.same(
+      diagram.lanes.map(({ id }) => id),
+      ["client", "n1", "n2"],
+    );
+    t.match(diagram.costs, { way: "counted", messages: 6, forcedWrites: 4, formula: { messages: 6, forcedWrites: 4 } });
+    t.match(await link.tracing.traces({ id: txn }), [
+      { way: "counted", outcome: "committed", messages: 6, tookMs: Number },
+    ]);
+    t.match(textOf(diagram), /client counts the votes.*PREPARE.*■ prepare.*YES.*COMMIT/s);
+    const film = filmOf(diagram);
+    const points = captionsOf(diagram).flatMap((text, index) => (text.includes("commit point") ? index + 1 : []));
+    t.equal(points.length, 1);
+    const phasesAt = (number: number) => sceneAt(film, number).members.map(({ phase }) => phase);
+    t.same(phasesAt(points[0] ?? 0), [undefined, "prepared", "prepared"]);
+    t.same(phasesAt(film.moments.length), ["committed", "committed", "committed"]);
+  },
+);
+
+t.test("after a no, the coordinator logs the abort", async (t) => {
+  await cluster.validate("n1", { rule: "no-next" });
+  const { txn, outcome } = await link.put("b", 1);
+  t.equal(outcome, "aborted");
+  const diagram = await finished(txn, 2);
+  t.match(diagram, { coordinator: "c1", end: { outcome: "aborted", sentence: "Aborted: n1 voted no." } });
+  t.match(captionsOf(diagram).join("\n"), /n1 .*votes NO.*Coordinator c1 .*flushes an abort record/s);
+  t.notMatch(captionsOf(diagram).join("\n"), contains("commit point"));
+});
+
+t.test("each addition of a batch has the trace of the batch", async (t) => {
+  const add = () => cluster.transact([{ op: "add", key: "sum", delta: 1 }]);
+  const results = await Promise.all(Array.from({ length: 5 }, add));
+  const diagram = await finished(results.at(-1)?.txn ?? "", 2);
+  t.match(textOf(diagram), /for a batch of [2-5] transactions.*PREPARE.*YES.*COMMIT/s);
+});
+
+t.test("statements name the protocol, in this process and over a connection", async (t) => {
+  for (const side of [cluster, link]) {
+    const session = new Session(embedded(side), fileReader(undefined));
+    for (const line of ["put c 1", "begin; put c 2; commit", 'write f.txt --text "x"', "rm f.txt"]) {
+      await settled(cluster);
+      for (const statement of parse(line)) await session.run(statement as Request);
+      t.equal((await finished(session.txns[0] ?? "", 3)).costs.way, "led", line);
+    }
+    t.equal(session.txns.length, 4);
+  }
+});
+
+t.test("a recording has the textbook protocol", async (t) => {
+  const stop = cluster.tracing.record(() => undefined);
+  const { txn } = await link.put("d", 1).finally(stop);
+  t.equal((await finished(txn, 3)).costs.way, "led");
+});
+
+t.test("the only replica is asked directly", async (t) => {
+  await using single = await open({ temporary: true, trace: true, replicas: 1 });
+  const { txn } = await single.put("a", 1);
+  await until("it has replied", async () => (await single.tracing.traces())[0]?.tookMs !== undefined);
+  const diagram = await finished(txn, 1, single);
+  t.same(
+    diagram.arrows.map(({ source, target }) => `${source} ${target}`),
+    ["client n1", "n1 client"],
+  );
+  t.match(textOf(diagram), /One-phase commit\.\nCommitted: with one replica, n1 decided alone/);
+  t.match(captionsOf(diagram).join("\n"), /n1 .*flushes a commit record.*commit point/);
+});
