@@ -67,6 +67,7 @@ export type * from "./api/sagas.js";
 export type * from "./api/store.js";
 export type * from "./api/throwing.js";
 export type * from "./api/transactions.js";
+export type * from "./api/uploads/uploads.js";
 export type * from "./api/watches.js";
 export {
   type OpenedParticipant,
@@ -81,6 +82,8 @@ export { pglite } from "./participants/postgres/drivers/pglite.js";
 export { postgres } from "./participants/postgres/index.js";
 export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
+export { disk } from "./uploads/disk.js";
+export { s3 } from "./uploads/s3.js";
 
 function forApplications(log: Log | undefined): StoreOptions {
   return { ordersWrites: true, log, dashboard: dashboardHandler };

@@ -33,6 +33,7 @@ import type {
 } from "./reads.js";
 import type { Committed, ThrowingCollection } from "./throwing.js";
 import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
+import type { UploadStorage, Uploads } from "./uploads/uploads.js";
 import type { Watching } from "./watches.js";
 
 /**
@@ -165,6 +166,11 @@ export interface Store<Joined = NoStores>
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
   metrics(): Promise<string>;
+  /**
+   * Returns the calls that commit files in `s3(client, { bucket })` or `disk(folder)` together with rows. All processes must give a
+   * name the same storage. From now on, this process also deletes the files that no commit has kept.
+   */
+  uploads(name: string, storage: UploadStorage): Uploads;
   /**
    * Returns a Fetch-style handler that serves the dashboard, its HTTP API and `/metrics` below `base`. **It does not
    * authenticate anyone**, so put it behind your own login. It refuses cross-site requests.

@@ -10,7 +10,7 @@ import { chunksOf } from "./key-requests.js";
 import { internalKindOf } from "./sagas/layout.js";
 import { checkFilter, FILTER_FIELDS, type Filter } from "./selection/filter.js";
 import type { BulkAction, JobSummary } from "./selection/summary.js";
-import { checkQueue } from "./validation.js";
+import { checkQueue, refuseForUploads } from "./validation.js";
 
 export type BulkJobs = Pick<Jobs, "store" | "sagas" | "stats" | "keepMsOf">;
 
@@ -43,7 +43,9 @@ export class BulkRun {
     this.#queue = checkQueue(queue);
     this.#action = action;
     this.#filter = checkStrictly(filter);
-    const { state } = this.#filter;
+    const { state, only } = this.#filter;
+    if (action === "cancel" || action === "remove") refuseForUploads(this.#queue, "cancelled, or removed in bulk");
+    if (action === "run" && only !== "retrying") refuseForUploads(this.#queue, "run early unless they are retrying");
     this.#states = VISITS[action].filter((one) => state === undefined || one === state);
     if (this.#states.length > 0) return;
     throw new AyesError("invalid", `the action ${action} does not apply to ${state} jobs. Nothing was changed`, {

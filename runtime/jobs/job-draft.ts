@@ -4,12 +4,12 @@ import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobTransaction, JobWriter, NewJob } from "./job-store.js";
+import type { JobChange, JobTransaction, JobWriter, NewJob, Withdrawal } from "./job-store.js";
 import type { AttemptMeter } from "./observability/attempt-meter.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
 import { checkEvent } from "./sagas/validation.js";
-import { checkJobId, checkNewJob, namedQueue, requireValidData } from "./validation.js";
+import { checkJobId, checkNewJob, namedQueue, refuseForUploads, requireValidData } from "./validation.js";
 
 /** What a transaction function needs of the jobs of its store. */
 export type JobSink = {
@@ -29,10 +29,14 @@ type Change = JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: 
 type OnRollback = (undo: (isAlone: boolean) => void) => void;
 
 export class JobDraft {
+  /** The jobs of the store whose transaction this is. */
+  sink: JobSink | undefined;
   readonly #changes: Change[] = [];
   readonly #undone = new Set<Change>();
   readonly #onRollback: OnRollback;
   #isAmbiguous = false;
+  /** The withdrawals whose check has not ended. */
+  #unchecked = 0;
   readonly #validations: Promise<unknown>[] = [];
   /** The jobs of `t.send()` that can be duplicates. */
   readonly #named: NewJob[] = [];
@@ -65,21 +69,38 @@ export class JobDraft {
     const span = startSend(job);
     const change = { kind: "send", job } as const;
     if (span) this.onEnd((ended) => span.endSend(this.#undone.has(change) ? { thrown: new Error(UNDONE) } : ended));
-    this.#addUndoable(change);
+    this.addUndoable(change);
     return job.id;
   }
 
   cancel(queue: unknown, id: unknown): void {
-    this.#addUndoable({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id) });
+    const { name } = namedQueue(queue);
+    refuseForUploads(name, "cancelled");
+    this.addUndoable({ kind: "cancel", queue: name, id: checkJobId(id) });
+  }
+
+  /** The withdrawal takes its place at once, and is dropped if `check` rejects. That check cannot see the earlier changes. */
+  async withdraw(withdrawal: Withdrawal, check: () => Promise<void>): Promise<void> {
+    if (this.#changes.some((one) => !this.#undone.has(one) && touches(one, withdrawal))) throw withdrawal.refusal();
+    this.addUndoable(withdrawal);
+    this.#unchecked += 1;
+    try {
+      await check();
+    } catch (error) {
+      this.#undone.add(withdrawal);
+      throw error;
+    } finally {
+      this.#unchecked -= 1;
+    }
   }
 
   notify(queue: unknown, id: unknown, name: unknown, value: unknown): void {
     const event = checkEvent(id, name, value);
-    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event) });
+    this.addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event) });
   }
 
   /** With several databases, the change may belong to rows that stay, so neither keeping it nor dropping it is safe. */
-  #addUndoable(change: Change): void {
+  addUndoable(change: Change): void {
     this.#changes.push(change);
     this.#onRollback((isAlone) => {
       if (isAlone) this.#undone.add(change);
@@ -114,6 +135,10 @@ export class JobDraft {
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     if (this.#isAmbiguous) throw ambiguousRollback();
+    if (this.#unchecked > 0) {
+      const detail = "the transaction function returned before uploads.keep() had finished. Nothing was written";
+      throw new AyesError("invalid", detail, { next: "await the call" });
+    }
     if (this.#named.length > 0)
       this.onEnd((ended) => "outcome" in ended && ended.outcome === "committed" && sink.meter.noteSent(this.#named));
     const kept = this.#changes.filter((change) => !this.#undone.has(change)).filter(keepsRecipient);
@@ -124,6 +149,11 @@ export class JobDraft {
     if (this.#validations.length === 0) return sink.sagas.write(t, changes);
     return Promise.all(this.#validations).then(() => sink.sagas.write(t, changes));
   }
+}
+
+function touches(change: Change, { queue, ids }: Withdrawal): boolean {
+  if (change.kind === "send") return change.job.queue === queue && ids.includes(change.job.id);
+  return change.kind === "withdraw" && change.queue === queue && change.ids.some((id) => ids.includes(id));
 }
 
 function isEvent(change: Change): boolean {

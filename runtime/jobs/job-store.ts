@@ -11,6 +11,8 @@ import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
 import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import type { KeyBranch } from "../participants/database/adapter.js";
+import type { RecentJobs } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
 
 export interface JobStore {
@@ -97,6 +99,10 @@ export interface JobWriter {
    * Where the driver is synchronous, it inserts the jobs or throws before it returns, because the transaction may end right after.
    */
   sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined;
+  /** Like `sendIn`, for a withdrawal. */
+  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined;
+  /** Whether the withdrawal would succeed now. A function that holds a connection does not wait for another one. */
+  mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean>;
 
   /**
    * Ends leases. Resolves with false for each job whose lease was not held any more, or that was cancelled. A cancelled job stays
@@ -138,6 +144,8 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
   readonly snapshot?: KeyAccess["snapshot"];
   /** Calls `callback` when this attempt has ended, whether it has committed or not. */
   afterAttempt?(callback: () => void): void;
+  /** The function's branch in this database, if it has joined that database. */
+  branchIn?(database: string): KeyBranch | undefined;
 };
 
 /**
@@ -168,8 +176,12 @@ export type JobChange =
   | { kind: "wake"; queue: string; id: string; onChange?: () => void }
   | { kind: "hold"; job: ClaimedJob }
   | Ending
+  | Withdrawal
   /** Moves a job that is not running from keys to tables. Only tables accept it. */
   | { kind: "adopt"; job: JobRecord };
+
+/** Deletes waiting jobs without a trace, or throws `refusal` unless all of them exist and have never been claimed or replaced. */
+export type Withdrawal = { kind: "withdraw"; queue: string; ids: readonly string[]; refusal(): AyesError };
 
 export function needsLease(change: JobChange): change is Extract<JobChange, { job: ClaimedJob }> {
   return "job" in change && "lease" in change.job;
@@ -386,12 +398,3 @@ export type QueueStats = QueueStatus &
     /** The ready jobs whose group has a dead letter, if there are any. `by` is the id of one such dead letter. */
     blocked?: { count: number; groups: number; oldestMs: number; by: string };
   };
-
-/** Describes the jobs that were completed in the last five minutes and are still kept. The medians are of the newest 1,000. */
-export type RecentJobs = {
-  donePerMinute: number;
-  /** The median time from being due to the start of the last attempt. Absent if no job was completed. */
-  waitMs?: number;
-  /** The median duration of the last attempt. Absent if no job was completed. */
-  runMs?: number;
-};

@@ -1,5 +1,6 @@
 /** The jobs of one store: its job store, its workers, and the callers that wait for results. */
 
+import { AyesError } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import type { Store } from "../api/store.js";
 import { within } from "../async/deadline.js";
@@ -21,6 +22,8 @@ const CATCH_UP_MS = 2000;
 
 type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 
+type Background = { close(): Promise<void> };
+
 export class Jobs implements JobSink {
   readonly keys: KeyAccess;
   readonly store: JobStore;
@@ -31,6 +34,9 @@ export class Jobs implements JobSink {
   readonly results: Results;
   readonly meter: AttemptMeter;
   readonly stats: StatsReader;
+  readonly reports: JobReports;
+  readonly #background = new Map<string, Background>();
+  #isClosed = false;
 
   /** Without `open`, jobs are hidden keys. */
   constructor(
@@ -49,6 +55,7 @@ export class Jobs implements JobSink {
     this.keys = keys;
     this.store = store;
     this.meter = meter;
+    this.reports = reports;
     this.stats = new StatsReader(() => store.reader.stats(), keys);
     this.results = new Results(store, reports);
     this.workers = new Workers({
@@ -65,9 +72,18 @@ export class Jobs implements JobSink {
     return this.workers.keepMsOf(queue);
   }
 
+  /** Starts the loop that serves a queue of uploads, unless it runs already. It is closed after the workers, whose handlers may need it. */
+  background<Loop extends Background>(queue: string, start: () => Loop): Loop {
+    if (this.#isClosed) throw new AyesError("closed");
+    if (!this.#background.has(queue)) this.#background.set(queue, start());
+    return this.#background.get(queue) as Loop;
+  }
+
   close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {
     return this.workers.close(deadlineMs, async () => {
       this.results.close();
+      this.#isClosed = true;
+      if (this.#background.size > 0) await Promise.all([...this.#background.values()].map((loop) => loop.close()));
       const { internal, store, sagas } = this;
       // A script that cancels or replaces a parent and then closes may be the only process that knows of it.
       if (sagas.isBusy) await within(CATCH_UP_MS, sagas.catchUp());

@@ -1,10 +1,19 @@
 /** What all job stores share when they describe a queue: its recent jobs, and its schedules. */
 
 import type { Store } from "../api/store.js";
-import type { QueueStats, QueueStatus, RecentJobs } from "./job-store.js";
+import type { QueueStats, QueueStatus } from "./job-store.js";
 import { readSchedules } from "./schedule-keys.js";
 
 export const RECENT_MS: number = 5 * 60_000;
+
+/** Describes the jobs that were completed in the last five minutes and are still kept. The medians are of the newest 1,000. */
+export type RecentJobs = {
+  donePerMinute: number;
+  /** The median time from being due to the start of the last attempt. Absent if no job was completed. */
+  waitMs?: number;
+  /** The median duration of the last attempt. Absent if no job was completed. */
+  runMs?: number;
+};
 
 /** How many of the newest done jobs of each queue are examined. Many queues share 20,000 rows. */
 export function sampleSizeFor(queues: number): number {

@@ -4,7 +4,7 @@ import type { Log } from "../api/log.js";
 import { Outages } from "../diagnostics/outages.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
-import type { ClaimedJob, Ending } from "./job-store.js";
+import type { ClaimedJob, Ending, JobRecord } from "./job-store.js";
 import type { AttemptMeter, AttemptOutcome } from "./observability/attempt-meter.js";
 
 type Reported = { queue: string; id: string; attempt?: number };
@@ -42,6 +42,11 @@ export class JobReports {
   droppedUndo(job: ClaimedJob, name: string): void {
     const says = `${nameOf(job)} has succeeded, although its call "${name}" has timed out and may have taken effect. The undo of that call does not run. To run it in such a case, give the call the option undoIfFailed`;
     this.#report("job-undo-dropped", says, job);
+  }
+
+  droppedDeletion({ queue, id, data }: JobRecord): void {
+    const says = `${nameOf({ queue, id })} was removed, so Ayes will not delete this file. Delete it by hand: ${data}`;
+    this.#report("job-deletion-dropped", says, { queue, id });
   }
 
   droppedRetry(job: ClaimedJob, kind: string, name: string): void {

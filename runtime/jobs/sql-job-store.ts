@@ -17,6 +17,7 @@ import type {
   LeaseState,
   NewJob,
   QueueListener,
+  Withdrawal,
 } from "./job-store.js";
 import { type Adopted, type JobClaimer, type JobLeases, type JobWriter, needsLease } from "./job-store.js";
 import { BATCH_SIZE, chunksOf, commit, readAll } from "./key-requests.js";
@@ -76,9 +77,10 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
   #mayConcernKeys(change: JobChange): boolean {
     if (needsLease(change)) return isKeyJob(change.job);
     if (change.kind === "unreplaced") return change.isInKeys;
+    const mayHaveKeyIds = (): boolean => !this.#database.home || this.#database.hasKeyIds;
+    if (change.kind === "withdraw") return mayHaveKeyIds();
     if (change.kind !== "send") return change.kind !== "adopt";
-    if (!change.job.replace) return false;
-    return !this.#database.home || this.#database.hasKeyIds || generatedAt(change.job.id) !== undefined;
+    return change.job.replace && (mayHaveKeyIds() || generatedAt(change.job.id) !== undefined);
   }
 
   /** A change by id goes to both places, and a replacement to where its job is. A queue without key jobs costs one read. */
@@ -89,13 +91,28 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
       const { queue } = "job" in change ? change.job : change;
       if (!needsLease(change) && !queues.has(queue)) queues.set(queue, await this.#keys.hasUnfinished(t, queue));
       const isThere = needsLease(change) || queues.get(queue);
-      if (isThere && (change.kind !== "send" || (await this.#keys.isUnfinished(t, change.job)))) inKeys.add(change);
+      if (isThere && (await this.#belongsToKeys(t, change))) inKeys.add(change);
     }
     await this.#keys.write(t, [...inKeys]);
     this.#table.write(
       t,
-      changes.filter((change) => !("job" in change) || !inKeys.has(change)),
+      changes.filter((change) => !("job" in change || "ids" in change) || !inKeys.has(change)),
     );
+  }
+
+  async #belongsToKeys(t: JobTransaction, change: JobChange): Promise<boolean> {
+    if (change.kind === "withdraw") return this.#keys.mayWithdraw(t, change);
+    return change.kind !== "send" || this.#keys.isUnfinished(t, change.job);
+  }
+
+  async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
+    if (this.#known() === this.#keys) return this.#keys.mayWithdraw(t, withdrawal);
+    if (await this.#table.mayWithdraw(t, withdrawal)) return true;
+    return this.#keys.mayWithdraw(t, withdrawal);
+  }
+
+  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
+    return this.#table.withdrawIn(transaction, withdrawal);
   }
 
   send(job: NewJob): Promise<FunctionResult<void>> {

@@ -23,7 +23,7 @@ import { checkProgress, writeProgress } from "./progress.js";
 import { undoingOf } from "./sagas/inspection.js";
 import { isChild } from "./sagas/layout.js";
 import { ScheduleTimer } from "./schedule-timer.js";
-import { checkOnFailure, checkPolicy, checkQueue } from "./validation.js";
+import { checkOnFailure, checkPolicy, checkQueue, refuseForUploads } from "./validation.js";
 
 export type TicketedJob = {
   ticket: string;
@@ -50,6 +50,7 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
     globalConcurrency: record.globalConcurrency ?? undefined,
     rateLimit: record.rateLimit ?? undefined,
   });
+  refuseForUploads(checkQueue(record.queue), "claimed by a worker");
   const request: Request = {
     queue: checkQueue(record.queue),
     limit: checkInteger(record.limit ?? 1, "limit", 1, MAX_JOBS),

@@ -67,6 +67,22 @@ export function checkQueue(queue: unknown): string {
   return checkName(queue, "queue");
 }
 
+/** How the queues of `app.uploads()` begin. Their names are valid in earlier releases, which can therefore show and export the jobs. */
+export const UPLOAD_QUEUES = "ayes-uploads.";
+
+export function isUploadQueue(queue: string): boolean {
+  return queue.startsWith(UPLOAD_QUEUES);
+}
+
+/** Operators may read and pause such a queue, but must not lose or hasten a deletion. */
+export function refuseForUploads(queue: string, action: string): void {
+  if (!isUploadQueue(queue)) return;
+  const detail = `the queue ${queue} belongs to app.uploads(), and deletes files that no row refers to. Its jobs cannot be ${action}. Nothing was changed`;
+  throw new AyesError("invalid", detail, {
+    next: "pause the queue to stop the deletions. A deletion that has failed can be run again, or removed by its id",
+  });
+}
+
 /** Accepts the name of a queue, or the result of `queue()`. */
 export function namedQueue(queue: unknown): NamedQueue {
   const isQueue = typeof queue === "object" && queue !== null && "name" in queue && "drain" in queue;
@@ -93,6 +109,7 @@ export function requireValidData({ name, schema }: NamedQueue, data: unknown): P
 }
 
 export function checkNewJob(queue: string, data: unknown = null, options: unknown = {}): NewJob {
+  refuseForUploads(queue, "sent");
   const {
     id,
     group,
@@ -171,6 +188,7 @@ export type ScheduleRequest = ScheduleName & {
 
 /** Checks the arguments of `schedule` and copies its data. The cron library checks the pattern and the name of the zone later. */
 export function checkSchedule(queue: string, pattern: unknown, options: unknown = {}): ScheduleRequest {
+  refuseForUploads(queue, "scheduled");
   const record = requireObject(options, "the options", ["name", "timeZone", "data", "priority", "maxAttempts"]);
   if (typeof pattern !== "string") throw mustBe("the cron pattern", "a string", pattern);
   // An unset environment variable often arrives as "" or null.
@@ -193,6 +211,7 @@ export function checkScheduleName(queue: string, options: unknown): ScheduleName
 }
 
 export function checkWork({ name, schema }: NamedQueue, handler: unknown, options: unknown = {}): Task {
+  refuseForUploads(name, "claimed by a worker");
   if (typeof handler !== "function") {
     const usage =
       "The signature is work(queue, handler, options) or queue.work(handler, options), and the handler receives one job at a time";

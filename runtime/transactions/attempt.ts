@@ -60,10 +60,7 @@ export class Attempt implements Transaction {
   readonly #checks: Check[] = [];
   readonly jobDraft: JobDraft = new JobDraft((undo) => this.#enlisted.branches?.onRollback(undo));
   readonly #reads = new Reads();
-  /**
-   * Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all
-   * the time.
-   */
+  /** Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all the time. */
   #expected: Wanted;
   #missed: Wanted = NOTHING;
   #replica: string | undefined;
@@ -229,6 +226,12 @@ export class Attempt implements Transaction {
   afterCommit(work: () => unknown): void {
     this.#requireOpen();
     this.#afterCommit.add(work);
+  }
+
+  /** For calls that take `t` as an option. Throws if the attempt is over. */
+  get openBranches(): Enlisted["branches"] {
+    this.#requireOpen();
+    return this.#enlisted.branches;
   }
 
   #rows(): Rows {

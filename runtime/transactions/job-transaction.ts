@@ -4,6 +4,7 @@ import { LIMITS } from "../api/limits.js";
 import type { KeyOperation } from "../api/store.js";
 import type { Engine } from "../engines/engine.js";
 import type { JobSink } from "../jobs/job-draft.js";
+import type { JobTransaction } from "../jobs/job-store.js";
 import type { Branches } from "../participants/branches.js";
 import { tryOr } from "../support/thrown-values.js";
 import { checkOperations } from "../validation/transactions.js";
@@ -18,8 +19,12 @@ export function writeJobs(
   branches: Branches | undefined,
 ): Promise<void> | undefined {
   const draft = attempt.jobDraft;
-  if (draft.isEmpty) return undefined;
-  return draft.write(jobs, {
+  return draft.isEmpty ? undefined : draft.write(jobs, jobTransactionOf(attempt, engine, branches));
+}
+
+export function jobTransactionOf(attempt: Attempt, engine: Engine, branches: Branches | undefined): JobTransaction {
+  const draft = attempt.jobDraft;
+  return {
     get: attempt.get.bind(attempt),
     read: attempt.read.bind(attempt),
     scan: attempt.scan.bind(attempt),
@@ -30,7 +35,8 @@ export function writeJobs(
     commitAsRows: (rows) => draft.addRows(rows),
     afterAttempt: (callback) => draft.onEnd(callback),
     hasRoomFor: (writes) => hasRoomFor(attempt, engine, writes),
-  });
+    branchIn: (database) => (branches?.isOpen ? branches.keyBranchIn(database) : undefined),
+  };
 }
 
 /** Checking costs as much as encoding the transaction again, so a small one is checked only where the engine has limits of its own. */

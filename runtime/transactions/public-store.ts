@@ -12,6 +12,7 @@ import type { CloseOptions, Job, JobHandler, WorkOptions } from "../api/jobs.js"
 import type { Result } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import type { UploadStorage } from "../api/uploads/uploads.js";
 import { facadeOf, handedOut, handled, type Method, type Methods } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
 import { describe } from "../support/json-shape.js";
@@ -82,6 +83,13 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
       drain: (handler, options) => made.drain(publicHandler(handler, commits), options as WorkOptions),
     });
   };
+  const uploads: Method = (name, storage) => {
+    const made = store.uploads(name as string, storage as UploadStorage);
+    return facadeOf(made, {
+      keep: (key, options) => commits.watched("uploads.keep", made.keep(key as string, options as object)),
+      delete: (key, options) => commits.watched("uploads.delete", made.delete(key as string, options as object)),
+    });
+  };
   const isCluster = store instanceof ClusterStore;
   const writes = isCluster ? commits.of(store, OF_CLUSTER) : commits.of(store, OF_STORE);
   const parts = {
@@ -91,7 +99,7 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
     folders: facadeOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
   };
   return Object.assign(
-    facadeOf(store, { ...writes, work, queue, collection, close, [Symbol.asyncDispose]: close }),
+    facadeOf(store, { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close }),
     parts,
   );
 }
@@ -162,6 +170,12 @@ class Commits {
       ];
     });
     return Object.fromEntries(methods);
+  }
+
+  /** For a call that reports every failure as a rejection. */
+  watched(call: string, ending: Promise<void>): Promise<void> {
+    const says = (error: unknown): string => `${call} failed, and its promise was never awaited: ${messageOf(error)}`;
+    return this.#overlooked.promise(ending, () => undefined, says);
   }
 
   close(): void {

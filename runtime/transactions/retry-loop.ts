@@ -124,6 +124,7 @@ class Run {
       return found ?? this.#ask(query, replica);
     };
     this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
+    this.#attempt.jobDraft.sink = shared.jobs;
   }
 
   /** All reads of the function. */

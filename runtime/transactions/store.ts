@@ -37,6 +37,7 @@ import type {
   Transaction,
   TransactionFunction,
 } from "../api/transactions.js";
+import type { UploadStorage, Uploads } from "../api/uploads/uploads.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
@@ -60,6 +61,7 @@ import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
 import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
 import { send } from "./sends.js";
+import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
@@ -241,6 +243,10 @@ export class EngineStore extends ReadMethods implements Store {
     const queue = new JobQueue<T, Input, Cluster["transaction"], Returned>(this.jobs, name, schema);
     this.jobs.store.prepare();
     return queue;
+  }
+
+  uploads(name: string, storage: UploadStorage): Uploads {
+    return new StoreUploads(this.#engine, this.jobs, name, storage);
   }
 
   send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<FunctionResult<string>> {

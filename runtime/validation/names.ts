@@ -9,7 +9,7 @@ const NODE = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/;
 /** The form of the ids that `newId` makes. */
 export const ULID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
-export function checkName(name: unknown, of: "folder" | "store" | "queue" | "schedule"): string {
+export function checkName(name: unknown, of: "folder" | "store" | "queue" | "schedule" | "set of uploads"): string {
   if (typeof name === "string" && NAME.test(name)) return name;
   const form = '1 to 64 letters, digits, ".", "_" or "-", starting with a letter or digit';
   const noun = of === "store" ? "database or participant" : of;

@@ -29,7 +29,7 @@ export type Application = {
 export type Defer = (what: string, close: () => unknown) => void;
 
 /** PGlite is missing because its database is its own client. */
-const LIBRARIES: Readonly<Record<Exclude<Configuration["library"], "PGlite">, Library>> = {
+export const LIBRARIES: Readonly<Record<Exclude<Configuration["library"], "PGlite">, Library>> = {
   pg: forPostgres.pgClient,
   "postgres.js": forPostgres.postgresJsClient,
   "Drizzle over pg": forPostgres.drizzleOverPgClient,

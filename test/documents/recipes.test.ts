@@ -7,7 +7,13 @@ import { linksIn, ROOT, textOf } from "./pages.js";
 
 const PROJECTS = "test/examples/projects";
 const INTEGRATIONS = readdirSync(join(ROOT, "docs/integrations")).map((name) => `docs/integrations/${name}`);
-const PAGES = [...INTEGRATIONS, "docs/guides/brokers.md", "docs/guides/keys.md", "docs/operations/dashboard.md"];
+const PAGES = [
+  ...INTEGRATIONS,
+  "docs/guides/brokers.md",
+  "docs/guides/keys.md",
+  "docs/guides/uploads.md",
+  "docs/operations/dashboard.md",
+];
 /** Tests, and the files that only tests use. */
 const TEST_CODE =
   /\.test\.ts$|\bserver\.ts$|\/(?:harness|libraries|login)\.ts$|\/(?:runtimes|dashboard)\/check\.ts$|\/going-on\//;

@@ -12,6 +12,8 @@ import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE,
 
 /** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
 const SUBSTITUTES: Record<string, string> = { "@prisma/client 5.0.0": "5.11.0" };
+/** `s3.long.test.ts` tests it. */
+const SDK = "@aws-sdk/client-s3";
 const NEVER = new Promise(() => undefined);
 const DECLINED = new Error("the card was declined");
 
@@ -23,7 +25,7 @@ t.teardown(() => void setTimeout(() => process.exit(), 3000).unref());
 t.test("the tested versions are the declared minimums", { skip: NO_LIBRARIES }, async (t) => {
   const manifest = (folder: string) => JSON.parse(readFileSync(new URL(`${folder}/package.json`, PACKAGE), "utf8"));
   const ranges: Record<string, string> = manifest("../..").peerDependencies;
-  t.same(Object.keys({ ...ON_POSTGRES, ...ON_MARIADB, ...EMBEDDED }).sort(), Object.keys(ranges).sort());
+  t.same([SDK, ...Object.keys({ ...ON_POSTGRES, ...ON_MARIADB, ...EMBEDDED })].sort(), Object.keys(ranges).sort());
   for (const [name, range] of Object.entries(ranges)) {
     const minimum = `${range.replace(/^>=/, "")}.0.0`.split(".", 3).join(".");
     t.equal(manifest(`node_modules/${name}`).version, SUBSTITUTES[`${name} ${minimum}`] ?? minimum, name);

@@ -119,21 +119,25 @@ function nameOf(problem: object & { kind: string }): string {
   return `${"resolutionKind" in problem ? problem.resolutionKind : ""} ${problem.kind}`;
 }
 
-const CONSUMER = `import { open, type Cluster } from "ayes";
+const CONSUMER = `import { disk, open, s3, type Cluster } from "ayes";
 const cluster: Cluster = await open({ temporary: true });
 const { outcome } = await cluster.put("a", [1, "b"]);
 const { value } = await cluster.get("a");
+const { size } = await cluster.uploads("local", disk("uploads")).write((id) => id, "tea");
+const remote = cluster.uploads("remote", s3({ send: async () => undefined }, { bucket: "shop" }));
+const isMissing = await remote.write((id) => id, "").catch(({ message }) => message.includes("needs the package"));
 await cluster.close();
-console.log(outcome, JSON.stringify(value));
+console.log(outcome, JSON.stringify(value), size, isMissing);
 `;
 
 t.test("unpacked in another project it is typed, and runs", async (t) => {
   const modules = join(folder, "node_modules");
   mkdirSync(join(modules, "ayes"), { recursive: true });
   execFileSync("tar", ["-xzf", tarball, "-C", join(modules, "ayes"), "--strip-components", "1"]);
-  // What it depends on is there, as after an installation.
+  // What it depends on is there, as after an installation. The AWS SDK is optional.
   for (const name of readdirSync(join(ROOT, "node_modules"))) {
-    if (!name.startsWith(".") && name !== "ayes") symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
+    if (!name.startsWith(".") && name !== "ayes" && name !== "@aws-sdk")
+      symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
   }
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   writeFileSync(join(folder, "consumer.ts"), CONSUMER);
@@ -157,7 +161,7 @@ t.test("unpacked in another project it is typed, and runs", async (t) => {
   writeFileSync(join(bare, "consumer.ts"), CONSUMER.replace(/^console.*/m, ""));
   const strict = ["--noEmit", "--lib", "es2022", ...options.slice(0, -2), "consumer.ts"];
   t.equal(execFileSync(tsc, strict, { ...inside, cwd: bare }), "", "also where nobody has the types of Node");
-  t.equal(execFileSync(process.execPath, ["consumer.js"], inside), 'committed [1,"b"]\n');
+  t.equal(execFileSync(process.execPath, ["consumer.js"], inside), 'committed [1,"b"] 3 true\n');
   const main = join(modules, "ayes", "dist", "bundled", "cli-main.cjs");
   t.equal(execFileSync(process.execPath, [main, "--version"], inside), `${VERSION}\n`);
 });

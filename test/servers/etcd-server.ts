@@ -112,7 +112,7 @@ function partsOf(
 }
 
 /** Ports that nobody has now. They are held until all are found, so that none is found twice. */
-async function freePorts(count: number): Promise<number[]> {
+export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))));
   const ports = servers.map((server) => (server.address() as { port: number }).port);

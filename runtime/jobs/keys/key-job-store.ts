@@ -21,6 +21,7 @@ import type {
   LeaseState,
   NewJob,
   QueueListener,
+  Withdrawal,
 } from "../job-store.js";
 import { commit, entriesOf, scannerOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
@@ -106,6 +107,17 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     throw new AyesError("invalid", "the option `transaction` works only with join(). The job was not sent", {
       next: "send the job with t.send() inside transaction(), or keep the jobs in your database with join()",
     });
+  }
+
+  withdrawIn(): never {
+    throw new AyesError(
+      "invalid",
+      "without join(), the option `transaction` must be the `t` of a transaction function",
+    );
+  }
+
+  async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
+    return (await new Transitions(t, this.#keys).untouched(withdrawal)) !== undefined;
   }
 
   async claim(request: ClaimRequest): Promise<Claim> {

@@ -5,7 +5,7 @@ import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue } from "../../encoding/values.js";
 import { needsNotice, noticeOf } from "../failure-notices.js";
-import type { ClaimedJob, Ending, KeyAccess, NewJob } from "../job-store.js";
+import type { ClaimedJob, Ending, KeyAccess, NewJob, Withdrawal } from "../job-store.js";
 import { readEncoded, scannerOf } from "../key-requests.js";
 import { REFUSED_RESULT } from "../outcomes.js";
 import { enterGroup, type KeyTransaction, leaveGroup, updateInGroup } from "./groups.js";
@@ -197,6 +197,23 @@ export class Transitions {
     const isFound = isRunning || (queued ?? replacement) !== undefined;
     if (isFound && freesId) this.#t.del(sentKey(queue, id));
     return isFound;
+  }
+
+  /** The keys of the jobs, unless one of them is missing, or has been claimed or replaced. The commit checks what this reads. */
+  async untouched({ queue, ids }: Withdrawal): Promise<string[] | undefined> {
+    const found = await Promise.all(ids.map((id) => this.#find(queue, id, false)));
+    const keys = found.flatMap(({ queued }) =>
+      queued && queued.row.startedAt === undefined && !queued.row.isReplacing ? queued.key : [],
+    );
+    return keys.length === ids.length ? keys : undefined;
+  }
+
+  /** For jobs that have no group, and whose ids do not deduplicate. */
+  async withdraw(withdrawal: Withdrawal): Promise<void> {
+    const { queue, ids, refusal } = withdrawal;
+    const keys = await this.untouched(withdrawal);
+    if (!keys) throw refusal();
+    for (const key of [...keys, ...ids.flatMap((id) => [dataKey(queue, id), indexKey(queue, id)])]) this.#t.del(key);
   }
 
   /** Deletes the record of a done or cancelled job. Resolves with whether there was one. */

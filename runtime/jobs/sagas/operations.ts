@@ -8,6 +8,7 @@ import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js"
 import { commit, inBatches, readAll } from "../key-requests.js";
 import { type JobReports, nameOf } from "../reports.js";
 import type { BulkChange, JobSummary } from "../selection/summary.js";
+import { isUploadQueue, refuseForUploads } from "../validation.js";
 import type { Ancestors } from "./ancestors.js";
 import { Bursts } from "./bursts.js";
 import { keptFailures, withHandledFailures } from "./failures.js";
@@ -52,6 +53,7 @@ export class Operations {
    * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
    */
   async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
+    refuseForUploads(queue, "cancelled");
     const alone = async (): Promise<boolean> =>
       (await this.#mayBeUnfinished(queue, id)) && this.#cancel({ kind: "cancel", queue, id, keepMs });
     return (await this.#bursts.cancel(queue, id, keepMs)) ?? this.inTurn(alone);
@@ -66,6 +68,7 @@ export class Operations {
   async run(queue: string, id: string): Promise<boolean> {
     const [job] = await this.#parts.store.reader.get(queue, [id]);
     if (job?.state !== "waiting") return false;
+    if (job.errors.length === 0) refuseForUploads(queue, "run early unless they are retrying");
     await this.#skipBackoffs([job]);
     return this.#commit({ kind: "wake", queue, id });
   }
@@ -78,8 +81,10 @@ export class Operations {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     if (!job) return false;
+    if (job.errors.length === 0) refuseForUploads(queue, "removed unless they have failed");
     const wasUnfinished =
       isUnfinished(job) && (await this.#cancel({ kind: "cancel", queue, id, keepMs: 0, freesId: true }));
+    if (wasUnfinished && isUploadQueue(queue)) this.#parts.reports?.droppedDeletion(job);
     // The steps go first, because a repeated call finds them only while their job exists.
     if (!wasUnfinished) await this.#forget(job);
     try {

@@ -8,6 +8,7 @@
 import { Rounds } from "../../async/background-loop.js";
 import type { JobStore, KeyAccess, Located, NewJob } from "../job-store.js";
 import { readAll } from "../key-requests.js";
+import { isUploadQueue } from "../validation.js";
 import { type Head, headKey, internalKindOf, type JobName } from "./layout.js";
 import type { Teardowns } from "./teardowns.js";
 
@@ -40,7 +41,7 @@ export class Replacements {
   /** Call this when the jobs have been written. */
   note(jobs: readonly NewJob[], mayBeUncommitted = false): void {
     for (const { queue, id, replace } of jobs)
-      if (replace && !internalKindOf(id)) this.#plan({ queue, id, mayBeUncommitted }, 0);
+      if (replace && !internalKindOf(id) && !isUploadQueue(queue)) this.#plan({ queue, id, mayBeUncommitted }, 0);
   }
 
   /** Makes the checks that are due by this time. By default, it makes all. */

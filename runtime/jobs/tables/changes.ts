@@ -16,6 +16,7 @@ import { heldByKeys } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
 import { adoptStatements, batchesOf, insertingNow, insertStatements } from "./sending/inserts.js";
+import { withdrawing } from "./withdrawals.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
 export function groupLocksOf(changes: readonly JobChange[]): string[] {
@@ -114,7 +115,8 @@ function* fenced(
 }
 
 /** It locks the rows before the commit locks any key, as a step does. The opposite order could deadlock with that step. */
-function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Script<Fragment> {
+function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" | "withdraw" }): Script<Fragment> {
+  if (change.kind === "withdraw") return yield* withdrawing(sql, change);
   const { kind, queue, id, onChange } = change;
   const isDelayed = q`reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
   const found = yield [

@@ -7,7 +7,7 @@ import { runScript } from "../../participants/database/jobs/script.js";
 import { groupBy } from "../../participants/database/jobs/sql.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
-import { type JobReader, type JobWriter, needsLease } from "../job-store.js";
+import { type JobReader, type JobWriter, needsLease, type Withdrawal } from "../job-store.js";
 import type { BulkChange } from "../selection/summary.js";
 import { TableClaimer } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
@@ -22,6 +22,7 @@ import { Reserve } from "./reserve.js";
 import { ApplicationSends } from "./sending/application-sends.js";
 import { SendBatches } from "./sending/send-batches.js";
 import { Subscriptions } from "./wake-ups/subscriptions.js";
+import { untouchedIn } from "./withdrawals.js";
 
 export class TableJobStore implements JobStore, JobWriter {
   readonly writer: JobWriter = this;
@@ -81,6 +82,20 @@ export class TableJobStore implements JobStore, JobWriter {
   sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     this.database.requireOpen();
     return this.#applicationSends.send(transaction, jobs);
+  }
+
+  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
+    this.database.requireOpen();
+    return this.#applicationSends.withdraw(transaction, withdrawal);
+  }
+
+  async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
+    const home = await this.database.findExisting();
+    if (!home) return false;
+    const query = untouchedIn(home.sql, withdrawal);
+    const branch = t.branchIn?.(home.member.name);
+    const rows = await (branch ? branch.ask([query]) : this.database.read(() => query));
+    return rows.length === withdrawal.ids.length;
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
@@ -170,7 +185,7 @@ export class TableJobStore implements JobStore, JobWriter {
 
   #onCommit(changes: readonly JobChange[]): void {
     const ready = new Set<string>();
-    for (const change of changes.filter((one) => one.kind !== "unreplaced")) {
+    for (const change of changes.filter((one) => one.kind !== "unreplaced" && one.kind !== "withdraw")) {
       if (change.kind === "cancel") this.#noteCancelled(change.queue);
       else if (!needsLease(change)) ready.add(change.kind === "wake" ? change.queue : change.job.queue);
       else if (change.kind !== "hold") {

@@ -6,7 +6,7 @@ import type { FileReading } from "../../../runtime/api/files.js";
 import type { Value } from "../../../runtime/api/operations.js";
 import type { Queue } from "../../../runtime/api/queues.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
-import { attach } from "../../../runtime/client.js";
+import { attach, disk, type Uploads } from "../../../runtime/client.js";
 
 /** `dir` is a folder to attach. */
 type Calls<Part> = {
@@ -23,6 +23,14 @@ function iterate(all: AsyncIterable<unknown>): void {
   for (let step = 0; step < 3; step += 1) iterator.next();
   iterator.return?.();
 }
+
+const OF_UPLOADS: Calls<Uploads> = {
+  write: (u) => u.write((id) => id, "picture"),
+  reserve: (u) => u.reserve((id) => id),
+  keep: (u) => u.keep("none"),
+  delete: (u) => u.delete("none"),
+  sweep: (u) => u.sweep(),
+};
 
 const OF_CLUSTER: Omit<Calls<Cluster>, "close"> = {
   get: (c) => c.get("a"),
@@ -42,6 +50,8 @@ const OF_CLUSTER: Omit<Calls<Cluster>, "close"> = {
       for (const call of callsOf(t, dir)) call();
     }),
   queue: (c) => Object.values(OF_QUEUE).map((call) => call(c.queue("bills"), "")),
+  uploads: (c, dir) =>
+    Object.values(OF_UPLOADS).map((call) => call(c.uploads("pictures", disk(`${dir}/pictures`)), "")),
   send: (c) => c.send("mails", { to: "ann" }),
   schedule: (c) => c.schedule("nightly", "0 3 * * *"),
   unschedule: (c) => c.unschedule("nightly"),

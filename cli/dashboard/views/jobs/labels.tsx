@@ -1,6 +1,6 @@
 /** Times, states and links, as all pages for jobs show them. */
 
-import type { RecentJobs } from "../../../../runtime/jobs/job-store.js";
+import type { RecentJobs } from "../../../../runtime/jobs/queue-status.js";
 import { type Status, statusOf } from "../../../diagram/job-status.js";
 import { spanText } from "../../../diagram/spans.js";
 import { countText } from "../../parts/amounts.js";

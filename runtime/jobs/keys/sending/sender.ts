@@ -152,6 +152,8 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
       return (await transitions.cancel(change.queue, change.id, change.keepMs, change.freesId)) && change.onChange?.();
     case "unreplaced":
       return undefined;
+    case "withdraw":
+      return transitions.withdraw(change);
     case "wake":
       return (await transitions.wake(change.queue, change.id)) && change.onChange?.();
     case "hold": {

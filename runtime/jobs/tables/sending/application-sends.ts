@@ -2,23 +2,26 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
+import { isSynchronous } from "../../../participants/database/application-transaction.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import { q, trusted } from "../../../participants/database/fragment.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { columns, flag, noteColumns, sqlOf } from "../../../participants/database/jobs/sql.js";
-import type { NewJob } from "../../job-store.js";
+import type { NewJob, Withdrawal } from "../../job-store.js";
 import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
 import { addressingEvents } from "../reading/locating.js";
 import type { Notifications } from "../wake-ups/notifications.js";
+import { untouchedIn, withdrawing } from "../withdrawals.js";
 import { inSavepoint, inTurn } from "./batch-savepoints.js";
 import { batchesOf, insertingNow } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
 const OTHER_CONNECTION_MS = 5000;
+const NUMBERS_MS = 1000;
 
 /** `creation` is present while the tables may be missing. */
 type Setting = { home: JobHome; scope: string; hasKeyIds(): boolean; creation: Creation | undefined };
@@ -48,6 +51,31 @@ export class ApplicationSends {
     if (adapter.jobs.dialect.abortsOnError) return send();
     const isBatch = jobs.length > 1;
     return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);
+  }
+
+  /** A transaction on another database does not find the jobs, so it needs no check of its own. */
+  withdraw(given: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
+    const { member, adapter } = this.#database.home ?? this.#database.expected;
+    const transaction = adapter.connections.transactionOf(given);
+    const run = (home: JobHome | undefined | typeof TIMED_OUT, known?: number[]): Promise<void> | undefined => {
+      if (home === TIMED_OUT) throw notReady(member.label);
+      if (!home) throw withdrawal.refusal();
+      const running = runScript(withdrawingNow(home, withdrawal, known), (texts) => transaction.ask(texts));
+      return running?.catch((error: unknown) => refuse(home, error));
+    };
+    const withdraw = async (): Promise<void> => {
+      const home = await within(OTHER_CONNECTION_MS, this.#database.findExisting());
+      const avoidsGaps = adapter.jobs.dialect.locksGaps && home && !adapter.isExhausted();
+      return run(home, avoidsGaps ? await this.#numbersOf(withdrawal) : undefined);
+    };
+    return isSynchronous(given) ? run(this.#database.home) : inTurn(given as object, false, withdraw);
+  }
+
+  /** Another connection reads them, because a plain read would start the application's snapshot. Undefined if none is free. */
+  async #numbersOf(withdrawal: Withdrawal): Promise<number[] | undefined> {
+    const reading = this.#database.read((sql) => untouchedIn(sql, withdrawal));
+    const rows = await within(NUMBERS_MS, reading);
+    return rows === TIMED_OUT ? undefined : rows.map(([number]) => Number(number));
   }
 
   #sendFirst(transaction: ApplicationTransaction, jobs: readonly NewJob[]): Promise<void> | undefined {
@@ -127,6 +155,11 @@ function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }
   if (insert && !(yield* insert.inScope(first, scope))) return false;
   yield* insertingNow(home, jobs.slice(first.length), sql.guardedZero);
   return true;
+}
+
+function* withdrawingNow({ sql }: JobHome, withdrawal: Withdrawal, known?: number[]): Script<undefined> {
+  if (sql.beginWriting) yield [sql.beginWriting(sql.jobs)];
+  yield [yield* withdrawing(sql, withdrawal, sql.guardedZero, known)];
 }
 
 function* isElsewhere({ sql, place, adapter }: JobHome, scope: string, creation?: Creation): Script<boolean> {

@@ -7,6 +7,7 @@ import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
 import type { ApplicationTransaction, EndListener } from "../../../participants/database/connections.js";
+import { isUploadQueue } from "../../validation.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
@@ -61,7 +62,8 @@ export class Notifications {
   /** Reports an event in all processes. It follows the commit, because PostgreSQL runs commits that notify one at a time. */
   announce(event: QueueEvent, queue: string): void {
     this.#hear(event, queue);
-    if (!this.#database.home?.adapter.connections.notify) return;
+    // Nothing listens for the queues of uploads.
+    if (!this.#database.home?.adapter.connections.notify || isUploadQueue(queue)) return;
     this.#outgoing.add(`${event}:${queue}`);
     this.#sending ??= this.#send();
   }

@@ -29,6 +29,8 @@ export type JobDialect = {
   failureTimes: Fragment;
   /** Whether GROUP BY skips from group to group in an index. Other databases need a recursive query for that. */
   hasLooseIndexScan?: true;
+  /** Whether a locking read in the index of ids can lock the gap before a row, and so block sends. */
+  locksGaps?: true;
   /** Deletes jobs by a condition on their numbers. */
   deleteFrom(table: Fragment, where: Fragment): Fragment;
   /** A statement that must precede the first read in a transaction of the application that is going to write. */

@@ -40,6 +40,7 @@ const JOB_DIALECT: JobDialect = {
   using: (index) => trusted(`force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`),
   failureTimes: q`case when json_valid(errors) then cast(json_extract(errors, '$[*].at') as char) end`,
   hasLooseIndexScan: true,
+  locksGaps: true,
   // Only the form for several tables takes a hint.
   deleteFrom: (table, where) => q`delete ${table} from ${table} force index (primary) where ${where}`,
   // INSERT IGNORE would also ignore other errors.

@@ -1,0 +1,23 @@
+/** Deletes jobs that no claim has touched. A claim skips the locked rows, and a row that a claim has changed no longer matches. */
+
+import { type Fragment, q, type Term } from "../../participants/database/fragment.js";
+import { HAS_HISTORY, OWNER } from "../../participants/database/jobs/layout.js";
+import type { Script } from "../../participants/database/jobs/script.js";
+import { columns, type Sql, withIds, withNumbers } from "../../participants/database/jobs/sql.js";
+import type { Withdrawal } from "../job-store.js";
+
+const IS_UNTOUCHED = q`state = 'waiting' and not ${HAS_HISTORY}`;
+
+/** With `numbers`, the query uses the primary key instead of the index of ids. */
+export function untouchedIn(sql: Sql, { queue, ids }: Withdrawal, numbers?: readonly number[]): Fragment {
+  const rows = numbers ? q`${withNumbers(sql, numbers)} and id ${sql.among(ids)}` : withIds(sql, queue, ids);
+  return q`select ${columns("number")} ${rows} and reserved = ${OWNER} and ${IS_UNTOUCHED}`;
+}
+
+/** Locks the rows, and returns the statement that deletes them. It spares a row that the same transaction has replaced meanwhile. */
+export function* withdrawing(sql: Sql, withdrawal: Withdrawal, zero: Term = 0, known?: number[]): Script<Fragment> {
+  const rows = known?.length === 0 ? [] : yield [q`${untouchedIn(sql, withdrawal, known)} ${sql.forUpdate}`];
+  if (rows.length < withdrawal.ids.length) throw withdrawal.refusal();
+  const numbers = rows.map(([number]) => Number(number));
+  return sql.deleteFrom(sql.jobs, q`number ${sql.among(numbers)} and ${IS_UNTOUCHED} and attempt = ${zero}`);
+}

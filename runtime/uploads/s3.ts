@@ -1,0 +1,160 @@
+/** Keeps uploads in a bucket of S3 or of a compatible server. It needs no conditional writes, tags or versions. */
+
+import type * as Sdk from "@aws-sdk/client-s3";
+import { AyesError } from "../api/errors.js";
+import type { S3ClientLike, S3Options, UploadStorage } from "../api/uploads/uploads.js";
+import { Bounded } from "../support/bounded-map.js";
+import { messageOf, propertyOf } from "../support/thrown-values.js";
+import { mustBe } from "../validation/expectations.js";
+import { requireObject } from "../validation/transactions.js";
+import { type Content, checkObjectKey, Storage, statusOf } from "./storage.js";
+
+/** S3 takes 10,000 parts. Their size doubles after each 1,000 parts, up to 4 GiB. */
+const PART_BYTES = 8 * 2 ** 20;
+const PARTS_PER_SIZE = 1000;
+const REMEMBERED_WRITES = 2000;
+/** The parameters that other requests need too. The SDK leaves out those that a request does not have. */
+const SHARED = /^(?:SSECustomer|RequestPayer$|ExpectedBucketOwner$|ChecksumAlgorithm$)/;
+const RESERVED = ["Bucket", "Key", "Body", "ContentLength"];
+let sdk: typeof Sdk | undefined;
+
+/** Stores uploads in a bucket, through the application's own `S3Client`. */
+export function s3(client: S3ClientLike, options: S3Options): UploadStorage {
+  if (typeof propertyOf(client, "send") !== "function")
+    throw new AyesError("invalid", "the first argument of s3() must be an S3Client of the package @aws-sdk/client-s3");
+  const { bucket, parameters = {} } = requireObject(options, "the options of s3()", ["bucket", "parameters"]);
+  if (typeof bucket !== "string" || bucket === "") throw mustBe("bucket", "the name of a bucket", bucket);
+  const given = { ...requireObject(parameters, "parameters") };
+  const reserved = RESERVED.find((name) => name in given);
+  if (reserved) throw new AyesError("invalid", `the parameters of s3() must not have ${reserved}, which Ayes sets`);
+  return new S3Storage(client as Sdk.S3Client, bucket, given);
+}
+
+/** The `try` also tells bundlers that the package is optional. */
+async function loadSdk(): Promise<typeof Sdk> {
+  try {
+    sdk ??= await import("@aws-sdk/client-s3");
+    return sdk;
+  } catch (error) {
+    throw new AyesError("invalid", `s3() needs the package @aws-sdk/client-s3. Install it: ${messageOf(error)}`);
+  }
+}
+
+type Target = { Bucket: string; Key: string };
+type Parts = AsyncGenerator<Buffer, Buffer>;
+type Sending = { abortSignal: AbortSignal };
+
+class S3Storage extends Storage {
+  readonly label: string;
+  readonly checkKey = checkObjectKey;
+  readonly #client: Sdk.S3Client;
+  readonly #bucket: string;
+  readonly #parameters: Partial<Sdk.PutObjectRequest>;
+  readonly #shared: object;
+  readonly #written = new Bounded<true>(REMEMBERED_WRITES);
+
+  constructor(client: Sdk.S3Client, bucket: string, parameters: object) {
+    super();
+    this.label = `bucket ${JSON.stringify(bucket)}`;
+    this.#client = client;
+    this.#bucket = bucket;
+    this.#parameters = parameters;
+    this.#shared = Object.fromEntries(Object.entries(parameters).filter(([name]) => SHARED.test(name)));
+  }
+
+  /** Each body is a buffer, so that the SDK can retry its request. */
+  async write(key: string, { chunks, type }: Content, abortSignal: AbortSignal): Promise<void> {
+    const { PutObjectCommand } = await loadSdk();
+    const object = { ...this.#parameters, ...this.#targetOf(key), ...(type && { ContentType: type }) };
+    const parts = partsOf(chunks);
+    const { done, value: Body } = await parts.next();
+    if (done) await this.#client.send(new PutObjectCommand({ ...object, Body }), { abortSignal });
+    else await this.#writeParts(object, Body, parts, { abortSignal });
+    this.#written.set(key, true);
+  }
+
+  async #writeParts(object: Target, first: Buffer, parts: Parts, sending: Sending): Promise<void> {
+    const { CompleteMultipartUploadCommand, CreateMultipartUploadCommand, UploadPartCommand } = await loadSdk();
+    const { UploadId, $metadata } = await this.#client.send(new CreateMultipartUploadCommand(object), sending);
+    const upload = { ...this.#targetOf(object.Key), UploadId };
+    // The SDK adds a checksum to each part by itself. The list of parts may have only the one that the upload has declared.
+    const checksum = `Checksum${this.#parameters.ChecksumAlgorithm}`;
+    const listed: Sdk.CompletedPart[] = [];
+    for (let Body: Buffer | undefined = first; Body; Body = (await parts.next()).value) {
+      const PartNumber = listed.length + 1;
+      const part = await this.#client.send(new UploadPartCommand({ ...upload, PartNumber, Body }), sending);
+      listed.push({ PartNumber, ETag: part.ETag, [checksum]: propertyOf(part, checksum) });
+    }
+    const completion = { ...upload, MultipartUpload: { Parts: listed } };
+    await this.#client.send(new CompleteMultipartUploadCommand(completion), sending);
+    // A request whose response was lost has begun an upload too, and no clean-up visits a file that is kept.
+    if (($metadata.attempts ?? 1) > 1) await this.#abortUploads(object.Key, sending);
+  }
+
+  /** Without the permission `s3:ListBucket`, S3 answers 403 for a missing object. */
+  async confirm(key: string, abortSignal: AbortSignal): Promise<boolean> {
+    const { HeadObjectCommand } = await loadSdk();
+    try {
+      await this.#client.send(new HeadObjectCommand(this.#targetOf(key)), { abortSignal });
+      return true;
+    } catch (error) {
+      if (statusOf(error) === 404 || (statusOf(error) === 403 && !this.#written.get(key))) return false;
+      throw error;
+    }
+  }
+
+  confirmNow(key: string): boolean {
+    if (this.#written.get(key)) return true;
+    const detail = `a synchronous SQLite transaction cannot wait for ${this.label}, so it can keep only a file that this process has just written. Nothing was written`;
+    throw new AyesError("invalid", detail, { next: "use app.transaction(), and pass its `t` as the transaction" });
+  }
+
+  /** The uploads are aborted first, because one of them could still be completed. The object is deleted even if that fails. */
+  async delete(key: string, mayBePartial: boolean, abortSignal: AbortSignal): Promise<void> {
+    const { DeleteObjectCommand } = await loadSdk();
+    try {
+      if (mayBePartial) await this.#abortUploads(key, { abortSignal });
+    } finally {
+      const deletion = new DeleteObjectCommand(this.#targetOf(key));
+      await this.#client.send(deletion, { abortSignal }).catch(unless("NoSuchKey"));
+    }
+  }
+
+  /** The uploads of the key itself come before those of longer keys, so the first page has them. */
+  async #abortUploads(key: string, sending: Sending): Promise<void> {
+    const { AbortMultipartUploadCommand, ListMultipartUploadsCommand } = await loadSdk();
+    const target = this.#targetOf(key);
+    const listing = new ListMultipartUploadsCommand({ ...target, Prefix: key });
+    const { Uploads = [] } = await this.#client.send(listing, sending);
+    for (const { UploadId } of Uploads.filter(({ Key }) => Key === key)) {
+      const abort = new AbortMultipartUploadCommand({ ...target, UploadId });
+      await this.#client.send(abort, sending).catch(unless("NoSuchUpload"));
+    }
+  }
+
+  #targetOf(key: string): Target {
+    return { ...this.#shared, Bucket: this.#bucket, Key: key };
+  }
+}
+
+/** The status 404 would also stand for a missing bucket. */
+function unless(name: string): (error: unknown) => void {
+  return (error) => {
+    if (propertyOf(error, "name") !== name) throw error;
+  };
+}
+
+/** Cuts a stream into parts of exact sizes, because some servers refuse parts that differ. Returns the last part. */
+async function* partsOf(chunks: Content["chunks"]): Parts {
+  const pieces: Uint8Array[] = [];
+  let [room, count] = [PART_BYTES, 0];
+  for await (let chunk of chunks) {
+    while (chunk.length > room) {
+      yield Buffer.concat([...pieces.splice(0), chunk.subarray(0, room)]);
+      [chunk, room] = [chunk.subarray(room), PART_BYTES * 2 ** Math.floor(++count / PARTS_PER_SIZE)];
+    }
+    pieces.push(chunk);
+    room -= chunk.length;
+  }
+  return Buffer.concat(pieces);
+}

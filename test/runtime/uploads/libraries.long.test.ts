@@ -1,0 +1,64 @@
+/** `keep` and `delete` in a transaction of each client library that `send` accepts. In PostgreSQL, that transaction has a tenant's role. */
+
+import { isBuiltin } from "node:module";
+import { LIBRARIES } from "../../combinations/application.js";
+import { type Client, HAS_LIBRARIES, type Step } from "../../combinations/client.js";
+import type { Database } from "../../combinations/configurations.js";
+import { createDatabase, type OwnedDatabase } from "../../combinations/provisioning.js";
+import { Servers } from "../../combinations/servers.js";
+import { join } from "../../fixture.js";
+import { skipUnlessChosen, skipWithout } from "../../requirements.js";
+import { SKIP } from "../../servers/sql-servers.js";
+import { type Test, t } from "../../tap.js";
+import { ROLLBACK, Scene } from "./scene.js";
+
+const NO_LIBRARIES = skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
+const SKIPPED = { ...SKIP, SQLite: skipUnlessChosen("sqlite"), PGlite: skipUnlessChosen("pglite") };
+const servers = new Servers();
+t.teardown(() => servers.stop());
+
+function databasesOf(library: string): Database[] {
+  if (/sqlite/.test(library)) return library !== "node:sqlite" || isBuiltin(library) ? ["SQLite"] : [];
+  return /mysql|mariadb/.test(library) ? ["MariaDB", "MySQL"] : ["PostgreSQL"];
+}
+
+for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | false][]) {
+  t.test(database, { skip: NO_LIBRARIES || skip }, async (t) => {
+    const owned = await createDatabase(servers, { side: "first", database, role: "decides" });
+    t.teardown(() => owned.close());
+    if (database === "PostgreSQL") await owned.query("create role tenant; grant insert, select on orders to tenant");
+    const libraries = Object.entries(LIBRARIES).filter(([name]) => databasesOf(name).includes(database));
+    for (const [name, open] of database === "PGlite" ? [[database, owned.driver] as const] : libraries) {
+      const client = (await open({ address: owned.address, decides: true, connections: 2 })) as Client;
+      const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
+      await t.test(name, (t) => check(t, client, owned, first));
+      await client.close();
+    }
+  });
+}
+
+async function check(t: Test, client: Client, { query }: OwnedDatabase, first: readonly Step[]): Promise<void> {
+  await using app = await join({ db: client.store() }, { log: () => undefined });
+  const scene = new Scene(app);
+  const { uploads } = scene;
+  const [old, key] = [await scene.kept(), await scene.write(), await scene.write()];
+  const replace = async (id: string, ...last: Step[]): Promise<unknown> =>
+    client.transact({ id: `${uploads.name} ${id}`, item: "picture" }, [
+      ...first,
+      (transaction) => uploads.keep(key, { transaction }),
+      (transaction) => uploads.delete(old, { transaction }),
+      ...last,
+    ]);
+  await t.rejects(
+    replace("rolled back", () => {
+      throw ROLLBACK;
+    }),
+    ROLLBACK,
+  );
+  await uploads.sweep();
+  t.equal(scene.files().length, 3);
+  await replace("committed");
+  await t.rejects(replace("again"), { code: "not-found" });
+  t.same(await scene.survivors(), [key]);
+  t.same(await query(`select id from orders where id like '${uploads.name} %'`), [{ id: `${uploads.name} committed` }]);
+}

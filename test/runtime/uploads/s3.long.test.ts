@@ -1,0 +1,169 @@
+/** Uploads in real buckets of MinIO and SeaweedFS. */
+
+import { createHash, randomBytes } from "node:crypto";
+import {
+  CreateMultipartUploadCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  PutObjectCommand,
+  S3Client,
+} from "@aws-sdk/client-s3";
+import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
+import { until } from "../../../cli/terminal/polling.js";
+import { type Store, s3, type Uploads } from "../../../runtime/client.js";
+import { FaultProxy } from "../../servers/fault-proxy.js";
+import { configOf, NO_S3, S3_KINDS, S3Server } from "../../servers/s3-servers.js";
+import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
+import { contains, type Test, t } from "../../tap.js";
+import { takeWarning } from "../jobs/warnings.js";
+import { expire, gated, inSqlite, jobsOf, NOT_KEPT, png } from "./scene.js";
+
+const PART = 8 * 2 ** 20;
+const LARGE = randomBytes(2 * PART + 1);
+const digest = (bytes: Uint8Array = Buffer.alloc(0)): string => createHash("md5").update(bytes).digest("hex");
+
+type Setting = { server: S3Server; proxy: FaultProxy; app: Store; file: string; Bucket: string; uploads: Uploads };
+
+const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
+  async "files of all sizes keep their bytes, type and parameters"(t, { server, app, Bucket }) {
+    const parameters = { CacheControl: "immutable", ChecksumAlgorithm: "SHA256" };
+    for (const options of [{ bucket: Bucket }, { bucket: Bucket, parameters }]) {
+      const uploads = app.uploads("sizes", s3(server.client, options));
+      for (const size of "parameters" in options ? [1, PART + 1] : [0, PART, LARGE.length]) {
+        const bytes = LARGE.subarray(0, size);
+        const source = [bytes.subarray(0, 1000), bytes.subarray(1000)];
+        const written = await uploads.write((id) => `grün & 100%/${id}+?.png`, source, { type: "image/png" });
+        await uploads.keep(written.key);
+        const stored = await server.client.send(new GetObjectCommand({ Bucket, Key: written.key }));
+        t.same(
+          [written.size, digest(await stored.Body?.transformToByteArray()), stored.ContentType, stored.CacheControl],
+          [size, digest(bytes), "image/png", options.parameters?.CacheControl],
+        );
+        await uploads.delete(written.key);
+      }
+      await uploads.sweep();
+    }
+    t.same(await server.keys(Bucket), []);
+  },
+
+  async "a reserved key is kept only once its signed URL was used"(t, { server, app, Bucket, uploads, file }) {
+    const [{ key }, { key: late }] = [await uploads.reserve(png), await uploads.reserve(png)];
+    const signer = new S3Client({ ...configOf(server.endpoint), requestChecksumCalculation: "WHEN_REQUIRED" });
+    const upload = async (Key: string): Promise<void> => {
+      const url = await getSignedUrl(signer, new PutObjectCommand({ Bucket, Key }));
+      t.equal((await fetch(url, { method: "PUT", body: "picture" })).status, 200);
+    };
+    await t.rejects(uploads.keep(key), NOT_KEPT);
+    await upload(key);
+    const [transaction, written] = [openSqlite(file), await uploads.write(png, "")];
+    transaction.exec("pragma busy_timeout = 60000; begin immediate");
+    t.throws(() => uploads.keep(key, { transaction }), { code: "invalid", message: /synchronous/ });
+    void uploads.keep(written.key, { transaction });
+    transaction.exec("commit");
+    await uploads.keep(key);
+    await expire(app, uploads, "not-kept");
+    await upload(late);
+    await t.rejects(uploads.keep(late), NOT_KEPT);
+    await expire(app, uploads, "repeated");
+    t.same(await server.keys(Bucket), [key, written.key].sort());
+    for (const bad of ["", "../probe/probe", "a/./b"]) await t.rejects(uploads.delete(bad), { code: "invalid" });
+  },
+
+  async "the clean-up aborts the multipart uploads of its key, and no others"(t, { server, app, Bucket, uploads }) {
+    const [{ source, reached }, controller] = [gated(LARGE.subarray(0, PART + 1)), new AbortController()];
+    let key = "";
+    const writing = uploads.write((id) => (key = png(id)), source, { signal: controller.signal });
+    await reached;
+    t.equal(await server.unfinished(Bucket, key), 1);
+    await server.client.send(new CreateMultipartUploadCommand({ Bucket, Key: `${key}.foreign` }));
+    controller.abort();
+    await t.rejects(writing, { code: "cancelled" });
+    await expire(app, uploads);
+    t.equal(await server.unfinished(Bucket, `${key}.foreign`), 1);
+    t.ok((await server.unfinished(Bucket, key)) <= Number(await listsPrefixes(server, Bucket, key)));
+  },
+
+  async "a lost response leaves no upload next to a kept file"(t, { server, proxy, Bucket, uploads }) {
+    let isLost = false;
+    proxy.rule = ({ cut }) => ({
+      response(chunk, forward) {
+        if (isLost || !chunk.includes("InitiateMultipartUploadResult")) return forward(chunk);
+        isLost = true;
+        cut();
+      },
+    });
+    const { key } = await uploads.write(png, LARGE.subarray(0, PART + 1));
+    await uploads.keep(key);
+    t.same([isLost, await server.unfinished(Bucket, key), await server.keys(Bucket)], [true, 0, [key]]);
+  },
+
+  async "an outage fails writes and keeps, and only delays a deletion"(t, { server, proxy, app, Bucket, uploads }) {
+    await server.client.send(new PutObjectCommand({ Bucket, Key: "foreign.png", Body: "old" }));
+    const { key } = await uploads.write(png, "new");
+    proxy.rule = ({ cut }) => ({ request: cut });
+    proxy.cut();
+    await t.rejects(uploads.keep(key), { code: "store-away", message: contains(Bucket) });
+    await t.rejects(uploads.write(png, ""), { code: "store-away" });
+    await uploads.delete("foreign.png");
+    await takeWarning(`cannot delete the file "foreign.png" in bucket "${Bucket}"`);
+    proxy.rule = () => ({});
+    await uploads.keep(key);
+    await until("no deletion is left", async () => {
+      await expire(app, uploads);
+      return (await jobsOf(app, uploads)).length === 0;
+    });
+    t.same(await server.keys(Bucket), [key]);
+  },
+
+  async "close hands back a deletion that hangs"(t, { proxy, app, uploads, file }) {
+    let isReached = false;
+    proxy.rule = () => ({ request: () => (isReached = true) });
+    await uploads.delete("hangs.png");
+    await until("the deletion has begun", () => isReached);
+    await app.close();
+    t.match(openSqlite(file).prepare("select state, attempt from ayes_jobs").all(), [{ state: "waiting", attempt: 0 }]);
+  },
+};
+
+/** Whether the server would also list the upload of a longer key. */
+async function listsPrefixes(server: S3Server, bucket: string, key: string): Promise<boolean> {
+  return (await server.unfinished(bucket, `${key}.`)) > 0;
+}
+
+for (const kind of S3_KINDS) {
+  t.test(kind, { skip: NO_S3 || NO_SQLITE }, async (t) => {
+    const server = await S3Server.start(kind);
+    t.teardown(() => server.stop());
+    for (const [name, run] of Object.entries(CASES)) {
+      await t.test(name, async (t) => {
+        const [proxy, Bucket, { app, file }] = [
+          await FaultProxy.to(server.port),
+          await server.bucket(),
+          await inSqlite(t),
+        ];
+        t.teardown(() => proxy.close());
+        const uploads = app.uploads("pictures", s3(new S3Client(configOf(proxy.url)), { bucket: Bucket }));
+        await run(t, { server, proxy, app, file, Bucket, uploads });
+      });
+    }
+    if (kind === "MinIO") await t.test("encryption, and requests that are refused", (t) => checkRefusals(t, server));
+  });
+}
+
+async function checkRefusals(t: Test, server: S3Server): Promise<void> {
+  const [{ app }, bucket] = [await inSqlite(t), await server.bucket()];
+  const uploads = app.uploads("secret", s3(server.client, { bucket, parameters: { ServerSideEncryption: "AES256" } }));
+  for (const size of [1, PART + 1]) {
+    const { key } = await uploads.write(png, LARGE.subarray(0, size));
+    const head = await server.client.send(new HeadObjectCommand({ Bucket: bucket, Key: key }));
+    t.equal(head.ServerSideEncryption, "AES256");
+  }
+  const credentials = { accessKeyId: "nobody", secretAccessKey: "has-no-rights" };
+  const denied = app.uploads("denied", s3(new S3Client({ ...configOf(server.endpoint), credentials }), { bucket }));
+  await t.rejects(denied.keep((await denied.reserve(png)).key), NOT_KEPT, "403 can stand for a missing object");
+  await t.rejects(denied.write(png, ""), { code: "store-refused" });
+  await app.uploads("misspelled", s3(server.client, { bucket: "missing" })).delete("a.png");
+  await takeWarning('cannot delete the file "a.png" in bucket "missing"');
+  t.throws(() => s3(server.client, { bucket, parameters: { Key: "a" } }), { code: "invalid" });
+  t.throws(() => s3({} as S3Client, { bucket }), { code: "invalid" });
+}
