@@ -13,6 +13,8 @@ export type Place = {
   readonly reads?: boolean;
   /** Whether the request only adds to the keys. Additions do not conflict with each other. */
   readonly adds?: boolean;
+  /** The keys that the request only reads. Requests that only read a key have their turns there at the same time. */
+  readonly shares?: readonly string[];
 };
 
 /** Queues for contended keys, which reduce retries. `transaction()`, `update()` and `put()` use them automatically. */

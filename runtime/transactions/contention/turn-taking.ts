@@ -34,7 +34,11 @@ export class TurnTaking {
   readonly #areLocal: boolean;
   readonly #hot: HotKeys;
   readonly #since = performance.now();
-  #held: { keys: string[]; ticket: string; since: number } | undefined;
+  #held: { keys: string[]; shares: readonly string[]; ticket: string; since: number } | undefined;
+  /** What the function has last tried to commit. */
+  #operations: readonly Operation[] | undefined;
+  /** The reason that `enter` has last given. The function has not lost that key, so the reason does not keep the key hot. */
+  #refusal: Why | undefined;
   /** What the function has written to the first key at which it has its turn. */
   #leaves: ReadResult | undefined;
   /** The key of which it has taken over what another function has left. */
@@ -80,11 +84,13 @@ export class TurnTaking {
     checks: readonly Check[],
     patienceMs: number,
   ): Why | undefined | Promise<undefined> {
+    this.#operations = operations;
     if (this.#held || this.#failure === "no-turns" || this.#hot.isEmpty) return undefined;
     const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
     // No reason names a hidden key, so a retry could not wait for its turn there. It would be refused until the key has cooled.
     const read = checks.find((check) => isHot(check) && !isHiddenKey(subjectOf(check) ?? ""));
-    if (read) return { code: "conflict", ...shownSubject(subjectOf(read)) };
+    this.#refusal = read && { code: "conflict", ...shownSubject(subjectOf(read)) };
+    if (this.#refusal) return this.#refusal;
     const writes = operations.filter(isHot);
     if (writes.length === 0 || this.#failure) return undefined;
     const written = writes.flatMap((operation) => subjectOf(operation) ?? []);
@@ -118,11 +124,13 @@ export class TurnTaking {
     const [key] = keysIn(why);
     if (key === undefined) return void (await sleep(pause));
     if (this.#areLocal) await sleep(pause);
-    this.#hot.add(key);
+    if (why !== this.#refusal) this.#hot.add(key);
     // Without a turn, its next commit waits in line for what it only writes: the function need not hold that while it runs.
     const wanted = (this.#held ? [...read, key] : read).filter((one) => this.#hot.has(one));
+    const shares = this.#held?.shares ?? [];
+    const writesShared = this.#onlyRead(shares).length < shares.length;
     // It keeps the turn that it has: one came in between that takes none.
-    if (!this.#hasTurn(wanted)) await this.#waitFor(wanted, pause, patienceMs, read.length > 0);
+    if (!this.#hasTurn(wanted) || writesShared) await this.#waitFor(wanted, pause, patienceMs, read.length > 0);
   }
 
   /** Adds hot keys to its turn before the function reads them: else it would learn of them one by one, and run again for each. */
@@ -204,6 +212,13 @@ export class TurnTaking {
     return keys.every((key) => held.keys.includes(key));
   }
 
+  /** Returns the keys that the function does not write. Until it has tried to commit, it may write all of them. */
+  #onlyRead(keys: readonly string[]): string[] {
+    if (!this.#operations) return [];
+    const written = new Set(this.#operations.map(subjectOf));
+    return keys.filter((key) => !written.has(key));
+  }
+
   /** Waits for the turn at these keys; for this time if there is none. */
   async #waitFor(keys: readonly string[], pause: number, patienceMs: number, reads: boolean): Promise<void> {
     this.end();
@@ -215,12 +230,13 @@ export class TurnTaking {
     // Others that come meanwhile wait behind it. Forgotten, the keys would be lost by all of them at once.
     for (const key of keys) this.#hot.add(key);
     const [key = "", ...others] = keys;
-    const place = { others, waitedMs: performance.now() - this.#since, ...use };
+    const shares = use.reads ? this.#onlyRead(keys) : [];
+    const place = { others, shares, waitedMs: performance.now() - this.#since, ...use };
     if (!this.#turns) return "no-turns";
     try {
       const ticket = await this.#turns.take(key, Math.max(1, Math.floor(patienceMs)), place);
       if (ticket === undefined) return "too-many";
-      this.#held = { keys: [...keys], ticket, since: performance.now() };
+      this.#held = { keys: [...keys], shares, ticket, since: performance.now() };
     } catch (error) {
       return asAyesError(error).code === "overloaded" ? "too-many" : "no-turns";
     }

@@ -21,6 +21,8 @@ type Ticket = {
   since: number;
   reads: boolean | undefined;
   adds: boolean | undefined;
+  /** The keys that its function only reads. */
+  shares: ReadonlySet<string>;
   hasTurn: boolean;
   hasWaited?: boolean;
   timer?: NodeJS.Timeout;
@@ -41,13 +43,14 @@ export class TurnService implements Turns {
   readonly #left = new Map<string, ReadResult>();
 
   async take(key: string, withinMs: number, place: Place = {}): Promise<string | undefined> {
-    const { others = [], waitedMs = 0, reads, adds } = Object(place) as Place;
+    const { others = [], waitedMs = 0, reads, adds, shares: read = [] } = Object(place) as Place;
     checkDeadline(withinMs);
     const keys = [...new Set([key, ...requireList(others, "others")].map(String))];
+    const shares = new Set(requireList(read, "shares").map(String));
     if (this.#tickets.size >= MOST) return undefined;
     return new Promise((answer) => {
       const since = performance.now() - Math.max(0, Number(waitedMs) || 0);
-      const ticket: Ticket = { id: newId(), keys, since, reads, adds, hasTurn: false, answer };
+      const ticket: Ticket = { id: newId(), keys, since, reads, adds, shares, hasTurn: false, answer };
       this.#tickets.set(ticket.id, ticket);
       for (const one of keys) this.#lineUp(ticket, one);
       this.#beginIfFirst(ticket);
@@ -79,7 +82,10 @@ export class TurnService implements Turns {
     if (!ticket) return true;
     this.#leave(ticket, left);
     if (ticket.adds) return ticket.keys.some((key) => this.#lines.get(key)?.some(({ adds }) => !adds));
-    return ticket.hasWaited || ticket.keys.some((key) => this.#lines.has(key));
+    return (
+      ticket.hasWaited ||
+      ticket.keys.some((key) => this.#lines.get(key)?.some((other) => areRivals(ticket, other, key)))
+    );
   }
 
   /** What the last turn has left at a key for which others wait. It may have changed since. */
@@ -103,12 +109,16 @@ export class TurnService implements Turns {
     const isNext = ticket.reads === false && ticket.keys.length === 1 && line[0]?.reads !== false;
     const next = isNext ? line.findIndex(({ hasTurn, reads }) => !hasTurn && reads !== false) : -1;
     // The line is sorted by age, apart from the holder of the turn and the writes that have gone ahead.
-    const isAhead = (other: Ticket) => other.since <= ticket.since || (other === line[0] && other.hasTurn);
+    const isAhead = (other: Ticket) =>
+      other.since <= ticket.since || (other.hasTurn && (other === line[0] || other.shares.has(key)));
     line.splice(next < 0 ? partitionPoint(line, isAhead) : next, 0, ticket);
   }
 
+  /** A ticket is first at a key if no rival is in front of it. */
   #beginIfFirst(ticket: Ticket): void {
-    if (ticket.hasTurn || !ticket.keys.every((key) => this.#lines.get(key)?.[0] === ticket)) return;
+    const isFirst = (key: string): boolean =>
+      this.#lines.get(key)?.find((other) => other === ticket || areRivals(ticket, other, key)) === ticket;
+    if (ticket.hasTurn || !ticket.keys.every(isFirst)) return;
     ticket.hasTurn = true;
     clearTimeout(ticket.timer);
     ticket.timer = setTimeout(() => this.#leave(ticket), TURN_MS).unref();
@@ -128,9 +138,18 @@ export class TurnService implements Turns {
       if (left && line.length > 0 && key === ticket.keys[0]) this.#left.set(key, left);
       else this.#left.delete(key);
     }
-    for (const key of ticket.keys) {
-      const next = this.#lines.get(key)?.[0];
-      if (next) this.#beginIfFirst(next);
+    for (const key of ticket.keys) this.#beginAfter(ticket, key);
+  }
+
+  /** A reader has delayed only the next writer. A writer has delayed all readers up to the next writer. */
+  #beginAfter(ended: Ticket, key: string): void {
+    for (const next of this.#lines.get(key) ?? []) {
+      this.#beginIfFirst(next);
+      if (ended.shares.has(key) || !next.shares.has(key)) return;
     }
   }
+}
+
+function areRivals(one: Ticket, other: Ticket, key: string): boolean {
+  return !one.shares.has(key) || !other.shares.has(key);
 }
