@@ -70,7 +70,11 @@ async function levelOf(loop: OpenLoop, operator: Store, deadlineMs: number): Pro
   const successes = due.filter(({ dueAt, endedAt = 0, attempts }) => attempts && endedAt - dueAt <= deadlineMs);
   const calls = due.reduce((sum, { attempts = 1 }) => sum + attempts, 0) / Math.max(1, successes.length);
   const transactions = (later.all - earlier.all) / Math.max(1, later.committed - earlier.committed);
-  return { share: successes.length / due.length, attempts: Math.max(calls, transactions), errors: errorsOf(due) };
+  return {
+    share: successes.length / Math.max(1, due.length),
+    attempts: Math.max(calls, transactions),
+    errors: errorsOf(due),
+  };
 }
 
 async function transactionsOf(operator: Store): Promise<{ all: number; committed: number }> {
