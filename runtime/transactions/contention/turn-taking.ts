@@ -10,6 +10,8 @@ import type { Place, Turns } from "../../api/cluster/turns.js";
 import { asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import { Admission } from "../../async/admission.js";
+import { Deadline } from "../../async/deadline.js";
 import { coreKey, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { TURN_MS, TurnService } from "../../engines/cluster/key-queues/turn-service.js";
@@ -27,6 +29,13 @@ type Failure = "no-turns" | "too-many" | undefined;
 
 /** The turns among the functions of this process, for each engine that gives none. */
 const localTurns = new WeakMap<Engine, Turns>();
+
+/**
+ * The requests for a turn that a process sends at a time. A connection takes 4,096 calls, and the function that has the turn needs
+ * some of them to commit and to end its turn.
+ */
+const TURN_REQUESTS = 3072;
+const turnRequests = new WeakMap<Turns, Admission>();
 
 export class TurnTaking {
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
@@ -231,10 +240,24 @@ export class TurnTaking {
     for (const key of keys) this.#hot.add(key);
     const [key = "", ...others] = keys;
     const shares = use.reads ? this.#onlyRead(keys) : [];
-    const place = { others, shares, waitedMs: performance.now() - this.#since, ...use };
-    if (!this.#turns) return "no-turns";
+    const turns = this.#turns;
+    if (!turns) return "no-turns";
+    const deadline = new Deadline(patienceMs);
+    const send = async (): Promise<string | undefined> => {
+      if (this.#hasLeft) return undefined;
+      return turns.take(key, deadline.deadlineMs, {
+        others,
+        shares,
+        waitedMs: performance.now() - this.#since,
+        ...use,
+      });
+    };
     try {
-      const ticket = await this.#turns.take(key, Math.max(1, Math.floor(patienceMs)), place);
+      const ticket = await requestsFor(turns).run(deadline, {
+        send,
+        refuse: async () => undefined,
+        isServed: () => false,
+      });
       if (ticket === undefined) return "too-many";
       this.#held = { keys: [...keys], shares, ticket, since: performance.now() };
     } catch (error) {
@@ -243,6 +266,15 @@ export class TurnTaking {
     if (this.#hasLeft) this.end();
     return undefined;
   }
+}
+
+/** A request keeps its slot until it is answered, because it occupies a call until then. */
+function requestsFor(turns: Turns): Admission {
+  const unlimited = Number.POSITIVE_INFINITY;
+  const requests =
+    turnRequests.get(turns) ?? new Admission(TURN_REQUESTS, { slotMs: unlimited, maxRequests: unlimited });
+  turnRequests.set(turns, requests);
+  return requests;
 }
 
 /** Such turns do not pass on what a function has written, because another process may have overwritten it. */
