@@ -270,7 +270,7 @@ export class Branches {
           : found.asParticipant.begin(this.#idIn(name), options);
       };
       const refuse = (): Promise<Begun> => Promise.reject(errors.noResponse(found.label, withinMs - deadline.leftMs));
-      opening = found.beginnings.run(deadline, { send, refuse, isServed: () => true });
+      opening = found.poolQueue.run(deadline, { send, refuse, isServed: () => true });
       return await admission.during(this.txn, name, opening);
     };
     this.#beginning.add(name);

@@ -16,7 +16,7 @@ import { factsOf, named, namedError } from "./error-labels.js";
 import { canListPrepared } from "./method-names.js";
 
 const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
-/** The transactions that may wait in the pool. A pool cannot withdraw a request, so it also serves those that have timed out. */
+/** The requests that may wait in the pool. A pool cannot withdraw a request, so it also serves those that have timed out. */
 const POOL_QUEUE_SLOTS = 64;
 
 export type MemberOptions = {
@@ -36,8 +36,8 @@ export class Member {
   readonly participant: AnyParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
-  /** The transactions that wait to begin a branch here. */
-  readonly beginnings = new Admission(POOL_QUEUE_SLOTS, { maxRequests: Number.POSITIVE_INFINITY });
+  /** The transactions and reads that wait for a connection of its pool. */
+  readonly poolQueue = new Admission(POOL_QUEUE_SLOTS, { maxRequests: Number.POSITIVE_INFINITY });
   readonly #options: MemberOptions;
   #scope: string | undefined;
   #unable: Finding | undefined;

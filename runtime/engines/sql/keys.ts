@@ -7,7 +7,7 @@ import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../a
 import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
-import { TIMED_OUT, within } from "../../async/deadline.js";
+import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { JobChange } from "../../jobs/job-store.js";
@@ -35,7 +35,7 @@ import { entriesIn } from "./export.js";
 import { FirstUse } from "./first-use.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
-import { type Found, KeyReader, type Question } from "./reads.js";
+import { type Found, KeyReader, mayShare, type Question } from "./reads.js";
 import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
 
 const WAITING_JOBS = hiddenKey(["waiting"]);
@@ -86,11 +86,22 @@ export class SqlKeys {
       const ask = branch && ((texts: readonly Statement[]) => branch.ask(texts));
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
     };
-    return branch ? this.#during(read) : this.#persist(read, withinMs);
+    if (branch) return this.#during(read);
+    return this.#persist(mayShare(question) ? read : this.#queued(read, withinMs), withinMs);
   }
 
   count(range: KeyRange, withinMs: number): Promise<number> {
-    return this.#persist(({ reader }) => reader.count(range), withinMs);
+    return this.#persist(
+      this.#queued(({ reader }) => reader.count(range), withinMs),
+      withinMs,
+    );
+  }
+
+  /** Lets a read that needs a connection of its own wait in front of the pool, where it costs nothing if it times out. */
+  #queued<Answer>(read: (home: Home) => Promise<Answer>, withinMs: number): (home: Home) => Promise<Answer> {
+    const deadline = new Deadline(withinMs);
+    const refuse = (): Promise<Answer> => Promise.reject(this.#timedOut(withinMs));
+    return (home) => home.member.poolQueue.run(deadline, { send: () => read(home), refuse, isServed: () => true });
   }
 
   async #persist<Answer>(read: (home: Home) => Promise<Answer>, withinMs: number): Promise<Answer> {

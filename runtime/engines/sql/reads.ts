@@ -32,6 +32,11 @@ type Seen = Found & { moment: Moment };
 /** Which part of the question a row answers. Ranges have the numbers from 0. */
 const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
 
+/** Whether this read can share its statement with others. */
+export function mayShare({ keys, ranges, checks }: Question): boolean {
+  return keys.length <= FEW && ranges.length + checks.length === 0;
+}
+
 export class KeyReader {
   readonly #tables: KeyTables;
   readonly #elsewhere: Ask;
@@ -47,9 +52,7 @@ export class KeyReader {
 
   /** With `branch`, over a connection that has a transaction already: there may be no other one. */
   read(question: Question, branch?: Ask): Promise<Seen> {
-    const { keys, ranges, checks } = question;
-    const isPlain = !branch && keys.length <= FEW && ranges.length + checks.length === 0;
-    return isPlain ? this.#shared.read(keys) : this.#read(question, branch);
+    return !branch && mayShare(question) ? this.#shared.read(question.keys) : this.#read(question, branch);
   }
 
   async #read(question: Question, branch?: Ask): Promise<Seen> {

@@ -107,6 +107,7 @@ export class AdditionLine<Of extends Asked> {
 
   /** A write that has waited for one transaction all the time has met a conflict. Otherwise the key has more writes than it can take. */
   #whyLate({ keys, since }: Entry<Of>): Why {
+    if (this.#isClosed) return { code: "overloaded", detail: "the cluster closed while the write waited for its key" };
     const key = [...keys].find((key) => this.#busy.has(key)) ?? [...keys][0];
     const holder = this.#busy.get(key ?? "");
     const about = { ...shownSubject(key), detail: WAITED };
