@@ -15,8 +15,17 @@ type Blocked = { key: Key; txn: TxnId };
 /** The lock that a read waits for, and the ranges that its pages covered when it last built them. */
 type Wait = { blocked: Blocked; covered: readonly KeyRange[] };
 
-/** `holdsUntil`: the read was overtaken, and holds later writes until then. Recordings of 0.3.0 and earlier have no `wait`. */
-export type Waiting = { client: Address; read: Read; until: Millis; wait?: Wait; holdsUntil?: Millis };
+export type Waiting = {
+  client: Address;
+  read: Read;
+  until: Millis;
+  /** Absent in the recordings of 0.3.0 and earlier. */
+  wait?: Wait;
+  /** The read was overtaken, and holds later writes until then. */
+  holdsUntil?: Millis;
+  /** Deleted keys have let a page reach another lock. That could go on, so the read now holds its whole ranges. */
+  hasGrown?: boolean;
+};
 
 /** READ3. The shortest time for which an overtaken read holds writes. */
 const LEAST_HOLD_MS = 20;
@@ -28,7 +37,9 @@ export class Readers {
 
   /** Answers at once, or lets the read wait. */
   onRead(client: Address, read: Read, locks: LockTable, env: Env): Outgoing[] {
-    const seen = look(read, [], locks, env);
+    // A count goes on to the end of its range, so it need not build a page to learn which locks matter.
+    const counted = (read.ranges ?? []).flatMap(({ range, counted }) => (counted ? [range] : []));
+    const seen = look(read, counted, locks, env);
     if (!("covered" in seen)) return [answer(client, read, seen, false, env)];
     this.#waiting.push({ client, read, until: env.now + read.deadlineMs, wait: seen });
     return [];
@@ -45,7 +56,7 @@ export class Readers {
       const seen = wait && isLocked(wait.blocked, locks) ? wait : look(read, wait?.covered ?? [], locks, env);
       if (!("covered" in seen)) answers.push(answer(client, read, seen, true, env));
       else if (env.now >= until) answers.push(answer(client, read, { blocked: seen.blocked }, true, env));
-      else left.push(seen === wait ? waiting : { ...waiting, wait: seen, holdsUntil: holdOf(waiting, env) });
+      else left.push(seen === wait ? waiting : overtaken(waiting, seen, env));
     }
     this.restore(left);
     return answers;
@@ -54,10 +65,11 @@ export class Readers {
   /** READ3. The oldest overtaken read that needs one of the keys which a transaction writes. */
   holderOf(written: () => readonly Key[], now: Millis): { reader: string; until: Millis } | undefined {
     let keys: ReadonlySet<Key> | undefined;
-    for (const [reader, { read, holdsUntil = 0 }] of this.#holding) {
+    for (const [reader, waiting] of this.#holding) {
+      const { holdsUntil = 0 } = waiting;
       if (now >= holdsUntil) continue;
       keys ??= new Set(written());
-      if (needsAny(read, keys)) return { reader, until: holdsUntil };
+      if (needsAny(waiting, keys)) return { reader, until: holdsUntil };
     }
     return undefined;
   }
@@ -110,6 +122,11 @@ function isLocked({ key, txn }: Blocked, locks: LockTable): boolean {
   return locks.writer(key) === txn;
 }
 
+function overtaken(waiting: Waiting, wait: Wait, env: Env): Waiting {
+  const hasGrown = waiting.hasGrown || wait.covered !== waiting.wait?.covered;
+  return { ...waiting, wait, hasGrown, holdsUntil: holdOf(waiting, env) };
+}
+
 /**
  * READ3. Until when a read holds writes, now that one lock is released and it has met another. The time grows with its wait, so
  * that it outlasts slow commits. A transaction that takes longer than `inquireAfterMs` is in doubt, and may not end soon.
@@ -120,8 +137,11 @@ function holdOf({ read, until, holdsUntil = 0 }: Waiting, { now, settings }: Env
   return now + Math.max(LEAST_HOLD_MS, Math.min(2 * waitedMs, settings.inquireAfterMs));
 }
 
-/** Ranges count as they were asked for, because a page reaches further when keys in it are deleted. */
-function needsAny({ keys, ranges = [], held = [] }: Read, written: ReadonlySet<Key>): boolean {
+function needsAny(
+  { read: { keys, ranges: asked = [], held = [] }, wait, hasGrown }: Waiting,
+  written: ReadonlySet<Key>,
+): boolean {
+  const ranges = hasGrown ? asked : (wait?.covered ?? []).map((range) => ({ range }));
   const isWritten = (part: { key: Key } | { range: KeyRange }): boolean =>
     "key" in part ? written.has(part.key) : [...written].some((key) => isWithin(key, part.range));
   return keys.some((key) => written.has(key)) || ranges.some(isWritten) || held.some(isWritten);

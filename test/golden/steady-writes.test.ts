@@ -40,6 +40,8 @@ class SteadyWrites {
   /** The steps that each committed write took. */
   readonly durations: number[] = [];
   answer: Values | undefined;
+  answers = 0;
+  #requests = 0;
 
   constructor(variant: Variant, delayMs: Millis) {
     const { nodes, protocol, isUpSet } = variant;
@@ -60,7 +62,7 @@ class SteadyWrites {
 
   read(about: Pick<Read, "keys" | "ranges" | "held">): void {
     const how = { consistency: "linearizable", deadlineMs: DEADLINE_MS } as const;
-    this.#stage.send("client", "n1", { kind: "read", request: 0, ...about, ...how });
+    this.#stage.send("client", "n1", { kind: "read", request: ++this.#requests, ...about, ...how });
   }
 
   advance(begins = true): void {
@@ -69,7 +71,7 @@ class SteadyWrites {
     this.#stage.deliver(this.#stage.flights(() => true));
     this.#stage.wait(this.#delayMs);
     for (const body of this.#stage.takeAnswers()) {
-      if (body.kind === "values") this.answer = body;
+      if (body.kind === "values") [this.answer, this.answers] = [body, this.answers + 1];
       if (body.kind === "outcome" && body.standing.state === "committed") this.#end(body.txn);
       if (body.kind === "vote" && body.vote === "yes") this.#count(body.txn, body.position ?? 0);
     }
@@ -111,7 +113,8 @@ for (const [variantName, variant] of Object.entries(VARIANTS)) {
         load.read(about);
         while (!load.answer && load.step < 10 + 5 * commit) load.advance();
         t.match(load.answer, { waited: true, values: Array }, `${name}: it is answered within five commits`);
-        t.ok(load.rowsRead < 3 * KEYS.length, `${name}: no third pass over the range (${load.rowsRead} rows)`);
+        const passes = Math.round(load.rowsRead / KEYS.length);
+        t.equal(passes, { count: 1, "reverse scan": 2 }[readName] ?? 0, `${name}: passes over the range`);
         const begun = load.step;
         while (load.step < begun + 3 * commit) load.advance(false);
         t.equal(load.durations.length, begun, `${name}: every write commits`);
@@ -120,6 +123,20 @@ for (const [variantName, variant] of Object.entries(VARIANTS)) {
     }
   });
 }
+
+t.test("steady reads do not starve writes", async (t) => {
+  const load = new SteadyWrites(VARIANTS["2pc"] as Variant, 1);
+  while (load.step < 10) load.advance();
+  const commit = Math.max(...load.durations);
+  while (load.step < 50) {
+    load.read({ keys: KEYS.slice(load.step, load.step + 150) });
+    load.advance();
+  }
+  while (load.step < 50 + 3 * commit) load.advance(false);
+  t.equal(load.durations.length, 50);
+  t.ok(Math.max(...load.durations) <= 2 * commit, "no write is held for more than one commit");
+  t.equal(load.answers, 40);
+});
 
 t.test("a write with a short deadline is held for only half of it", async (t) => {
   const stage = new Stage(["c1", "n1"], "2pc");

@@ -110,7 +110,7 @@ export const READS: readonly Mutant[] = [
   {
     name: "a read holds writes of keys that it does not need",
     test: GOLDEN,
-    patches: [{ file: READERS, find: "if (needsAny(read, keys))", put: "if (true)" }],
+    patches: [{ file: READERS, find: "if (needsAny(waiting, keys))", put: "if (true)" }],
   },
   {
     name: "a read holds the transaction that it waits for",
@@ -141,6 +141,16 @@ export const READS: readonly Mutant[] = [
     name: "a failure overtakes the write that a read holds",
     test: GOLDEN,
     patches: [{ file: HELD, find: "return this.#release([...this.#held.values()]);", put: "return NONE;" }],
+  },
+  {
+    name: "a read holds writes beyond its page",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "hasGrown ? asked", put: "true ? asked" }],
+  },
+  {
+    name: "a read whose page keeps growing holds only that page",
+    test: GOLDEN,
+    patches: [{ file: READERS, find: "hasGrown ? asked", put: "false ? asked" }],
   },
   {
     name: "a version is used again after a delete",
