@@ -10,6 +10,7 @@ import type { Cluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { Turns } from "../api/cluster/turns.js";
 import type { Key } from "../api/composite-keys.js";
+import type { Why } from "../api/errors.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files.js";
 import type { Doubts } from "../api/in-doubt.js";
@@ -83,7 +84,18 @@ export type Capabilities = {
 export type CopiedEntry = { key: Key; value: Value; expiresAt?: number };
 
 /** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
-export type FolderPart = { txn: string; voters: readonly Voter[]; send: Engine["transact"] };
+export type FolderPart = {
+  txn: string;
+  voters: readonly Voter[];
+  send: Engine["transact"];
+  /** Why the transaction did not get its turn at the folders. It must not commit then. */
+  refusal?: Why;
+  /** Ends the turn. It must be called when the commit has ended in any way. */
+  leave(): void;
+};
+
+/** How long a transaction may wait for its turn at folders, if a commit there takes `serviceMs`. */
+export type FolderPatience = { patienceMs(serviceMs: number): number; signal?: AbortSignal | undefined };
 
 /** The id of a transaction, if it has one already, or else its protocol. */
 export type About = { txn?: string | undefined; protocol?: ProtocolName | undefined };
@@ -92,7 +104,7 @@ export type About = { txn?: string | undefined; protocol?: ProtocolName | undefi
 export interface AttachedFolders {
   /** Throws `not-found`. */
   of(name: unknown): AttachedFolder;
-  partOf(drafts: readonly FolderDraft[], about: About): Promise<FolderPart>;
+  partOf(drafts: readonly FolderDraft[], about: About & FolderPatience): Promise<FolderPart>;
   /** Deletes the staged files of a function that has ended, except those of prepared transactions. */
   release(stagings: FolderStagings): Promise<unknown> | undefined;
 }

@@ -28,12 +28,22 @@ export class AttemptCommit {
     this.options = { checks: [...read, ...required], ...compact({ protocol: shared.settings.protocol }) };
   }
 
-  async run({ branches: all, folders: drafts }: Enlisted): Promise<Ended> {
+  run({ branches, folders: drafts }: Enlisted): Promise<Ended> {
+    const { patienceMs, settings } = this.#shared;
+    const txn = branches?.isUsed ? branches.txn : undefined;
+    const waiting = drafts.part({ txn, protocol: this.options.protocol, patienceMs, signal: settings.signal });
+    if (!waiting) return this.#commit(branches);
+    return waiting.then((folders): Ended | Promise<Ended> => {
+      if (!folders.refusal) return this.#commit(branches, folders).finally(folders.leave);
+      drafts.isCrowdedOut = true;
+      return { outcome: "aborted", txn: folders.txn, why: folders.refusal };
+    });
+  }
+
+  async #commit(all: Enlisted["branches"], folders?: FolderPart): Promise<Ended> {
     const { engine, deadline } = this.#shared;
     const { operations, options } = this;
     const branches = all?.isUsed ? all : undefined;
-    const preparing = drafts.part({ txn: branches?.txn, protocol: options.protocol });
-    const folders = preparing && (await preparing);
     const commitAlone = () => this.#commitAlone(folders);
     const { commitInBranch } = engine.capabilities;
     const { rows: jobs } = this.#attempt.jobDraft;

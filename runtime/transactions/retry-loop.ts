@@ -70,7 +70,7 @@ export async function runFunction<T>(
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
-      const isTooLate = pause >= patienceMs() || turns.isCrowdedOut;
+      const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.folders.isCrowdedOut;
       const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
       if (isLast) last = { run, result: { ...ended, attempts } };
       else if ("why" in ended) {
@@ -99,7 +99,7 @@ export type Shared = {
   settings: Settings;
   deadline: FunctionDeadline;
   /** How much longer the function may wait for a turn or a retry. */
-  patienceMs(): number;
+  patienceMs(serviceMs?: number): number;
   turns: TurnTaking;
 };
 

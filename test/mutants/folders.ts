@@ -44,6 +44,11 @@ export const FOLDERS: readonly Mutant[] = [
     patches: [{ file: "runtime/participants/folder/vote.js", find: "if (now !== before)", put: "if (false)" }],
   },
   {
+    name: "a transaction on a folder ignores the commits that came in between",
+    test: "test/runtime/participants/folder/folder-turns.test.js",
+    patches: [{ file: ATTACHED, find: "!isOvertaken(draft)", put: "true" }],
+  },
+  {
     name: "what outsiders put in the way of a promise is destroyed",
     test: PROMISE,
     patches: [

@@ -7,6 +7,9 @@
  * 2. Decision: the transaction begins only now. It also writes the folder's row, and requires the version that the intent names.
  * 3. Publication: the old file gets a second name in `.ayes/kept`, the new one is renamed over it. Each step can be done again.
  *
+ * Transactions take turns at these steps (`commit-order.ts`). In its turn, a transaction adopts the row's present version if no commit
+ * has touched its files.
+ *
  * After a crash the version of the row says how it ended. If it is still the old one, the folder writes the row itself: of the two
  * only one can commit, so a folder never presumes. Other programs hold no locks here: what they write between vote and publication
  * is found by its digest and kept in `.ayes/conflicts`, but for the microseconds between the last look and the rename.
@@ -24,6 +27,7 @@ import { type Deferred, deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { timeOf } from "../../encoding/ids.js";
+import { CommitOrder, isOvertaken } from "./commit-order.js";
 import type { FolderDraft } from "./draft.js";
 import { dropIntent, type Intent, readIntent, undoable, writeIntent } from "./intent.js";
 import { type Layout, MARK_FILE, missing, onDisk } from "./layout.js";
@@ -43,6 +47,7 @@ export class AttachedFolder {
   readonly name: string;
   readonly layout: Layout;
   readonly mark: Mark;
+  readonly order = new CommitOrder();
   readonly #row: FolderRow;
   /** The version of the row; `null` without a row, undefined when it must be read first. */
   #version: string | null | undefined;
@@ -95,6 +100,15 @@ export class AttachedFolder {
     if (this.#promised && !this.#holder) await this.#settle();
     if (this.#version === undefined) this.#version = await this.#row.version();
     return this.#version;
+  }
+
+  /**
+   * Moves a draft on to the present version, unless a commit has touched its files. Call it in the draft's turn. If the folder cannot
+   * be used, the draft keeps its version and the vote gives the reason. An undo is valid only for the version that it has read.
+   */
+  async rebase(draft: FolderDraft): Promise<void> {
+    const version = await this.ready().catch(() => undefined);
+    if (version !== undefined && draft.undoes === undefined && !isOvertaken(draft)) draft.version = version;
   }
 
   /** Votes: resolves when it has promised, on disk, all that the draft wants to write. Rejects with why it says no. */
@@ -220,6 +234,7 @@ export class AttachedFolder {
     else await dropIntent(this.layout);
     // Otherwise a function may still want what it has staged.
     if (!known) await this.layout.sweep(intent.steps);
+    if (end.committed) this.order.add(intent.steps);
     this.#version = end.version;
     this.#promised = undefined;
     this.#reason = undefined;

@@ -7,6 +7,7 @@ import { KeyedQueue } from "../../async/keyed-queue.js";
 import { Source } from "../../encoding/source.js";
 import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
+import type { Revision } from "./commit-order.js";
 import { type Layout, onDisk } from "./layout.js";
 import { listFiles } from "./listing.js";
 import { checkFolderPath, isFolder, look, type Seen } from "./plain-file.js";
@@ -29,8 +30,10 @@ export class FolderDraft implements TransactionFolder {
   readonly listed = new Map<string, readonly string[]>();
   /** The transaction that this one takes back. */
   undoes: string | undefined;
-  /** The version of the folder's row at the first look; `null` when it has none. */
+  /** The version of the folder's row at the first look, or after a rebase; `null` when it has none. */
   version: string | null | undefined;
+  /** The state of the folder at the first look. */
+  revision: Revision | undefined;
   /** Why it cannot commit, also if the function catches the error. */
   flaw: Why | undefined;
   #isOver = false;
@@ -138,6 +141,7 @@ export class FolderDraft implements TransactionFolder {
     this.#requireOpen();
     const version = await this.folder.ready().catch((error: unknown) => this.#spoil(error));
     if (this.version === undefined) this.version = version;
+    this.revision ??= this.folder.order.revision;
     return this.folder.layout;
   }
 

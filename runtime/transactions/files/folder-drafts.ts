@@ -2,7 +2,7 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import type { TransactionFolder } from "../../api/folders.js";
-import type { About, AttachedFolders, FolderPart } from "../../engines/engine.js";
+import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engines/engine.js";
 import { FolderDraft } from "../../participants/folder/draft.js";
 import { FolderStagings } from "../../participants/folder/staging.js";
 
@@ -12,6 +12,8 @@ export class FolderDrafts {
   readonly #service: AttachedFolders | undefined;
   readonly #stagings: FolderStagings;
   readonly #drafts = new Map<string, FolderDraft>();
+  /** Whether its turn at the folders did not come in time. A retry would write its files again, and wait behind even more. */
+  isCrowdedOut = false;
 
   /** Without a service every folder is refused. */
   constructor(service?: AttachedFolders, stagings = new FolderStagings()) {
@@ -40,7 +42,7 @@ export class FolderDrafts {
   }
 
   /** The part of the used folders in a commit; undefined without any. */
-  part(about: About): Promise<FolderPart> | undefined {
+  part(about: About & FolderPatience): Promise<FolderPart> | undefined {
     return this.used.length > 0 ? this.#service?.partOf(this.used, about) : undefined;
   }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { ProtocolName } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { FolderStatus, Folders } from "../../../api/folders.js";
+import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
 import { ofFreshId } from "../../../encoding/results.js";
@@ -22,7 +23,8 @@ import { describe } from "../../../support/json-shape.js";
 import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
 import { commitWithFolders } from "../../commit/folders-only.js";
-import type { About, AttachedFolders, FolderPart } from "../../engine.js";
+import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engine.js";
+import { takeTurn } from "./folder-turn.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
 
 export type FolderServiceOptions = RowGround & {
@@ -139,25 +141,30 @@ export class FolderService implements Folders, AttachedFolders {
         draft.seen.set(path, after);
         draft.writes.set(path, before === null ? null : await stagings.takeFile(folder.layout, kept, before));
       }
-      const part = await this.partOf([draft]);
-      return await commitWithFolders(part, () => part.send([]));
+      const part = await this.partOf([draft], { patienceMs: () => DEFAULT_DEADLINE_MS });
+      if (part.refusal) return { outcome: "aborted", txn: part.txn, why: part.refusal };
+      return await commitWithFolders(part, () => part.send([])).finally(part.leave);
     } finally {
       await this.release(stagings);
     }
   }
 
   /**
-   * The votes of these folders, and what commits a transaction that decides for them, too. Rejects with `path-taken` when a file
-   * is to stand where a folder with other files is.
+   * Waits for the turn at these folders. Resolves with their votes, and what commits a transaction that decides for them, too. Rejects
+   * with `path-taken` when a file is to stand where a folder with other files is.
    */
-  async partOf(drafts: readonly FolderDraft[], { txn, protocol }: About = {}): Promise<FolderPart> {
+  async partOf(
+    drafts: readonly FolderDraft[],
+    { txn, protocol, ...patience }: About & FolderPatience,
+  ): Promise<FolderPart> {
     const id = txn ?? this.#options.freshId(protocol);
     for (const draft of drafts) if (draft.undoes === undefined) await requireEmptied(draft);
     const voters = drafts.map((draft) => ({
       label: `folder ${JSON.stringify(draft.folder.name)}`,
       branch: new FolderBranch(draft, id),
     }));
-    return { txn: id, voters, send: this.#sender(id, drafts) };
+    const turn = await takeTurn(drafts, patience);
+    return { ...turn, txn: id, voters, send: this.#sender(id, drafts) };
   }
 
   /** Call it when a function has ended for good. Promises stay. */
