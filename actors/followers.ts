@@ -74,7 +74,7 @@ function look(following: Following, env: Env): Told | Following {
   const found = env.changes({ since, upTo: env.frontier, limit, bytes: BYTES });
   if ("begin" in found) return found;
   const changes = found.changes.flatMap((change) => visible(change, follow.prefix ?? ""));
-  if (changes.length === 0 && waits) return { ...following, since: found.upTo };
+  if (changes.length === 0 && waits && !follow.eager) return { ...following, since: found.upTo };
   return { changes, upTo: found.upTo };
 }
 

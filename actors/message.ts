@@ -141,6 +141,8 @@ export type Follow = {
   limit: number;
   /** Only keys with this prefix. */
   prefix?: string;
+  /** Answer as soon as the position has moved, even if no change has the prefix. */
+  eager?: true;
   deadlineMs: Millis;
 };
 

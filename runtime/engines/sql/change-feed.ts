@@ -5,11 +5,13 @@ import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
 import type { ChangesPage, WatchEvent } from "../../api/watches.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import { SharedRuns } from "../../async/shared-runs.js";
 import { BEGIN } from "../../encoding/positions.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { KeyTables } from "../../participants/database/adapter.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
+import { Bounded } from "../../support/bounded-map.js";
 import type { CheckedChanges } from "../../validation/watches.js";
 import type { CommitOrder } from "./commit-order.js";
 import { News } from "./notifications.js";
@@ -21,6 +23,7 @@ const AT_GAP: Backoff = { firstMs: 5, maxMs: 200 };
 /** The pause after a look that has found several commits: under load each look costs the database as much as a commit does. */
 const REST_MS = 10;
 const SEVERAL = 3;
+const SHARED_QUERIES = 100;
 
 /** The size of changes that fills a page in any case. */
 const PAGE_BYTES = 8 * 1024 * 1024;
@@ -40,6 +43,8 @@ export class KeyChanges {
   readonly #parts: Parts;
   /** Tells watches when to look. */
   readonly news: News;
+  /** Watches that are up to date have the same position, so they share their queries. */
+  readonly #queries = new Bounded<SharedRuns<Change[]>>(SHARED_QUERIES);
   #restsUntil = 0;
   #isClosed = false;
 
@@ -68,7 +73,7 @@ export class KeyChanges {
     for (let stalls = 0; ; ) {
       await this.#rest();
       const { count } = this.news;
-      const found = await this.#after(moment, limit);
+      const found = await this.#sharedAfter(moment, limit);
       const { events, passed, next } = eventsAfter(moment, found, { settled, scope, prefix });
       const isAtGap = passed < found.length;
       if (passed > 0) stalls = 0;
@@ -109,6 +114,13 @@ export class KeyChanges {
   async #begin(): Promise<Moment> {
     const oldest = await this.#parts.order.oldest();
     return { number: oldest && !oldest.isFirst ? oldest.number : 0, beyond: [] };
+  }
+
+  #sharedAfter(moment: Moment, limit: number): Promise<Change[]> {
+    const name = `${moment.number} ${moment.mark} ${limit}`;
+    const query = this.#queries.get(name) ?? new SharedRuns(() => this.#after(moment, limit));
+    this.#queries.set(name, query);
+    return query.run();
   }
 
   /** Reads the changes after a moment. The change of the moment itself must still exist, or later ones may be deleted as well. */

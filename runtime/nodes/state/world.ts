@@ -1,7 +1,7 @@
 /** What the core of a node can see. */
 
 import type { World } from "../../../actors/protocol.js";
-import type { Millis } from "../../../actors/transaction.js";
+import type { ChangesFound, Millis } from "../../../actors/transaction.js";
 import type { Storage } from "../../../storage/storage.js";
 import { misfit } from "../../validation/json-schema.js";
 import type { NodeContents } from "./node-contents.js";
@@ -13,6 +13,8 @@ export function worldOf(
   contents: Pick<NodeContents, "holds"> | undefined,
   { lagMs, stepMs }: Pick<World, "lagMs" | "stepMs"> = {},
 ): World {
+  // Followers that are up to date all ask for the same changes.
+  let found: Map<string, ChangesFound> | undefined;
   return {
     now,
     lagMs,
@@ -20,7 +22,12 @@ export function worldOf(
     lean: storage.lean,
     read: (key) => storage.get(key),
     scan: (range, limit, reverse) => storage.scan(range, limit, reverse),
-    changes: (query) => storage.changes(query),
+    changes: (query) => {
+      const name = JSON.stringify(query);
+      found ??= new Map();
+      if (!found.has(name)) found.set(name, storage.changes(query));
+      return found.get(name) as ChangesFound;
+    },
     room: () => storage.room(),
     spare: () => storage.spare(),
     misfit,

@@ -163,7 +163,14 @@ const KINDS: Kinds = {
     expiredUpTo: optional(isNumber),
     refused: isWhy,
   },
-  follow: { request: isCount, since: isPosition, limit: isCount, prefix: optional(isText), deadlineMs: isNumber },
+  follow: {
+    request: isCount,
+    since: isPosition,
+    limit: isCount,
+    prefix: optional(isText),
+    eager: isMark,
+    deadlineMs: isNumber,
+  },
   changes: { request: isCount, changes: optional(listOf(isChange)), upTo: isPosition, begin: isPosition },
   prepare: {
     ...attempt,

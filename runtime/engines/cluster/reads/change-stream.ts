@@ -17,10 +17,10 @@ import { LIMITS } from "../../../api/limits.js";
 import { Admission } from "../../../async/admission.js";
 import { Deadline } from "../../../async/deadline.js";
 import { SingleFlight } from "../../../async/single-flight.js";
-import { Waiters } from "../../../async/wake-up.js";
 import { refuse } from "../../../encoding/results.js";
 import type { FollowQuestion, Reads } from "../routing/reads.js";
 import type { Members } from "../routing/router.js";
+import { IdleWatches } from "./idle-watches.js";
 
 const PATIENCE_MS = 5000;
 const PAUSE_MS = 50;
@@ -29,6 +29,8 @@ const IDLE_MS = 10_000;
 /** Watchers that are behind make a replica read its stored changes. One that takes longer is waiting for a change, and needs no slot. */
 const CATCH_UP_SLOTS = 32;
 const CATCH_UP_MS = 250;
+/** A watch that names a replica waits at that replica, and counts toward the limit of all requests to nodes. */
+const NAMED_MOST = 1000;
 
 export class ChangeStream {
   readonly #source: Source;
@@ -37,7 +39,8 @@ export class ChangeStream {
   readonly #catchingUp = new Admission(CATCH_UP_SLOTS, { slotMs: CATCH_UP_MS });
   #askedAt = 0;
   /** Questions that wait for the next change. */
-  #waiting = new Waiters();
+  readonly #waiting = new IdleWatches();
+  #named = 0;
   #closed = false;
   /** Questions to replicas that wait for changes. */
   asking = 0;
@@ -56,22 +59,48 @@ export class ChangeStream {
   /** Returns the changes after a position: as soon as there is one, or none when the deadline is over. */
   async next(question: Question): Promise<ChangeBatch> {
     if (this.#closed) throw new AyesError("closed");
-    const { since, replica, prefix = "", limit, deadlineMs } = question;
+    const { since, replica, prefix = "" } = question;
+    if (replica !== undefined) return this.#askNamed(question);
     // The memory has no hidden keys.
-    if (replica !== undefined || since === undefined || isHiddenKey(prefix)) return this.#source(question);
+    if (since === undefined || isHiddenKey(prefix)) return this.#source(question);
     if (since === "begin") return this.#catchUp(question);
-    const until = performance.now() + deadlineMs;
-    for (let position: Position = since; ; ) {
+    return this.#follow(question, since, new Deadline(question.deadlineMs));
+  }
+
+  async #follow(question: Question, since: Position, deadline: Deadline): Promise<ChangeBatch> {
+    const { prefix = "", limit } = question;
+    for (let position = since; ; ) {
       const ring = await this.#running();
-      const rest = until - performance.now();
       if (!ring.covers(position)) {
-        return this.#catchUp({ ...question, since: position, deadlineMs: Math.max(1, Math.ceil(rest)) });
+        const missed = await this.#catchUpWith(ring, question, position, deadline);
+        if (missed.changes.length > 0 || !ring.covers(missed.upTo)) return missed;
+        position = missed.upTo;
+        continue;
       }
       const stretch = ring.after(position, prefix, limit);
-      if (stretch.changes.length > 0 || rest <= 0) return stretch;
-      position = stretch.upTo;
-      await this.#waiting.wait(rest);
+      if (stretch.changes.length > 0 || deadline.leftMs <= 0) return stretch;
+      // No change with its prefix comes while it waits, so it skips all that the ring has taken in meanwhile.
+      position = await this.#waiting.wait(prefix, deadline.leftMs, () => Math.max(stretch.upTo, ring.high));
     }
+  }
+
+  /** Asks for one page at a time, so that an idle watch neither keeps its slot nor waits at the replica. */
+  async #catchUpWith(
+    ring: RecentChanges,
+    question: Question,
+    since: Position,
+    deadline: Deadline,
+  ): Promise<ChangeBatch> {
+    const pageAfter = (position: Position): Promise<ChangeBatch> =>
+      this.#catchUp({ ...question, since: position, eager: true, deadlineMs: deadline.deadlineMs });
+    let page = await pageAfter(since);
+    while (page.changes.length === 0 && !ring.covers(page.upTo) && deadline.leftMs > 0) {
+      // The caller keeps the progress of the earlier pages. If the error lasts, its next question reports it.
+      const next = await pageAfter(page.upTo).catch(() => undefined);
+      if (!next) break;
+      page = next;
+    }
+    return page;
   }
 
   /** Ends the stream. Questions that wait reject with `closed`. */
@@ -80,6 +109,20 @@ export class ChangeStream {
     this.#catchingUp.close();
     this.#ring = undefined;
     this.#waiting.wakeAll();
+  }
+
+  async #askNamed(question: Question): Promise<ChangeBatch> {
+    if (this.#named >= NAMED_MOST) {
+      throw new AyesError("overloaded", `the limit of ${NAMED_MOST} watches that name a replica is reached`, {
+        next: "leave out the option replica",
+      });
+    }
+    this.#named += 1;
+    try {
+      return await this.#source(question);
+    } finally {
+      this.#named -= 1;
+    }
   }
 
   #catchUp(question: Question): Promise<ChangeBatch> {
@@ -111,18 +154,21 @@ export class ChangeStream {
   async #stream(ring: RecentChanges): Promise<void> {
     while (this.#ring === ring) {
       try {
-        ring.add(await this.#source({ since: ring.high, limit: LIMITS.changes, deadlineMs: PATIENCE_MS }));
+        const batch = await this.#source({ since: ring.high, limit: LIMITS.changes, deadlineMs: PATIENCE_MS });
+        // The watches must note their position before the ring moves on.
+        this.#waiting.wakeFor(batch.changes);
+        ring.add(batch);
       } catch (error) {
         // No replica knows the next changes any more: the stream begins anew, and watchers that are behind ask a
         // replica.
         if (asAyesError(error).code === "watch-too-old" && this.#ring === ring) this.#ring = undefined;
         await sleep(PAUSE_MS, undefined, { ref: false });
       }
-      if (this.#waiting.size === 0 && performance.now() - this.#askedAt > IDLE_MS && this.#ring === ring) {
+      if (this.#waiting.isEmpty && performance.now() - this.#askedAt > IDLE_MS && this.#ring === ring) {
         this.#ring = undefined;
       }
-      this.#waiting.wakeAll();
     }
+    this.#waiting.wakeAll();
   }
 }
 
@@ -207,7 +253,7 @@ export class RecentChanges {
 }
 
 /** `since`: a position, or `begin` for all that the replica knows. Without it the answer is where the replica stands. */
-export type Question = Pick<Follow, "limit" | "deadlineMs"> & {
+export type Question = Pick<Follow, "limit" | "eager" | "deadlineMs"> & {
   since?: Position | "begin" | undefined;
   prefix?: string | undefined;
   replica?: NodeId | undefined;
@@ -253,10 +299,10 @@ async function ask(reads: Following, question: Question): Promise<Answer> {
   return "missing" in again ? { missing: "now", replica } : again;
 }
 
-function followOf({ since, prefix, limit, deadlineMs, replica }: Question): FollowQuestion {
+function followOf({ since, prefix, limit, eager, deadlineMs, replica }: Question): FollowQuestion {
   const from = since === "begin" ? 0 : since;
   const about = { ...(from !== undefined && { since: from }), ...(prefix !== undefined && { prefix }) };
-  return { ...about, limit, deadlineMs, replica };
+  return { ...about, ...(eager && { eager }), limit, deadlineMs, replica };
 }
 
 function answerOf({ changes = [], upTo = 0, begin, replica }: Report): Answer {
