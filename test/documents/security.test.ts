@@ -43,6 +43,7 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "time for the rest of a frame",
   ],
   "test/runtime/engines/remote/link.long.test.ts": ["concurrent calls per connected client"],
+  "test/runtime/engines/cluster/reads/many-watches.long.test.ts": ["watches"],
   "test/runtime/engines/cluster/routing/overload.long.test.ts": [
     "concurrent transactions and reads",
     "requests to a node that does not respond",

@@ -33,11 +33,14 @@ import { textbookOn } from "../../transactions/textbook.js";
 import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
 import { patienceOf } from "./protocol/connection-limits.js";
-import { MEMORY_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
+import { heapBytesOf } from "./protocol/costly-json.js";
+import { MEMORY_BYTES, REQUEST_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
 import { ServedJobs } from "./served-jobs.js";
 
 /** Calls under way that one connection may have; more are refused at once. */
 const CALLS_LIMIT = 4096;
+/** A watch keeps one call open while it waits for a change. These calls have their own limit, so that they use up no others. */
+const WATCHES_LIMIT = 10_000;
 /** With more bytes of calls under way nothing is read from the connection. */
 const HELD_BYTES = 64 * 1024 * 1024;
 
@@ -60,7 +63,10 @@ export class ServedLink {
   readonly #share = new Share();
   /** The numbers of calls under way. */
   readonly #running = new Set<number>();
+  #watches = 0;
+  /** The size of the calls under way as they have arrived, and with their values decoded. */
   #held = 0;
+  #cost = 0;
   /** Closes the connection when a frame does not end in time. */
   #late: NodeJS.Timeout | undefined;
   #finishing = false;
@@ -108,7 +114,7 @@ export class ServedLink {
     this.#sends.close();
     clearTimeout(this.#late);
     this.#socket.removeAllListeners("data");
-    this.#share.end();
+    this.#share.hold(this.#bytes);
     this.#jobs.leave();
     void this.#resources.leave();
   }
@@ -121,7 +127,7 @@ export class ServedLink {
         for (const call of batch) this.#accept(call);
       }
       // Only whole calls are refused one by one, so the beginning of one gets more room.
-      this.#share.hold(this.#held + this.#reader.pending, 2 * MEMORY_BYTES);
+      this.#share.hold(this.#bytes, 2 * MEMORY_BYTES);
       if (this.#reader.pending > 0) this.#late ??= this.#awaitEnd();
     } catch {
       // After a bad frame no other one can be found.
@@ -144,10 +150,17 @@ export class ServedLink {
     if (this.#finishing) return;
     if (this.#running.has(id)) throw new Error("two calls under way have one number");
     const weight = weigh(args);
-    const refusal = this.#refusalOf(weight);
+    const cost = Math.max(weight, Math.min(weight + decodedBytesOf(args), REQUEST_BYTES));
+    const watches = method === "changes" ? 1 : 0;
+    const refusal = whyNot(() => {
+      this.#requirePlace(watches > 0);
+      this.#share.hold(this.#cost + cost);
+    });
     if (refusal) return this.#reply({ id, error: refusal });
     this.#running.add(id);
+    this.#watches += watches;
     this.#held += weight;
+    this.#cost += cost;
     void this.#run(method, args)
       .then(
         (ok): Reply => ({ id, ok }),
@@ -155,19 +168,28 @@ export class ServedLink {
       )
       .then((reply) => {
         this.#running.delete(id);
+        this.#watches -= watches;
         this.#held -= weight;
-        this.#share.hold(this.#held + this.#reader.pending);
+        this.#cost -= cost;
+        this.#share.hold(this.#bytes, Number.POSITIVE_INFINITY);
         this.#reply(reply);
         this.#regulate();
       });
   }
 
-  #refusalOf(weight: number): Why | undefined {
-    if (this.#running.size >= CALLS_LIMIT) {
-      return new AyesError("overloaded", `this connection has reached its limit of ${CALLS_LIMIT} concurrent calls`)
-        .why;
+  /** The calls of a client that has left count until they end. */
+  get #bytes(): number {
+    return this.#cost + (this.#socket.destroyed ? 0 : this.#reader.pending);
+  }
+
+  #requirePlace(isWatch: boolean): void {
+    if (isWatch && this.#watches >= WATCHES_LIMIT) {
+      throw new AyesError("overloaded", `this connection has reached its limit of ${WATCHES_LIMIT} watches`, {
+        next: "close the watches that are no longer needed, or use one watch for a common prefix",
+      });
     }
-    return whyNot(() => this.#share.hold(this.#held + weight));
+    if (!isWatch && this.#running.size - this.#watches >= CALLS_LIMIT)
+      throw new AyesError("overloaded", `this connection has reached its limit of ${CALLS_LIMIT} concurrent calls`);
   }
 
   async #run(method: string, args: unknown[]): Promise<unknown> {
@@ -205,6 +227,13 @@ export class ServedLink {
     const full = this.#socket.writableLength > BACKLOG_BYTES || this.#held > HELD_BYTES;
     if (full !== this.#socket.isPaused()) full ? this.#socket.pause() : this.#socket.resume();
   }
+}
+
+/** The values of operations arrive as JSON text, which the server parses and encodes again. */
+function decodedBytesOf([operations]: readonly unknown[]): number {
+  if (!Array.isArray(operations)) return 0;
+  const bytesOf = (value: unknown): number => (typeof value === "string" ? heapBytesOf(value) : 0);
+  return operations.reduce((sum: number, operation) => sum + bytesOf(operation?.value), 0);
 }
 
 /** Throws for an answer that no frame has room for, or no memory. */

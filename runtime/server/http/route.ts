@@ -10,6 +10,7 @@ import { requireCall } from "../access/rights.js";
 import type { Room } from "../room/room.js";
 import { type HttpTraffic, noteRoute } from "./http-traffic.js";
 import { type Answer, ok, refusal } from "./protocol/answers.js";
+import { countingBody } from "./protocol/body.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
 import {
@@ -110,7 +111,8 @@ async function answerTo<From>(
   if (call !== undefined) requireCall(from.rights as Rights, call);
   const unmeant = word === undefined ? undefined : refusalOfUnmeant(request, word);
   if (!unmeant && isWrite(request)) await requireNoOtherInput(request, route);
-  const answer = unmeant ?? (await route.answer(request, from, checkedSubjectOf(request, path)));
+  const handle = () => route.answer(request, from, checkedSubjectOf(request, path));
+  const answer = unmeant ?? (await countingBody(request.env, handle));
   if (answer instanceof Response) return request.req.method === "HEAD" ? withoutBody(answer) : answer;
   return send(request, answer);
 }

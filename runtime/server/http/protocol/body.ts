@@ -12,8 +12,8 @@ import { inUnits } from "../../../support/text.js";
 import { HttpError } from "./answers.js";
 import { cutOff, invite, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";
-import { requireParsable } from "./costly-json.js";
-import { Share } from "./memory.js";
+import { heapBytesOf, requireParsable } from "./costly-json.js";
+import { REQUEST_BYTES, Share } from "./memory.js";
 
 const KIB = 1024;
 
@@ -27,6 +27,40 @@ export const BODY_BYTES = {
   other: 512 * KIB,
   token: 16 * KIB,
 };
+
+/** The memory of each request whose body has been read. */
+const shares = new WeakMap<HttpBindings["incoming"], Share>();
+
+/**
+ * Runs the handler of a request. Its body counts until the handler has ended, because the transaction of a client that has hung up
+ * is still in memory.
+ */
+export async function countingBody<T>({ incoming }: HttpBindings, handle: () => T | Promise<T>): Promise<T> {
+  const share = new Share();
+  shares.set(incoming, share);
+  try {
+    return await handle();
+  } finally {
+    share.end();
+  }
+}
+
+/** Reads and parses a JSON body. Throws `overloaded` before parsing if the parsed body would not fit in memory. */
+export async function readJsonBody(bindings: HttpBindings, most: number): Promise<unknown> {
+  const share = shareOf(bindings);
+  const body = await readBody(bindings, most);
+  return parseJson(body, (text) => share.hold(Math.min(body.length + heapBytesOf(text), REQUEST_BYTES)));
+}
+
+/** A request that no route handles counts until its response is closed. */
+function shareOf({ incoming, outgoing }: HttpBindings): Share {
+  const known = shares.get(incoming);
+  if (known) return known;
+  const share = new Share();
+  shares.set(incoming, share);
+  outgoing.once("close", () => share.end());
+  return share;
+}
 
 /** Reads the whole body. One that is declared too long is refused before any of it is read, another one as it arrives. */
 export async function readBody(bindings: HttpBindings, most: number): Promise<Buffer> {
@@ -51,10 +85,9 @@ function refusalOfCoding({ "content-encoding": coding = "identity" }: IncomingHt
   });
 }
 
-/** The bytes count as memory of the client until the request is answered: the transaction that they become is no smaller. */
-function gather({ incoming, outgoing }: HttpBindings, most: number): Promise<Buffer> {
-  const share = new Share();
-  outgoing.once("close", () => share.end());
+function gather(bindings: HttpBindings, most: number): Promise<Buffer> {
+  const { incoming } = bindings;
+  const share = shareOf(bindings);
   return new Promise((resolve, reject) => {
     const gathered = new GrowingBuffer();
     incoming.on("data", (chunk: Buffer) => {
@@ -78,10 +111,11 @@ function tooLarge(most: number): AyesError {
   return new AyesError("too-large", `the request body exceeds the limit of ${most} bytes (${inUnits(most)})`);
 }
 
-export function parseJson(body: Uint8Array): unknown {
+export function parseJson(body: Uint8Array, beforeParsing?: (text: string) => void): unknown {
   const bytes = ". To send binary data, use content-type: application/octet-stream";
   const text = refusing(() => decode(body, "the body"), bytes);
   requireParsable(text);
+  beforeParsing?.(text);
   return parseText(text, "the body");
 }
 

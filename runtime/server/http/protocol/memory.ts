@@ -12,6 +12,8 @@ const MIB = 1024 * 1024;
 export const MEMORY_BYTES = Math.min(256 * MIB, Math.max(96 * MIB, getHeapStatistics().heap_size_limit / 3));
 /** Up to here large answers are given. */
 const ANSWERS_BYTES = 0.75 * MEMORY_BYTES;
+/** The most that one request counts for. So the largest request is served when it comes alone, even with the smallest budget. */
+export const REQUEST_BYTES = 0.75 * MEMORY_BYTES;
 /** A larger answer counts as a large one. */
 const HEAVY_BYTES = 64 * 1024;
 /** Who has read nothing for so long is cut off when others need the memory. */

@@ -7,7 +7,7 @@ import type { Key, TransactOptions } from "../../../api/operations.js";
 import type { ReadOptions } from "../../../api/reads.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import { checkDeadline, checkId, checkProtocol, requireObject } from "../../../validation/transactions.js";
-import { BODY_BYTES, parseJson, parseText, readBody } from "./body.js";
+import { BODY_BYTES, parseText, readBody, readJsonBody } from "./body.js";
 
 /** A request as Node's HTTP server sees it, within the framework. */
 export type Request = Context<{ Bindings: HttpBindings }>;
@@ -119,7 +119,7 @@ export async function readObject(
   fields?: readonly string[],
   most = BODY_BYTES.other,
 ): Promise<Record<string, unknown>> {
-  return requireObject(parseJson(await readBody(request.env, most)), "the body", fields);
+  return requireObject(await readJsonBody(request.env, most), "the body", fields);
 }
 
 /** The declared type of the body, without parameters. */

@@ -4,7 +4,7 @@ import { AyesError } from "../../../api/errors.js";
 import type { Key, PutOptions, Value } from "../../../api/operations.js";
 import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
-import { BODY_BYTES, parseJson, parseText, readBody } from "../protocol/body.js";
+import { BODY_BYTES, parseText, readBody, readJsonBody } from "../protocol/body.js";
 import {
   numberOf,
   pathOf,
@@ -94,6 +94,6 @@ function keyAndQueryOf(
 
 /** `application/octet-stream` is bytes, every other type JSON. The cluster checks the value. */
 async function readValue(request: Request): Promise<Value> {
-  const body = await readBody(request.env, BODY_BYTES.value);
-  return typeOf(request) === BYTES_TYPE ? body : (parseJson(body) as Value);
+  const read = typeOf(request) === BYTES_TYPE ? readBody : readJsonBody;
+  return (await read(request.env, BODY_BYTES.value)) as Value;
 }
