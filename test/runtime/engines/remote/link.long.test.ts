@@ -159,7 +159,9 @@ t.test("more calls than one connection may have are refused", async (t) => {
   const { socket, next } = await rawLink(t, serving.port);
   await next();
   socket.write(
-    encodeFrame(Array.from({ length: 5000 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["a"] }] }))),
+    encodeFrame(
+      Array.from({ length: 5000 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["a"] }, GENEROUS] })),
+    ),
   );
   const replies: { error?: { code: string } }[] = [];
   while (replies.length < 5000) replies.push(...((await next()) as typeof replies));
