@@ -107,6 +107,11 @@ async function checkLevel(t: Test, app: Store, connect: Connect, begin: readonly
   await start(transaction);
   await Promise.allSettled([uploads.keep(late, { transaction }), uploads.delete(late, { transaction })]);
   await transaction.query("commit");
+  const twice = await scene.write();
+  await start(transaction);
+  const keeps = await Promise.allSettled(Array.from({ length: 8 }, () => uploads.keep(twice, { transaction })));
+  t.equal(keeps.filter(({ status }) => status === "fulfilled").length, 1, "concurrent calls keep a file only once");
+  await transaction.query("rollback");
   for (const connection of [transaction, rival]) connection.release();
   t.same(await scene.survivors(), [key]);
 }

@@ -68,7 +68,8 @@ export class ApplicationSends {
       const avoidsGaps = adapter.jobs.dialect.locksGaps && home && !adapter.isExhausted();
       return run(home, avoidsGaps ? await this.#numbersOf(withdrawal) : undefined);
     };
-    return isSynchronous(given) ? run(this.#database.home) : inTurn(given as object, false, withdraw);
+    // The locks of the rows do not exclude a second withdrawal in the same transaction, so each one runs alone, like a batch.
+    return isSynchronous(given) ? run(this.#database.home) : inTurn(given as object, true, withdraw);
   }
 
   /** Another connection reads them, because a plain read would start the application's snapshot. Undefined if none is free. */
