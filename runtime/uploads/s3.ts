@@ -12,6 +12,8 @@ import { type Content, checkObjectKey, Storage, statusOf } from "./storage.js";
 /** S3 takes 10,000 parts. Their size doubles after each 1,000 parts, up to 4 GiB. */
 const PART_BYTES = 8 * 2 ** 20;
 const PARTS_PER_SIZE = 1000;
+/** A buffer costs about 100 bytes besides its content, so this many chunks are merged into one. */
+const LOOSE_CHUNKS = 4096;
 const REMEMBERED_WRITES = 2000;
 /** The parameters that other requests need too. The SDK leaves out those that a request does not have. */
 const SHARED = /^(?:SSECustomer|RequestPayer$|ExpectedBucketOwner$|ChecksumAlgorithm$)/;
@@ -75,10 +77,12 @@ class S3Storage extends Storage {
 
   async #writeParts(object: Target, first: Buffer, parts: Parts, sending: Sending): Promise<void> {
     const { CompleteMultipartUploadCommand, CreateMultipartUploadCommand, UploadPartCommand } = await loadSdk();
-    const { UploadId, $metadata } = await this.#client.send(new CreateMultipartUploadCommand(object), sending);
+    const ChecksumAlgorithm = await this.#checksumOfParts();
+    const creation = new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm });
+    const { UploadId, $metadata } = await this.#client.send(creation, sending);
     const upload = { ...this.#targetOf(object.Key), UploadId };
-    // The SDK adds a checksum to each part by itself. The list of parts may have only the one that the upload has declared.
-    const checksum = `Checksum${this.#parameters.ChecksumAlgorithm}`;
+    // The list of parts may have only the checksum that the upload has declared.
+    const checksum = `Checksum${ChecksumAlgorithm}`;
     const listed: Sdk.CompletedPart[] = [];
     for (let Body: Buffer | undefined = first; Body; Body = (await parts.next()).value) {
       const PartNumber = listed.length + 1;
@@ -89,6 +93,12 @@ class S3Storage extends Storage {
     await this.#client.send(new CompleteMultipartUploadCommand(completion), sending);
     // A request whose response was lost has begun an upload too, and no clean-up visits a file that is kept.
     if (($metadata.attempts ?? 1) > 1) await this.#abortUploads(object.Key, sending);
+  }
+
+  /** Since 3.729, the SDK adds CRC32 to each part by default. Some servers refuse a checksum that the upload has not declared. */
+  async #checksumOfParts(): Promise<Sdk.ChecksumAlgorithm | undefined> {
+    const addsChecksums = (await this.#client.config?.requestChecksumCalculation?.()) === "WHEN_SUPPORTED";
+    return this.#parameters.ChecksumAlgorithm ?? (addsChecksums ? "CRC32" : undefined);
   }
 
   /** Without the permission `s3:ListBucket`, S3 answers 403 for a missing object. */
@@ -146,15 +156,15 @@ function unless(name: string): (error: unknown) => void {
 
 /** Cuts a stream into parts of exact sizes, because some servers refuse parts that differ. Returns the last part. */
 async function* partsOf(chunks: Content["chunks"]): Parts {
-  const pieces: Uint8Array[] = [];
+  const [merged, pieces]: [Uint8Array[], Uint8Array[]] = [[], []];
   let [room, count] = [PART_BYTES, 0];
   for await (let chunk of chunks) {
     while (chunk.length > room) {
-      yield Buffer.concat([...pieces.splice(0), chunk.subarray(0, room)]);
+      yield Buffer.concat([...merged.splice(0), ...pieces.splice(0), chunk.subarray(0, room)]);
       [chunk, room] = [chunk.subarray(room), PART_BYTES * 2 ** Math.floor(++count / PARTS_PER_SIZE)];
     }
-    pieces.push(chunk);
+    if (pieces.push(chunk) === LOOSE_CHUNKS) merged.push(Buffer.concat(pieces.splice(0)));
     room -= chunk.length;
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat([...merged, ...pieces]);
 }

@@ -1,6 +1,8 @@
 /** Uploads in real buckets of MinIO and SeaweedFS. */
 
 import { createHash, randomBytes } from "node:crypto";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import {
   CreateMultipartUploadCommand,
   GetObjectCommand,
@@ -46,6 +48,25 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     t.same(await server.keys(Bucket), []);
   },
 
+  async "tiny chunks take little more memory than their bytes"(t, { server, Bucket, uploads }) {
+    setFlagsFromString("--expose-gc");
+    const [bytes, heap] = [LARGE.subarray(0, 50_000), [] as number[]];
+    function* trickle(): Generator<Uint8Array> {
+      for (let start = 0; start < bytes.length; start += 1) {
+        if (start === 10_000 || start === bytes.length - 1) {
+          runInNewContext("gc")();
+          heap.push(process.memoryUsage().heapUsed);
+        }
+        yield bytes.subarray(start, start + 1);
+      }
+    }
+    const { key } = await uploads.write(png, trickle());
+    const grown = Number(heap[1]) - Number(heap[0]);
+    t.ok(grown < 2_000_000, `40,000 chunks have taken ${grown} bytes`);
+    const stored = await server.client.send(new GetObjectCommand({ Bucket, Key: key }));
+    t.equal(digest(await stored.Body?.transformToByteArray()), digest(bytes));
+  },
+
   async "a reserved key is kept only once its signed URL was used"(t, { server, app, Bucket, uploads, file }) {
     const [{ key }, { key: late }] = [await uploads.reserve(png), await uploads.reserve(png)];
     const signer = new S3Client({ ...configOf(server.endpoint), requestChecksumCalculation: "WHEN_REQUIRED" });
@@ -67,6 +88,22 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     await expire(app, uploads, "repeated");
     t.same(await server.keys(Bucket), [key, written.key].sort());
     for (const bad of ["", "../probe/probe", "a/./b"]) await t.rejects(uploads.delete(bad), { code: "invalid" });
+  },
+
+  async "a multipart upload declares the checksum that its parts have"(t, { proxy, app, Bucket }) {
+    for (const requestChecksumCalculation of ["WHEN_SUPPORTED", "WHEN_REQUIRED"] as const) {
+      const seen = new Set<string>();
+      proxy.rule = () => ({
+        request(chunk, forward) {
+          for (const text of ["x-amz-checksum-algorithm: CRC32", "x-amz-checksum-crc32: "])
+            if (chunk.includes(text)) seen.add(text);
+          forward(chunk);
+        },
+      });
+      const client = new S3Client({ ...configOf(proxy.url), requestChecksumCalculation });
+      await app.uploads("sums", s3(client, { bucket: Bucket })).write(png, LARGE.subarray(0, PART + 1));
+      t.equal(seen.size, requestChecksumCalculation === "WHEN_SUPPORTED" ? 2 : 0);
+    }
   },
 
   async "the clean-up aborts the multipart uploads of its key, and no others"(t, { server, app, Bucket, uploads }) {
