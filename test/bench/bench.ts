@@ -64,6 +64,7 @@ const NAMED: typeof USUAL = {
   servers: () => serverRows(ROUNDS, FOR_MS, values.beside),
   tracing: () => tracingRows(ROUNDS, FOR_MS),
   machines: () => machineRows(ROUNDS),
+  uploads: async () => (await import("./databases/uploads.js")).uploadRows(ROUNDS, FOR_MS),
   opening: () => openingRows(ROUNDS),
 };
 

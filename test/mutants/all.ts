@@ -17,6 +17,7 @@ import { REGISTER_MUTANTS } from "./register.js";
 import { SAGA_MUTANTS } from "./sagas.js";
 import { STORES } from "./stores.js";
 import { THREE_PHASE } from "./three-phase.js";
+import { UPLOAD_MUTANTS } from "./uploads.js";
 
 export const ALL: readonly Mutant[] = [
   ...MUTANTS,
@@ -36,4 +37,5 @@ export const ALL: readonly Mutant[] = [
   ...ONE_PHASE_MUTANTS,
   ...JOB_MUTANTS,
   ...SAGA_MUTANTS,
+  ...UPLOAD_MUTANTS,
 ];

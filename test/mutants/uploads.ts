@@ -1,0 +1,63 @@
+/** Planted bugs of uploads: each switches off one guard, and names the cheapest test that must notice it. */
+
+import type { Mutant } from "./mutants.js";
+
+/** The fault, the compiled file below `runtime`, its text, and the replacement. */
+type Row = [name: string, file: string, find: string, put: string];
+
+const CALLS = "transactions/uploads";
+const ROWS = "jobs/tables/withdrawals";
+const HISTORY = `and not $\{HAS_HISTORY}`;
+const KEYS = "jobs/keys/transitions";
+
+/** By their test in `test/runtime/uploads`. */
+const BY_TEST: Record<string, Row[]> = {
+  sqlite: [
+    ["keep takes a row that was claimed", ROWS, HISTORY, "and crashes is null"],
+    ["keep takes a row that was replaced", ROWS, HISTORY, "and started_at is null"],
+    ["one row is enough for keep", ROWS, "rows.length < withdrawal.ids.length", "rows.length < 1"],
+    ["keep does not need the file", CALLS, "if (!exists)", "if (false)"],
+    ["a synchronous keep does not need the file", CALLS, "!this.#storage.confirmNow(key)", "false"],
+    ["keep overlooks a deletion in its function", "jobs/job-draft", "touches(one, withdrawal))", "false)"],
+    ["keep need not be awaited", "jobs/job-draft", "this.#unchecked > 0", "false"],
+    ["delete leaves a file provisional", "uploads/deletions", "delayMs, true);", "delayMs, false);"],
+    ["a write is not renewed", "uploads/provisional", "this.#tick(source)", "undefined"],
+  ],
+  cluster: [
+    ["keep takes a key that was claimed", KEYS, "queued.row.startedAt === undefined &&", ""],
+    ["keep takes a key that was replaced", KEYS, "&& !queued.row.isReplacing", ""],
+    ["the transaction of another client is accepted", CALLS, "t.jobDraft.sink === this.#jobs", "true"],
+  ],
+  participants: [["a deletion does not wait for a prepared row", "uploads/deletions", "txn === after?.txn", "false"]],
+  disk: [
+    ["a key need not have its id", "uploads/provisional", "!this.key.includes(id)", "false"],
+    ["a frozen write reports success", "uploads/provisional", ">= this.#expiresMs / 2", ">= Infinity"],
+    ["a failed write stays until it expires", "uploads/provisional", "await this.#abandon();", ""],
+    ["the second deletion comes no later than the first", "uploads/deletions", "expiresMs + DAY_MS", "expiresMs"],
+    ["a key may have two dots", "uploads/storage", ' || segment === ".."', ""],
+    ["a key may pass a link", "uploads/disk", "entryAt(folder)?.isSymbolicLink()", "false"],
+    ["a file is renamed before its flush", "uploads/disk", "await fileFlushed(partial);", ""],
+    ["a partial file stays", "uploads/disk", "await unlink(partial).catch(unlessMissing);", ""],
+    ["a missing folder counts as deleted", "uploads/disk", "statSync(this.#root);", ""],
+    ["a deletion is dead-lettered", "uploads/sweeper", "maxAttempts: Number.POSITIVE_INFINITY", "maxAttempts: 20"],
+    ["any job deletes a file", "uploads/deletions", " && idOf(deletion) === id", ""],
+    ["operators can cancel deletions", "jobs/validation", "!isUploadQueue(queue)", "true"],
+  ],
+  "s3.long": [
+    ["multipart uploads stay", "uploads/s3", "if (mayBePartial)", "if (false)"],
+    ["a lost response leaves a multipart upload", "uploads/s3", "($metadata.attempts ?? 1) > 1", "false"],
+    ["the uploads of longer keys are aborted", "uploads/s3", "Key === key)) {", "(target.Key = Key))) {"],
+  ],
+  "engines.long": [
+    ["keep does not lock its rows", ROWS, "sql.forUpdate", "q``"],
+    ["keep locks gaps", "jobs/tables/sending/application-sends", "adapter.jobs.dialect.locksGaps", "false"],
+  ],
+};
+
+export const UPLOAD_MUTANTS: readonly Mutant[] = Object.entries(BY_TEST).flatMap(([test, rows]) =>
+  rows.map(([name, file, find, put]) => ({
+    name: `uploads: ${name}`,
+    test: `test/runtime/uploads/${test}.test.js`,
+    patches: [{ file: `runtime/${file}.js`, find, put }],
+  })),
+);
