@@ -48,6 +48,7 @@ const BY_TEST: Record<string, Row[]> = {
     ["a lost response leaves a multipart upload", "uploads/s3", "($metadata.attempts ?? 1) > 1", "false"],
     ["the uploads of longer keys are aborted", "uploads/s3", "Key === key)) {", "(target.Key = Key))) {"],
   ],
+  "../../crash/uploads/kills.long": [["keep leaves its rows", ROWS, "and attempt = ", "and attempt > "]],
   "engines.long": [
     ["keep does not lock its rows", ROWS, "sql.forUpdate", "q``"],
     ["keep locks gaps", "jobs/tables/sending/application-sends", "adapter.jobs.dialect.locksGaps", "false"],

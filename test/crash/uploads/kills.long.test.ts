@@ -1,6 +1,7 @@
 /**
  * Three processes replace pictures while they freeze and die, and while the storage and the database stall and restart. A reader checks
- * all the time that each row has its file. At the end, the storage has exactly the files of the rows. `--every-case` runs more faults.
+ * all the time that each row has its file. At the end, the storage has exactly the files of the rows. The seed selects the storage,
+ * and `--every-case` runs all of them with more faults.
  */
 
 import { readdirSync } from "node:fs";
@@ -150,6 +151,7 @@ async function check(t: Test, place: Place): Promise<void> {
   t.ok(reads > 0 && reserved.length > commits, `${reserved.length} files, ${commits} commits, ${reads} reads`);
 }
 
-t.test("in a folder", { skip: SKIP.PostgreSQL }, (t) => check(t, inFolder()));
-for (const kind of sample(S3_KINDS))
-  t.test(`in ${kind}`, { skip: NO_S3 || SKIP.PostgreSQL }, async (t) => check(t, await inBucket(t, kind)));
+for (const kind of sample([...S3_KINDS, "a folder"] as const, { stride: 3 })) {
+  const skip = SKIP.PostgreSQL || (kind !== "a folder" && NO_S3);
+  t.test(`in ${kind}`, { skip }, async (t) => check(t, kind === "a folder" ? inFolder() : await inBucket(t, kind)));
+}

@@ -8,12 +8,15 @@ import { createDatabase, type OwnedDatabase } from "../../combinations/provision
 import { Servers } from "../../combinations/servers.js";
 import { join } from "../../fixture.js";
 import { skipUnlessChosen, skipWithout } from "../../requirements.js";
+import { seed, takesAll } from "../../sample.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 import { ROLLBACK, Scene } from "./scene.js";
 
 const NO_LIBRARIES = skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 const SKIPPED = { ...SKIP, SQLite: skipUnlessChosen("sqlite"), PGlite: skipUnlessChosen("pglite") };
+/** The same libraries serve both, so the seeds take turns. */
+const LEFT_OUT = !takesAll && ["MySQL", "MariaDB"][seed % 2];
 const servers = new Servers();
 t.teardown(() => servers.stop());
 
@@ -23,6 +26,7 @@ function databasesOf(library: string): Database[] {
 }
 
 for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | false][]) {
+  if (database === LEFT_OUT) continue;
   t.test(database, { skip: NO_LIBRARIES || skip }, async (t) => {
     const owned = await createDatabase(servers, { side: "first", database, role: "decides" });
     t.teardown(() => owned.close());
