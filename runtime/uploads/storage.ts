@@ -21,7 +21,7 @@ export abstract class Storage implements UploadStorage {
   abstract checkKey(key: unknown): string;
   /** The file appears as a whole, and is durable when this resolves. After a failure, `delete` removes what is left. */
   abstract write(key: string, content: Content, signal: AbortSignal): Promise<void>;
-  /** Resolves with whether the file exists. If it does, it is durable, whoever has written it. */
+  /** Resolves with whether the file exists. An existing file is then durable, even if another library wrote it. */
   abstract confirm(key: string, signal: AbortSignal): Promise<boolean>;
   /** The same for a synchronous transaction. Throws `invalid` if only a request could tell. */
   abstract confirmNow(key: string): boolean;

@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { buildSync } from "esbuild";
+import { build } from "esbuild";
 import type * as library from "../../runtime/client.js";
 import { generous } from "../fixture.js";
 import { expire } from "../runtime/uploads/scene.js";
@@ -18,7 +18,7 @@ t.test("in MinIO", { skip: NO_LIBRARIES || NO_S3 || NO_SQLITE }, async (t) => {
   const [sdk, outfile] = [load.resolve("@aws-sdk/client-s3"), `${folder}/ayes.mjs`];
   const entryPoints = [fileURLToPath(new URL("../../runtime/client.js", import.meta.url))];
   const linking = { alias: { "@aws-sdk/client-s3": sdk }, packages: "external" } as const;
-  buildSync({ entryPoints, outfile, ...linking, external: [sdk], bundle: true, format: "esm", platform: "node" });
+  await build({ entryPoints, outfile, ...linking, external: [sdk], bundle: true, format: "esm", platform: "node" });
   const { join, s3, sqlite }: typeof library = await import(pathToFileURL(outfile).href);
   await using app = await generous(join)({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
   const bucket = await server.bucket();

@@ -70,12 +70,13 @@ export class S3Server extends ServerProcess {
     };
   }
 
-  /** Resolves when it stores objects. */
+  /** Resolves when it stores objects. The failures would use up the retries of `client`. */
   async answers(): Promise<void> {
+    const client = new S3Client({ ...configOf(this.endpoint), maxAttempts: 1 });
     await until("the S3 server stores an object", async () => {
-      await this.client.send(new CreateBucketCommand({ Bucket: "probe" })).catch(() => undefined);
+      await client.send(new CreateBucketCommand({ Bucket: "probe" })).catch(() => undefined);
       const probe = new PutObjectCommand({ Bucket: "probe", Key: "probe", Body: "x" });
-      return (await this.client.send(probe).catch(() => undefined)) !== undefined;
+      return (await client.send(probe).catch(() => undefined)) !== undefined;
     });
   }
 

@@ -8,6 +8,7 @@ import { disk, type Store } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { sample } from "../../sample.js";
 import type { Test } from "../../tap.js";
+import { takeWarning } from "../jobs/warnings.js";
 import { gated, hasten, jobsOf, NOT_KEPT, png, ROLLBACK, Scene } from "./scene.js";
 
 type Case = (t: Test, scene: Scene, other: Store) => Promise<void>;
@@ -88,6 +89,15 @@ const CASES: Record<string, Case> = {
     if (job) await store.writer.finish([{ kind: "released", job, keepMs: 0, delayMs: 3_600_000 }]);
     await t.rejects(uploads.keep(key), NOT_KEPT, "while the job waits again");
     t.same(await scene.survivors(), []);
+  },
+
+  async "the deletion of a process that has died is run by another one"(t, scene) {
+    await scene.uploads.delete(await scene.kept(), { delayMs: 3_600_000 });
+    await hasten(scene.app, scene.uploads);
+    const request = { queue: scene.queue, limit: 1, leaseMs: 500, isRenewed: true, allowsSuspects: true };
+    const { jobs } = await jobsIn(scene.app).store.claimer.claim(request);
+    t.same(await scene.survivors(), []);
+    for (const { id } of jobs) await takeWarning(`job ${id} of queue ${scene.queue} failed`);
   },
 
   async "keep and delete of one key in one transaction"(t, scene) {

@@ -12,7 +12,7 @@ import { type Database, type Handle, KINDS, SKIP, startSqlServer } from "../../s
 import { type Test, t } from "../../tap.js";
 import { inEtcd } from "../jobs/shops.js";
 import { checkEngine } from "./cases.js";
-import { hasten, NOT_KEPT, png, Scene } from "./scene.js";
+import { gated, hasten, NOT_KEPT, png, Scene } from "./scene.js";
 
 type Connect = () => Promise<Handle & { release(): void }>;
 
@@ -57,6 +57,10 @@ async function checkBranch(t: Test, database: Database): Promise<void> {
   });
   const scene = new Scene(app);
   const [old, undone, key] = [await scene.kept(), await scene.write(), await scene.write()];
+  const { source, reached, release } = gated();
+  // The function gets the connection while this write is in progress.
+  const writing = scene.uploads.write(png, source);
+  await reached;
   const ended = await app.transaction(async (transaction) => {
     const db = await transaction.join("db");
     await db.query("savepoint attempt");
@@ -67,6 +71,8 @@ async function checkBranch(t: Test, database: Database): Promise<void> {
     await t.rejects(scene.uploads.keep(old, { transaction }), NOT_KEPT);
   });
   t.equal(ended.outcome, "committed");
+  release();
+  await writing;
   t.same(await scene.survivors(), [old, key].sort());
 }
 
