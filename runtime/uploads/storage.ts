@@ -29,11 +29,16 @@ export abstract class Storage implements UploadStorage {
   abstract delete(key: string, mayBePartial: boolean, signal: AbortSignal): Promise<void>;
 }
 
-/** Proxies and servers resolve `..` in a URL, so such a key could name another file, even in another bucket. */
+/**
+ * Proxies and servers resolve `..` in a URL, so such a key could name another file, even in another bucket. SeaweedFS also reads a
+ * backslash as a slash, and ignores a slash at the end.
+ */
 export function checkObjectKey(key: unknown): string {
   const isText = typeof key === "string" && key !== "" && isWellFormed(key) && Buffer.byteLength(key) <= KEY_BYTES;
-  if (isText && !key.split("/").some((segment) => segment === "." || segment === "..")) return key;
-  throw mustBe("the key of a file", `a string of 1 to ${KEY_BYTES} bytes without a segment "." or ".."`, key);
+  const segments = isText ? key.split(/[/\\]/) : [];
+  if (isText && segments.at(-1) && !segments.some((segment) => segment === "." || segment === "..")) return key;
+  const form = `a string of 1 to ${KEY_BYTES} bytes without a segment "." or "..", and without a slash or backslash at its end`;
+  throw mustBe("the key of a file", form, key);
 }
 
 /** Every storage can hold such a key, and no other key names the same file. */

@@ -87,7 +87,15 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     await t.rejects(uploads.keep(late), NOT_KEPT);
     await expire(app, uploads, "repeated");
     t.same(await server.keys(Bucket), [key, written.key].sort());
-    for (const bad of ["", "../probe/probe", "a/./b"]) await t.rejects(uploads.delete(bad), { code: "invalid" });
+  },
+
+  async "a key cannot lead to another folder or bucket"(t, { server, Bucket, uploads }) {
+    await server.client.send(new PutObjectCommand({ Bucket, Key: "a.png", Body: "" }));
+    for (const bad of ["", "../probe/probe", "a/./b", "..\\probe\\probe", "mine/..\\a.png", "a.png/", "a.png\\", "/"])
+      await t.rejects(uploads.delete(bad), { code: "invalid" }, bad);
+    for (const foreign of ["/b.png", "c\\b..png"]) await uploads.delete(foreign);
+    await uploads.sweep();
+    t.same([await server.keys(Bucket), await server.keys("probe")], [["a.png"], ["probe"]]);
   },
 
   async "a multipart upload declares the checksum that its parts have"(t, { proxy, app, Bucket }) {
