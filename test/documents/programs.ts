@@ -2,7 +2,7 @@
 
 import { textOf } from "./pages.js";
 
-/** A service keeps running until it is stopped. */
+/** A service keeps running until it is stopped, after it has printed. A program that prints nothing must end by itself. */
 export type Program = { name: string; code: string; prints: string; isService: boolean };
 
 export function programsIn(page: string): Program[] {
@@ -14,7 +14,7 @@ export function programsIn(page: string): Program[] {
     name: `${page.replaceAll(/\W/g, "-")}-${index + 1}`,
     code,
     prints: [...code.matchAll(/\/\/ => (.*)$/gm)].map(([, line]) => `${line}\n`).join(""),
-    isService: code.includes("SIGTERM") || !/\.close\(\)|await using/.test(code),
+    isService: code.includes("// => ") && (code.includes("SIGTERM") || !/\.close\(\)|await using/.test(code)),
   }));
 }
 
