@@ -10,6 +10,7 @@ import { Client } from "pg";
 import { serve } from "../../cli/commands/serving.js";
 import { open } from "../../cli/terminal/engine.js";
 import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
+import { PGLITE_FLAGS } from "../servers/pglite-flags.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { t } from "../tap.js";
 import { allPages, ROOT } from "./pages.js";
@@ -78,7 +79,8 @@ async function run(program: Program) {
   const cwd = join(folder, program.name);
   mkdirSync(cwd);
   const env = { ...process.env, ...(await databasesFor(program)), PORT: "0" };
-  const child = spawn(process.execPath, [`${cwd}.js`], { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
+  const flags = program.code.includes("PGlite") ? PGLITE_FLAGS : [];
+  const child = spawn(process.execPath, [...flags, `${cwd}.js`], { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
   const output = { stdout: "", stderr: "" };
   child.stdout.on("data", (chunk) => {
     output.stdout += chunk;

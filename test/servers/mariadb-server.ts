@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
-import { ServerProcess } from "./server-process.js";
+import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const SERVER = "/usr/sbin/mariadbd";
 const INSTALLER = "/usr/bin/mariadb-install-db";
@@ -26,7 +26,7 @@ const SMALL: Settings = {
 
 export class MariadbServer extends ServerProcess {
   private constructor() {
-    super("maria", "mysql");
+    super("maria", "mysql", SQL_FOLDER);
   }
 
   /** Starts one with an empty database `test`. `diskMb` gives it a disk of its own, which needs root. */
@@ -36,7 +36,7 @@ export class MariadbServer extends ServerProcess {
     const set = Object.entries({ ...SMALL, ...settings }).map(([name, value]) => `--${name}=${value}`);
     // A server that starts deletes temporary files of others.
     const words = ["--no-defaults", `--datadir=${join(server.folder, "data")}`, `--tmpdir=${server.folder}`, ...set];
-    server.prepare(INSTALLER, [...words, "--auth-root-authentication-method=normal"]);
+    await server.initialize(INSTALLER, [...words, "--auth-root-authentication-method=normal"]);
     await server.startWith({
       program: SERVER,
       words: [...words, `--socket=${server.options.socketPath}`, "--skip-networking"],

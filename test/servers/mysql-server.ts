@@ -5,7 +5,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
-import { ServerProcess } from "./server-process.js";
+import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const INSTALLED_BY_CI = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "ayes", "mysql", "bin");
 const FOLDERS = [...(process.env.PATH ?? "").split(delimiter).filter(Boolean), INSTALLED_BY_CI];
@@ -34,7 +34,7 @@ const SMALL: Settings = {
 
 export class MysqlServer extends ServerProcess {
   private constructor() {
-    super("mysql");
+    super("mysql", undefined, SQL_FOLDER);
   }
 
   /** Starts a server with an empty database `test`. */

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
-import { ServerProcess } from "./server-process.js";
+import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const PACKAGES = "/usr/lib/postgresql";
 
@@ -28,7 +28,7 @@ export const NO_POSTGRES = skipUnlessChosen("postgres") || skipWithout("PostgreS
 
 export class PostgresServer extends ServerProcess {
   private constructor() {
-    super("pg", "postgres");
+    super("pg", "postgres", SQL_FOLDER);
   }
 
   /**

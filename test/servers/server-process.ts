@@ -21,6 +21,9 @@ export type ServerParts = {
   release?: string;
 };
 
+/** `.ci/run` keeps the SQL servers' files in memory, where they are cheaper. They survive a killed server there as well. */
+export const SQL_FOLDER = process.env.AYES_TEST_SQL_FOLDER || tmpdir();
+
 /** Kills the server when the test is gone, which closes this input, and clears up. */
 const GUARD = 'read _; kill -9 "$0"; eval "$2"; umount -l "$1" 2>/dev/null; rm -rf "$1"';
 
@@ -35,8 +38,8 @@ export class ServerProcess {
   #hasDisk = false;
 
   /** `user` is the one to run as when the test is root; without it, it runs as the test does. */
-  constructor(name: string, user?: string) {
-    this.folder = mkdtempSync(join(tmpdir(), `ayes-${name}-`));
+  constructor(name: string, user?: string, parent = tmpdir()) {
+    this.folder = mkdtempSync(join(parent, `ayes-${name}-`));
     const [uid, gid] = user !== undefined && process.getuid?.() === 0 ? idsOf(user) : [];
     this.#owner = uid === undefined || gid === undefined ? {} : { uid, gid };
     if (uid !== undefined && gid !== undefined) chownSync(this.folder, uid, gid);

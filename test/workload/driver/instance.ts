@@ -2,6 +2,7 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { poll } from "../../../cli/terminal/polling.js";
+import { LATE_OPTIMIZATION } from "../../servers/node-flags.js";
 import type { Commands, Message, Reply } from "../application/main.js";
 import type { HistoryFile } from "../history-file.js";
 import type { Event, Start } from "../model/history.js";
@@ -27,7 +28,11 @@ export class Instance {
 
   constructor(history: HistoryFile) {
     const { NODE_OPTIONS: _, ...env } = process.env;
-    const child = fork(PROGRAM, [history.path], { env, execArgv: [], stdio: ["ignore", "ignore", "pipe", "ipc"] });
+    const child = fork(PROGRAM, [history.path], {
+      env,
+      execArgv: [...LATE_OPTIMIZATION],
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
     this.#child = child;
     this.#history = history;
     running.add(child);

@@ -1,0 +1,9 @@
+/** V8 flags for the processes of tests, which end too soon to gain back the cost of most optimizations. */
+
+/**
+ * Each thread compiles its own copy of every warm function, which took a quarter of the processor time of a cluster under load.
+ * With this flag, V8 optimizes only functions that have run twenty times as long. Later versions of Node do not have the flag.
+ */
+export const LATE_OPTIMIZATION: readonly string[] = process.versions.node.startsWith("20.")
+  ? ["--ticks-before-optimization=60"]
+  : [];
