@@ -6,6 +6,7 @@ import { PlaygroundShow } from "../../cli/diagram/shows/playground-show.js";
 import { type Action, Playground } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
 import { open } from "../../cli/terminal/engine.js";
+import { sample } from "../sample.js";
 import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 import { errorsInShow } from "./diagram/shows.js";
@@ -199,7 +200,7 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
   ],
 ];
 
-for (const [name, protocol, script, outcome, told] of CASES) {
+for (const [name, protocol, script, outcome, told] of sample(CASES, { stride: 3 })) {
   t.test(`${protocol}: ${name}`, async (t) => t.match(await play(t, protocol, script, outcome), told));
 }
 

@@ -36,6 +36,8 @@ const PAIRS_WITH_KEYS: readonly Dimension[][] = [
 
 /** One configuration of this many runs a scenario. A scenario in a job takes about three times as much processor time. */
 const TURNS = { transaction: 5, "job.transaction": 15, everything: 2, queue: 3 };
+/** This many consecutive seeds have the same plans, and each seed runs one part of the configurations. */
+export const PARTS = 3;
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
@@ -55,9 +57,9 @@ export function coveringArray(): Configuration[] {
 export type Plan = { configuration: Configuration; scenarios: Scenario[]; queueScenarios: QueueScenario[] };
 
 /**
- * Lists what CI runs. Every configuration runs the scenarios that `isAlwaysRun` names. The configurations take turns at the other
- * scenarios, so 15 consecutive seeds run every scenario everywhere. If the turns of a seed miss a label, the first configuration
- * with that label runs the scenario too.
+ * Lists what CI runs with `PARTS` consecutive seeds. Every configuration runs the scenarios that `isAlwaysRun` names. The configurations
+ * take turns at the other scenarios, so 15 consecutive lists run every scenario everywhere. If the turns of a list miss a label, the
+ * first configuration with that label runs the scenario too.
  */
 export function plansOfCi(): Plan[] {
   const turns = coveringArray().map((configuration, place) => {
@@ -65,10 +67,10 @@ export function plansOfCi(): Plan[] {
     const own = CALLERS.flatMap((caller) => {
       const stride = TURNS[caller];
       const called = all.filter((one) => one.caller === caller);
-      return sample(called, { stride, first: place % stride });
+      return sample(called, { stride, first: place % stride, outerStride: PARTS });
     });
     const widest = all.filter(({ touches, caller }) => touches === "everything" && caller === "transaction");
-    own.push(...sample(widest, { stride: TURNS.everything, first: place % TURNS.everything }));
+    own.push(...sample(widest, { stride: TURNS.everything, first: place % TURNS.everything, outerStride: PARTS }));
     return { configuration, all, own };
   });
   const staged = new Set(turns.flatMap(({ configuration, own }) => own.flatMap((one) => labelsOf(configuration, one))));
@@ -113,7 +115,7 @@ function queueScenariosFor(configuration: Configuration, place: number, staged: 
   const all = queueScenariosOf(configuration);
   const writing = all.filter(({ writesRows, waits }) => writesRows && !waits);
   // The first scenario can be the first use of jobs, which check.ts tests in every configuration.
-  const own = [all[0], ...sample(writing, { stride: TURNS.queue, first: place % TURNS.queue })];
+  const own = [all[0], ...sample(writing, { stride: TURNS.queue, first: place % TURNS.queue, outerStride: PARTS })];
   const needed = all.filter((scenario) => {
     const { title, waits } = scenario;
     const before = staged.size;

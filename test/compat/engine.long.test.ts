@@ -2,17 +2,18 @@
 
 import { grade, type Verdict } from "../../cli/commands/grade/grading.js";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
+import { sample } from "../sample.js";
 import { t } from "../tap.js";
 import { submissionOf } from "./cases.js";
 import { freeLanes } from "./lanes.js";
 
-const NAMES = [
+const NAMES = sample([
   "dead-before-its-vote-aborts",
   "a-restarted-process-catches-up",
   "commit-to-nobody",
   "total-failure-the-last-to-fail-returns-last",
   "length-framing-through-crashes-and-recovery",
-];
+]);
 /** After each line, as the fastest published master has it. What comes later than that on a busy machine is not wrong. */
 const HURRIED_MS = 1000;
 const UNHURRIED_MS = 3000;

@@ -4,7 +4,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { defaultDeadlines } from "../fixture.js";
-import { rounds } from "../sample.js";
+import { rounds, sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { runChild } from "./kill-loop.js";
@@ -43,7 +43,7 @@ async function check(t: Test, data: string, told: ReadonlyMap<number, number>, m
   t.same(storeViolations(readStores(data)), [], "all replicas hold the same, and nothing is left open");
 }
 
-for (const [change, { members, steps }] of Object.entries(CHANGES)) {
+for (const [change, { members, steps }] of sample(Object.entries(CHANGES), { stride: 3 })) {
   t.test(`${change}, its nodes in threads and in processes by turns`, async (t) => {
     let step = 1 - STRIDE;
     for (let ended = false; !ended; ) {

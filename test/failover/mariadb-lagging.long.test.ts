@@ -7,6 +7,7 @@ import { testFailover } from "./scenario.js";
 
 testFailover({
   skip: NO_MARIADB || NO_POSTGRES,
+  turn: 0,
   start: () => ReplicatedMariadb.start(),
   beforeOrders: (database) => database.stopApplying(),
   addressMoves: "before the promotion",

@@ -7,6 +7,7 @@ import { testFailover } from "./scenario.js";
 
 testFailover({
   skip: NO_MARIADB || NO_POSTGRES,
+  turn: 1,
   start: () => ReplicatedMariadb.start(),
   addressMoves: "before the promotion",
 });

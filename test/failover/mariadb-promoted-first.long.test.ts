@@ -7,6 +7,7 @@ import { testFailover } from "./scenario.js";
 
 testFailover({
   skip: NO_MARIADB || NO_POSTGRES,
+  turn: 2,
   start: () => ReplicatedMariadb.start(),
   addressMoves: "after the promotion",
 });

@@ -6,6 +6,7 @@ import { testFailover } from "./scenario.js";
 
 testFailover({
   skip: NO_POSTGRES,
+  turn: 1,
   start: () => ReplicatedPostgres.start(),
   addressMoves: "before the promotion",
 });

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../cli/terminal/polling.js";
+import { sample } from "../sample.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { type Test, t } from "../tap.js";
 import { SinglePostgres } from "./postgres.js";
@@ -13,6 +14,8 @@ import { type Databases, type Order, type Roles, Shop } from "./shop.js";
 
 export type Failover<Failing extends Replicated> = {
   skip: string | false;
+  /** The failovers share the roles. Those with different turns take different thirds of them. */
+  turn: 0 | 1 | 2;
   start(): Promise<Failing>;
   /** Runs before the orders that the failover interrupts. */
   beforeOrders?(database: Failing): Promise<void>;
@@ -42,7 +45,7 @@ type Step = Pick<Breakpoint, "statement" | "moment"> & { name: string; database:
 type HeldOrder = Order & { step: Step; answer: Promise<string>; heldAttempt?: string | undefined };
 
 export function testFailover<Failing extends Replicated>(failover: Failover<Failing>): void {
-  for (const [name, roles] of Object.entries(ROLES)) {
+  for (const [name, roles] of sample(Object.entries(ROLES), { stride: 3, first: failover.turn })) {
     t.test(name, { skip: failover.skip }, async (t) => {
       // Teardowns run in reverse order, so the shop closes before its databases stop.
       const failing = await failover.start();

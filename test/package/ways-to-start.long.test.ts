@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, textOf } from "../documents/pages.js";
 import { skipWithout } from "../requirements.js";
+import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
@@ -78,8 +79,8 @@ async function run(t: Test, { flags = [], main, file = "app.mjs" }: Way, hosts: 
   return child.killed || child.exitCode === 0 ? output : `${output}\nFailed with ${child.signalCode ?? child.exitCode}`;
 }
 
-for (const [name, way] of Object.entries(WAYS)) {
-  for (const hosts of ["threads", "processes"]) {
+for (const [place, [name, way]] of Object.entries(WAYS).entries()) {
+  for (const hosts of sample(["threads", "processes"], { first: place })) {
     t.test(`${name}, with nodes in ${hosts}`, { skip: way.skip ?? false }, async (t) => {
       const output = await run(t, way, hosts);
       t.match(output, /paid\n[\s\S]*backup .*true.*\n[\s\S]*after the crash 1 tea sent\n[\s\S]*closed\n/);

@@ -3,6 +3,7 @@
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { mysql, type Participant, postgres } from "../../runtime/client.js";
+import { sample } from "../sample.js";
 import type { Test } from "../tap.js";
 import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "./mysql-server.js";
@@ -14,6 +15,11 @@ export type Kind = "PostgreSQL" | "MariaDB" | "MySQL";
 
 export const SKIP = { PostgreSQL: NO_POSTGRES, MariaDB: NO_MARIADB, MySQL: NO_MYSQL };
 export const KINDS = Object.keys(SKIP) as Kind[];
+
+/** For an expensive test: PostgreSQL and one of the two servers that share a dialect. Seed 0 takes `first`, and seed 1 the other one. */
+export function sampledKinds(first: "MariaDB" | "MySQL"): Kind[] {
+  return ["PostgreSQL", ...sample(["MariaDB", "MySQL"] as const, { first: first === "MariaDB" ? 0 : 1 })];
+}
 
 const ADAPTERS = { postgres, mysql };
 

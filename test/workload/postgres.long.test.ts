@@ -1,6 +1,6 @@
-/** The job workload on PostgreSQL, alone and with a cluster. CI runs this file on two versions of PostgreSQL. */
+/** The job workload on PostgreSQL, through its driver and through an ORM. */
 
 import { t } from "../tap.js";
 import { testSetups } from "./short-runs.js";
 
-testSetups(t, ["postgres", "cluster-postgres"]);
+testSetups(t, ["postgres", "drizzle"]);

@@ -1,6 +1,6 @@
-/** Adds a short run of the workload for each of some setups to a test file. */
+/** Adds a short run of the workload to a test file. The setups of a file take turns, one for each seed. */
 
-import { rounds, seed } from "../sample.js";
+import { rounds, sample, seed } from "../sample.js";
 import type { Test } from "../tap.js";
 import { failureOf, summaryOf } from "./driver/report.js";
 import { SETUPS, type SetupName } from "./driver/setups.js";
@@ -11,7 +11,7 @@ import { RECOVERY_MS } from "./model/queues.js";
 const recoveryMs = 3 * RECOVERY_MS;
 
 export function testSetups(t: Test, setups: readonly SetupName[]): void {
-  for (const setup of setups) {
+  for (const setup of sample(setups, { stride: setups.length })) {
     t.test(`${setup}, seed ${seed}`, { skip: SETUPS[setup].skip() }, async (t) => {
       const result = await runWorkload({ setup, seed, seconds: rounds(14, 120), recoveryMs });
       for (const line of [summaryOf(result), ...failureOf(result)]) t.comment(line);

@@ -10,6 +10,7 @@ import type { View } from "../../../cli/terminal/view.js";
 import { type Store, sqlite } from "../../../runtime/client.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
+import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -119,16 +120,20 @@ async function placeOf(t: Test, starting: Promise<Shop>): Promise<Place> {
   return { url, open: async () => programs[1] };
 }
 
-t.test("in a cluster", async (t) => everySubcommand(t, await placeOf(t, inCluster())));
+const PLACES: Record<string, { skip: string | false; start(t: Test): Promise<Place> }> = {
+  "a cluster": { skip: false, start: (t) => placeOf(t, inCluster()) },
+  etcd: { skip: NO_ETCD, start: (t) => placeOf(t, inEtcd()) },
+  SQLite: {
+    skip: NO_SQLITE,
+    start: async () => ({
+      url: "sqlite://shop.db",
+      open: () => defaultDeadlines.join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
+    }),
+  },
+};
 
-t.test("in etcd", { skip: NO_ETCD }, async (t) => everySubcommand(t, await placeOf(t, inEtcd())));
-
-t.test("in SQLite", { skip: NO_SQLITE }, (t) =>
-  everySubcommand(t, {
-    url: "sqlite://shop.db",
-    open: () => defaultDeadlines.join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
-  }),
-);
+for (const [name, { skip, start }] of sample(Object.entries(PLACES), { stride: 3 }))
+  t.test(`in ${name}`, { skip }, async (t) => everySubcommand(t, await start(t)));
 
 const GRANTS = {
   PostgreSQL: "create role reader login; grant select on all tables in schema public to reader",
@@ -141,7 +146,7 @@ const WITHOUT_JOBS = {
     .join("; ")}`,
 };
 
-for (const kind of ["PostgreSQL", "MySQL"] as const) {
+for (const kind of sample(["PostgreSQL", "MySQL"] as const)) {
   t.test(`in ${kind}`, { skip: SKIP[kind] }, async (t) => {
     const { url, store, query } = await (await startSqlServer(t, kind)).database();
     t.match(await ayesAt(url)("get mails ann"), { code: 2, error: { message: /holds no Ayes keys or jobs/ } });

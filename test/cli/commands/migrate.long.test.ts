@@ -7,7 +7,7 @@ import { type Stores, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { firstJob } from "../../runtime/participants/postgres/layout/databases.js";
-import { KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../servers/sql-servers.js";
+import { type Kind, SKIP, type SqlServer, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { startsWith, type Test, t } from "../../tap.js";
@@ -145,7 +145,7 @@ async function limits(t: Test, create: () => Promise<Subject>): Promise<void> {
   });
 }
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MySQL")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     await migrations(t, () => onServer(server, kind), kind === "PostgreSQL" ? "psql" : "mysql");

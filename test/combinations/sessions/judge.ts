@@ -5,6 +5,7 @@
 
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
+import { sample } from "../../sample.js";
 import type { Test } from "../../tap.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../client.js";
 import { casesOf, nameOf } from "./cases.js";
@@ -23,8 +24,8 @@ export function testSessions(t: Test, subject: Subject, shard: number, shards: n
     t.teardown(() => cluster.close());
     const server = await serve(cluster as Parameters<typeof serve>[0], { port: 0, chaos: false });
     t.teardown(() => server.close());
-    for (const [place, one] of casesOf(subject).entries()) {
-      if (place % shards !== shard - 1) continue;
+    const cases = [...casesOf(subject).entries()].filter(([place]) => place % shards === shard - 1);
+    for (const [place, one] of sample(cases, { stride: 3 })) {
       const library = subject.libraries[one.library] as Library;
       await t.test(nameOf(one), (t) =>
         compare(t, { one, name: `case${place}`, stage, clusterUrl: server.url, library }),

@@ -6,6 +6,7 @@ import { connectRemote } from "../../../runtime/engines/remote/engine.js";
 import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
 import { open, serve } from "../../fixture.js";
 import { DATABASES, type Database } from "../../runtime/jobs/joined.js";
+import { sample } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
@@ -57,6 +58,18 @@ const KINDS: Record<string, Kind> = {
   },
 };
 
+const RULES = Object.entries({ ...CLAIM_RULES, ...LEASE_RULES, ...CHANGE_RULES, ...SEQUENCE_RULES });
+
+/** Kinds that run the same code share the rules. Under every seed, each rule meets the keys and each dialect of SQL. */
+const SHARES: Record<string, { stride: number; first: number }> = {
+  "a cluster": { stride: 3, first: 0 },
+  etcd: { stride: 3, first: 1 },
+  "keys in PostgreSQL": { stride: 3, first: 2 },
+  "tables in MariaDB": { stride: 2, first: 0 },
+  "tables in MySQL": { stride: 2, first: 1 },
+  "tables in PGlite": { stride: 4, first: 0 },
+};
+
 // A printed warning fails the file. The warning of a full pool is also in `Processes.warnings`, where one rule may expect it.
 const printers = process.listeners("warning");
 process.removeAllListeners("warning").on("warning", (warning) => {
@@ -75,12 +88,7 @@ export function testJobStores(on: "keys" | "tables"): void {
       const processes = new Processes([await openEngine(), await openEngine()], usesKeys);
       try {
         if (name.startsWith("tables")) t.ok(processes.hasOwnStore, "the database keeps its jobs in tables");
-        for (const [rule, test] of Object.entries({
-          ...CLAIM_RULES,
-          ...LEASE_RULES,
-          ...CHANGE_RULES,
-          ...SEQUENCE_RULES,
-        })) {
+        for (const [rule, test] of sample(RULES, SHARES[name] ?? { stride: 1 })) {
           await t.test(rule, (t) => test(t, new Scene(processes)));
         }
         t.strictSame(processes.warnings, [], "no background work has failed");

@@ -1,17 +1,18 @@
 /** Every order ends whole or fully undone, with one charge at most, wherever its worker is killed. */
 
 import { POINTS } from "../../../cli/commands/demo/saga/checkout.js";
+import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { t } from "../../tap.js";
 import { killSagas } from "./killer.js";
 import { WAYS } from "./ways.js";
 
-// The tables meet every point. The three engines that share the key store share the points.
+// Under every seed, half of the points meet the tables, and the other half meet one of the three engines that keep jobs as keys.
 const KEY_WAYS = ["open", "connect", "etcd"] as const;
 
-for (const name of ["join", ...KEY_WAYS] as const) {
-  const points = POINTS.filter((_, index) => name === "join" || KEY_WAYS[index % KEY_WAYS.length] === name);
+for (const name of ["join", ...sample(KEY_WAYS, { stride: KEY_WAYS.length })] as const) {
+  const points = sample(POINTS, { first: name === "join" ? 0 : 1 });
   t.test(`${name}: ${points.join(", ")}`, { skip: NO_POSTGRES || (name === "etcd" && NO_ETCD) }, async (t) => {
     const way = await WAYS[name]();
     t.teardown(way.close);

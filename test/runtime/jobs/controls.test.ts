@@ -10,7 +10,7 @@ import { pausedQueues } from "../../../runtime/jobs/pausing.js";
 import { failTicket, reportProgress, takeTickets } from "../../../runtime/jobs/tickets.js";
 import { type Test, t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
-import { everywhere, type Tried } from "./shops.js";
+import { everywhere, type Shared } from "./shops.js";
 import "./warnings.js";
 
 type Scene = { app: Store; queue: Queue; remote: Queue; alerts: Queue<FailureNotice, never> };
@@ -191,9 +191,9 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
 
 let queues = 0;
 
-const allCases: Tried = async (t, [app, other]) => {
+const allCases: Shared = async (t, [app, other], share) => {
   t.jobs = 4;
-  const running = Object.entries(CASES).map(([title, run]) => {
+  const running = share(Object.entries(CASES)).map(([title, run]) => {
     const name = `controls-${++queues}`;
     const alerts = app.queue<FailureNotice>(`${name}-alerts`);
     return t.test(title, (t) => run(t, { app, queue: app.queue(name), remote: other.queue(name), alerts }));

@@ -5,6 +5,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { postgres, type Store } from "../../../runtime/client.js";
 import { Child } from "../../crash/kill-loop.js";
 import { defaultDeadlines } from "../../fixture.js";
+import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { type Test, t } from "../../tap.js";
@@ -63,7 +64,7 @@ const ENGINES = [
 ] as const;
 
 t.jobs = ENGINES.length;
-for (const [name, start, skip] of ENGINES) {
+for (const [name, start, skip] of [...sample(ENGINES.slice(0, 2)), ENGINES[2]]) {
   t.test(`in ${name}`, { skip }, async (t) => {
     const { programs, url, close } = await start();
     t.teardown(close);

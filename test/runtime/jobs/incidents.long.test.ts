@@ -165,8 +165,8 @@ const CASES: Record<string, (t: Test, queue: Queue, app: Store) => Promise<void>
 everywhere(
   t,
   "incidents",
-  async (t, [app, other]) => {
-    for (const [index, [title, run]] of Object.entries(CASES).entries()) {
+  async (t, [app, other], share) => {
+    for (const [index, [title, run]] of share(Object.entries(CASES)).entries()) {
       await t.test(title, (t) => run(t, other.queue(`incident-${index}`), app));
     }
   },

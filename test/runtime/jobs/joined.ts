@@ -7,6 +7,7 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { Stores } from "../../../runtime/api/participants.js";
 import { mysql, pglite, postgres, sqlite } from "../../../runtime/client.js";
+import { sample } from "../../sample.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_PGLITE, newPglite } from "../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
@@ -75,3 +76,6 @@ const PGLITE: Database = {
 };
 
 export const DATABASES = { PostgreSQL: PLAIN_POSTGRES, MariaDB: MARIADB, SQLite: SQLITE, PGlite: PGLITE };
+
+/** For an expensive test: a server and an embedded database. Two consecutive seeds reach all databases. */
+export const SAMPLED_DATABASES = Object.fromEntries(sample(Object.entries(DATABASES)));

@@ -8,15 +8,15 @@ import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { QUEUE_CASES } from "./queue-cases.js";
-import { everywhere, type Tried } from "./shops.js";
+import { everywhere, type Shared } from "./shops.js";
 import { takeWarning } from "./warnings.js";
 
 let queues = 0;
 
-const allCases: Tried = async (t, [app, other]) => {
+const allCases: Shared = async (t, [app, other], share) => {
   // The cases mostly wait, and each has a queue of its own.
   t.jobs = 4;
-  const running = Object.entries(QUEUE_CASES).map(([title, run]) => {
+  const running = share(Object.entries(QUEUE_CASES)).map(([title, run]) => {
     queues += 1;
     const name = `queue-${queues}.`;
     return t.test(title, (t) => run(t, { app, other, name, queue: app.queue(name), remote: other.queue(name) }));

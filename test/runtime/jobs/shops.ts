@@ -2,6 +2,7 @@
 
 import type { Store } from "../../../runtime/client.js";
 import { connect, join, open, serve } from "../../fixture.js";
+import { sample } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import type { Test } from "../../tap.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
@@ -44,25 +45,28 @@ export async function inDatabase({ start }: Database): Promise<Shop> {
 
 export type Tried = (t: Test, programs: Programs) => Promise<void>;
 
+/** `share` selects the cases for this engine. Under every seed, a case runs in a cluster or in etcd, and in one of the databases. */
+export type Shared = (t: Test, programs: Programs, share: <Case>(cases: readonly Case[]) => Case[]) => Promise<void>;
+
 /** Runs a test everywhere: in one database, unless others are given. */
 export function everywhere(
   t: Test,
   name: string,
-  test: Tried,
+  test: Shared,
   databases: Readonly<Record<string, Database>> = { PostgreSQL: PLAIN_POSTGRES },
 ): void {
-  const within = (start: () => Promise<Shop>) => async (t: Test) => {
+  const within = (start: () => Promise<Shop>, first: number, stride: number) => async (t: Test) => {
     const { programs, close } = await start();
     t.teardown(close);
-    await test(t, programs);
+    await test(t, programs, (cases) => sample(cases, { stride, first }));
   };
-  t.test(`${name}, in a cluster`, within(inCluster));
-  t.test(`${name}, in etcd`, { skip: NO_ETCD }, within(inEtcd));
-  for (const [kind, database] of Object.entries(databases)) {
+  t.test(`${name}, in a cluster`, within(inCluster, 0, 2));
+  t.test(`${name}, in etcd`, { skip: NO_ETCD }, within(inEtcd, 1, 2));
+  Object.entries(databases).forEach(([kind, database], place, { length }) => {
     t.test(
       `${name}, in ${kind}`,
       { skip: database.skip },
-      within(() => inDatabase(database)),
+      within(() => inDatabase(database), place, length),
     );
-  }
+  });
 }

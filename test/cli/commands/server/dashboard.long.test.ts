@@ -8,6 +8,7 @@ import { postgres, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { nameOf } from "../../../../runtime/participants/database/branch-name.js";
 import { defaultDeadlines } from "../../../fixture.js";
+import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import "../../../runtime/jobs/warnings.js";
 import {
@@ -104,7 +105,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL }, async (t) => {
   });
 });
 
-for (const kind of ["MariaDB", "MySQL"] as const) {
+for (const kind of sample(["MariaDB", "MySQL"] as const)) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const { url, query, store } = await (await startSqlServer(t, kind)).database();
     await using app = await defaultDeadlines.join({ db: store() });

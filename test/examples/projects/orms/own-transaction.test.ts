@@ -10,6 +10,7 @@ import { sql as kyselySql } from "kysely";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { sample } from "../../../sample.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
@@ -237,7 +238,7 @@ describe.skipIf(NO_POSTGRES)("PostgreSQL", { timeout: TIMEOUT_MS }, () => {
     return { ...server.options, database };
   };
 
-  describe.for(Object.entries(ON_POSTGRES))("%s", ([name, open]) => {
+  describe.for(sample(Object.entries(ON_POSTGRES)))("%s", ([name, open]) => {
     test("sends, with a pool of one", async () => checkPoolOfOne(open, await fresh()));
     test("a fresh database, the wrong database, and t.join", async () =>
       checkServer(await open(await fresh(), 2), await open(await fresh(), 2)));
@@ -329,7 +330,7 @@ for (const [title, Server, skip] of [
       await expect(crossing(), "with tables").rejects.toMatchObject(invalid(/belongs to another database/));
     });
 
-    describe.for(Object.entries(ON_MYSQL))("%s", ([, open]) => {
+    describe.for(sample(Object.entries(ON_MYSQL), { first: title === "MariaDB" ? 0 : 1 }))("%s", ([, open]) => {
       test("sends, with a pool of one", async () => checkPoolOfOne(open, await fresh()));
       test("a fresh database, the wrong database, and t.join", async () =>
         checkServer(await open(await fresh(), 2), await open(await fresh(), 2), true));

@@ -11,6 +11,7 @@ import { Pool } from "pg";
 import connectTo from "postgres";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { sample } from "../../../sample.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { ORDERS, POLLING, TIMEOUT_MS } from "../harness.js";
@@ -79,7 +80,9 @@ describe.skipIf(NO_POSTGRES || NO_PGBOUNCER).for(["transaction", "session"] as c
       await server?.stop();
     });
 
-    test.for(Object.entries(LIBRARIES))("%s", { timeout: TIMEOUT_MS }, async ([name, open]) => {
+    // Under every seed, each library meets one of the two modes.
+    const libraries = sample(Object.entries(LIBRARIES), { first: mode === "transaction" ? 0 : 1 });
+    test.for(libraries)("%s", { timeout: TIMEOUT_MS }, async ([name, open]) => {
       const { db, insert } = await open(pooler.options);
       await using sender = await join({ db }, { aborts: "throw" });
       await using receiver = await join({ db: (await open(pooler.options)).db }, { aborts: "throw" });

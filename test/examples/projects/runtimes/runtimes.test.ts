@@ -4,6 +4,7 @@ import { copyFileSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, test } from "vitest";
+import { sample } from "../../../sample.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { ORDERS, run, startCluster, TIMEOUT_MS, temporaryFolder, usePostgres } from "../harness.js";
 
@@ -46,7 +47,7 @@ describe.skipIf(NO_POSTGRES)("runtimes", { timeout: TIMEOUT_MS }, () => {
     expect(results).toEqual({ join: WORKS, connect: WORKS, open: WORKS });
   });
 
-  test.for(["cjs", "esm"] as const)("esbuild, format %s", async (format) => {
+  test.for(sample(["cjs", "esm"] as const))("esbuild, format %s", async (format) => {
     const bundle = (folder: string, external: string[]) => {
       const outfile = join(folder, format === "cjs" ? "bundle.cjs" : "bundle.mjs");
       buildSync({ entryPoints: [CHECK], bundle: true, platform: "node", format, outfile, external, logLevel: "error" });

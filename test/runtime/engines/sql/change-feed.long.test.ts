@@ -4,7 +4,7 @@ import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
 import { rounds, seeds } from "../../../sample.js";
-import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { type Counts, History } from "./change-feed-history.js";
 
@@ -38,7 +38,7 @@ function valuesOf(events: readonly WatchEvent[], from: Counts, to: Counts): [obj
   ];
 }
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     for (const seed of seeds(rounds(kind === "PostgreSQL" ? 4 : 2, 30))) {

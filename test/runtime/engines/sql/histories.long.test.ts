@@ -9,7 +9,7 @@ import { nextRandom } from "../../../random.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
-import { DATABASES } from "../../jobs/joined.js";
+import { SAMPLED_DATABASES } from "../../jobs/joined.js";
 import { everywhere } from "../../jobs/shops.js";
 
 const CLIENTS = 6;
@@ -82,5 +82,5 @@ everywhere(
     t.same(checkHistory(lines.map((line) => JSON.parse(line))).anomalies, []);
     t.ok(committed > written / 2, `${committed} of ${written} have committed`);
   },
-  DATABASES,
+  SAMPLED_DATABASES,
 );

@@ -3,7 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Transaction } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
-import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { ODD_VALUES } from "../../api/odd-values.js";
 
@@ -16,7 +16,7 @@ const WRITES: [string, (t: Pick<Transaction, "add" | "del" | "get" | "put">) => 
   ["get", async (t) => t.put("takings", (await t.get("note")).value ?? "no note"), ["paid", "paid"]],
 ];
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   const isPostgres = kind === "PostgreSQL";
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);

@@ -3,14 +3,14 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
-import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 
 const ORDERS = 60;
 const releasing = Promise.all(NO_HISTORY ? [] : [released(), released("0.3.0")]);
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
     const [old, previous] = (await releasing) as [typeof current, typeof current];
     // Each statement uses up a number, as a refused commit does.

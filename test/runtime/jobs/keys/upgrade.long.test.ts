@@ -1,6 +1,7 @@
 /** Earlier releases and this checkout on one cluster or etcd. `jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
 
 import { connect, generous, open, serve } from "../../../fixture.js";
+import { sample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
@@ -22,7 +23,7 @@ const URLS: Record<string, (t: Test) => Promise<string>> = {
 
 const [first, previous] = NO_HISTORY ? [] : await Promise.all([released(), released("0.3.0")]);
 
-for (const [name, start] of Object.entries(URLS)) {
+for (const [name, start] of sample(Object.entries(URLS))) {
   const skip = NO_HISTORY || (name === "etcd" && NO_ETCD);
   const releasesAt = (url: string, old: typeof first) => ({
     old: () => generous((old as NonNullable<typeof first>).connect)(url),

@@ -12,7 +12,7 @@ import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
 import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
-import { DATABASES } from "../joined.js";
+import { DATABASES, SAMPLED_DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 
@@ -115,7 +115,12 @@ const burst: Tried = async (t, [app]) => {
   t.match(await queueStatsOf(app), [{ recent: { donePerMinute: 210 } }]);
 };
 
-everywhere(t, "the throughput is that of five minutes, also for more jobs than the sample holds", burst, DATABASES);
+everywhere(
+  t,
+  "the throughput is that of five minutes, also for more jobs than the sample holds",
+  burst,
+  SAMPLED_DATABASES,
+);
 
 t.test("with join", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start({ max_prepared_transactions: 0 });

@@ -3,7 +3,7 @@
 import type { AyesError, Job } from "../../../../runtime/client.js";
 import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
-import { everywhere, type Tried } from "../shops.js";
+import { everywhere, type Shared } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 import { type Cases, HOUR_MS, Scene, SKIP } from "./scene.js";
 
@@ -140,9 +140,11 @@ const CASES: Cases = {
   },
 };
 
-const allCases: Tried = async (t, programs) => {
+const allCases: Shared = async (t, programs, share) => {
   t.jobs = 3;
-  await Promise.all(Object.entries(CASES).map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))));
+  await Promise.all(
+    share(Object.entries(CASES)).map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))),
+  );
 };
 
 everywhere(t, "checkouts", allCases, DATABASES);

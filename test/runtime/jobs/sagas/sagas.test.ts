@@ -8,16 +8,16 @@ import { failTicket, finishTicket, takeTickets } from "../../../../runtime/jobs/
 import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
-import { everywhere, type Tried } from "../shops.js";
+import { everywhere, type Shared } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 import { Scene } from "./scene.js";
 import { STEP_CASES } from "./step-cases.js";
 import { UNDO_CASES } from "./undo-cases.js";
 import { WAIT_CASES } from "./wait-cases.js";
 
-const allCases: Tried = async (t, programs) => {
+const allCases: Shared = async (t, programs, share) => {
   t.jobs = 3;
-  const cases = Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES });
+  const cases = share(Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES }));
   await Promise.all(cases.map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))));
 };
 

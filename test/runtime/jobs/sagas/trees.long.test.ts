@@ -8,7 +8,7 @@ import { join, open } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
-import { everywhere, type Tried } from "../shops.js";
+import { everywhere, type Shared } from "../shops.js";
 import { BOOKKEEPING_CASES } from "./bookkeeping-cases.js";
 import { REPAIR_CASES } from "./repair-cases.js";
 import { Scene } from "./scene.js";
@@ -16,8 +16,8 @@ import { TREE_CASES } from "./tree-cases.js";
 
 const CHILDREN = 1000;
 
-const allCases: Tried = async (t, programs) => {
-  for (const [title, run] of Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...BOOKKEEPING_CASES }))
+const allCases: Shared = async (t, programs, share) => {
+  for (const [title, run] of share(Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...BOOKKEEPING_CASES })))
     await t.test(title, (t) => run(t, new Scene(programs)));
 };
 

@@ -10,7 +10,14 @@ import { q } from "../../../../runtime/participants/database/fragment.js";
 import { JOB_TABLES } from "../../../../runtime/participants/database/jobs/layout.js";
 import { sqlOf } from "../../../../runtime/participants/database/jobs/sql.js";
 import { defaultDeadlines } from "../../../fixture.js";
-import { type Handle, KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
+import {
+  type Handle,
+  type Kind,
+  SKIP,
+  type SqlServer,
+  sampledKinds,
+  startSqlServer,
+} from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 // Workers warn while their tables are missing.
 import "../warnings.js";
@@ -363,7 +370,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
   },
 };
 
-for (const kind of KINDS.filter((kind) => new RegExp(process.env.AYES_JOB_STORES ?? "").test(kind))) {
+for (const kind of sampledKinds("MySQL").filter((kind) => new RegExp(process.env.AYES_JOB_STORES ?? "").test(kind))) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     for (const [name, run] of Object.entries(CASES)) await t.test(name, (t) => run(t, server, kind));

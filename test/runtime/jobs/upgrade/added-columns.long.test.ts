@@ -7,7 +7,7 @@ import { openSqlEngine } from "../../../../runtime/engines/sql/engine.js";
 import { layoutOf } from "../../../../runtime/participants/database/layout.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { join } from "../../../fixture.js";
-import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { type Database, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -54,7 +54,7 @@ async function restrictedUser(database: Database, isPostgres: boolean): Promise<
   return { user: "shop" };
 }
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const database = await (await startSqlServer(t, kind)).database();
     const stores = (options = {}): Stores => ({ db: database.store(options, true) });

@@ -5,7 +5,7 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Store } from "../../../../runtime/client.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { defaultDeadlines, serve } from "../../../fixture.js";
-import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { keepSpans } from "../../engines/cluster/tracing/span-keeper.js";
@@ -79,7 +79,7 @@ async function run(t: Test, app: Store): Promise<void> {
   t.match(await queue.unschedule({ name: "yearly" }), { value: true });
 }
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const folder = temporaryFolder(t);
     const copy = async (from: string, to: string): Promise<void> => {

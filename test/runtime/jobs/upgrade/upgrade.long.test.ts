@@ -2,7 +2,7 @@
 
 import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
-import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
@@ -11,7 +11,7 @@ import { testRollingDeploy, testUpgrades } from "../keys/upgrades.js";
 const releasing = NO_HISTORY ? undefined : released();
 const previous = NO_HISTORY ? current : await released("0.3.0");
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MySQL")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
     const old = (await releasing) as typeof current;
     const server = await startSqlServer(t, kind);

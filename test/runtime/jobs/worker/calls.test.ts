@@ -8,7 +8,7 @@ import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { takeTickets } from "../../../../runtime/jobs/tickets.js";
 import { contains, type Test, t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
-import { everywhere, type Tried } from "../shops.js";
+import { everywhere, type Shared } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 
 type Scene = { app: Store; other: Store; queue: Queue; remote: Queue };
@@ -220,8 +220,8 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
 
 let queues = 0;
 
-const allCases: Tried = async (t, [app, other]) => {
-  for (const [title, run] of Object.entries(CASES)) {
+const allCases: Shared = async (t, [app, other], share) => {
+  for (const [title, run] of share(Object.entries(CASES))) {
     const name = `calls-${++queues}`;
     await t.test(title, (t) => run(t, { app, other, queue: app.queue(name), remote: other.queue(name) }));
   }

@@ -97,14 +97,14 @@ for (const nodes of [
   ["n1", "n2"],
   ["n1", "n2", "n3"],
 ]) {
-  for (const damage of [false, true]) {
+  for (const damage of sample([false, true], { first: nodes.length })) {
     t.test(`${nodes.length} replicas${damage ? ", one of which loses its store" : ""}`, async (t) => {
       const options = { temporary: true, chaos: true, membership: "up-set", settings: QUICK } as const;
       const cluster = await defaultDeadlines.open({ ...options, replicas: nodes.length });
       t.teardown(() => cluster.close());
       const ordeal = new Ordeal(cluster);
       const orders = ordersOf(nodes, damage);
-      const chosen = sample(orders, { stride: orders.length });
+      const chosen = sample(orders, { stride: orders.length, outerStride: 2 });
       for (const one of chosen) await play(t, cluster, ordeal, one);
       // The replica that has failed last has all data. If it returns first, the cluster serves without advice.
       if (!damage && chosen.every(({ failing, returning }) => returning[0] === failing.at(-1))) return;

@@ -12,6 +12,7 @@ import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { readinessOf } from "../../../../runtime/server/http/health.js";
 import { startAyes } from "../../../cli/ayes.js";
 import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
+import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -63,7 +64,7 @@ t.test("the readiness probe does not wait for busy nodes, and does not pile up r
   t.equal(asked, 1);
 });
 
-for (const hosts of ["threads", "processes"]) {
+for (const hosts of sample(["threads", "processes"])) {
   t.test(`a server with nodes in ${hosts} and a heap of 256 MB survives 2 GB of scans`, async (t) => {
     const words = ["up", "--port", "0", "--replicas", "1", "--hosts", hosts];
     const server = await startAyes(temporaryFolder(t), words, { NODE_OPTIONS: "--max-old-space-size=256" });

@@ -13,6 +13,7 @@ import { OpenFiles } from "../../../../runtime/engines/cluster/files/open-files.
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { open } from "../../../fixture.js";
+import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -278,7 +279,7 @@ t.test("of many who write one file at once, one who commits leaves the whole fil
   t.same(staged(), []);
 });
 
-t.test("who reads a file that is replaced a hundred times sees one whole version each time", async (t) => {
+t.test("who reads a file that is replaced many times sees one whole version each time", async (t) => {
   const version = (number: number) => Buffer.alloc(CHUNK + LARGE, number);
   await files.write("replaced", version(0));
   let over = false;
@@ -291,7 +292,7 @@ t.test("who reads a file that is replaced a hundred times sees one whole version
     }
   };
   const readers = [reader(), reader()];
-  for (let number = 1; number <= 100; number += 1) {
+  for (let number = 1; number <= rounds(25, 100); number += 1) {
     t.match(await files.write("replaced", version(number)), { outcome: "committed" });
   }
   over = true;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { sample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
 import { task } from "../maintenance/damaged-cluster.js";
 import {
@@ -29,7 +30,9 @@ t.test("a damaged content is named by verify, and mended by repair in its place"
   t.match(await cluster.verify(), { whole: true, nodes: [Object, { contents: 2 }, { contents: 2 }, { contents: 2 }] });
   await t.rejects(cluster.repair("n2"), { code: "invalid" });
   const says = /missing|has \d+ bytes instead of|damaged in chunk [13] of 3/;
-  for (const name of ["a byte of its last chunk flipped", "cut in the middle", "replaced by a FIFO"]) {
+  for (const name of sample(["a byte of its last chunk flipped", "cut in the middle", "replaced by a FIFO"], {
+    stride: 3,
+  })) {
     HARMS[name]?.(contentPath(data, "n2", bytes));
     const { whole, nodes } = await cluster.verify();
     const damage = { code: "corrupt-data", message: new RegExp(`"sub/a".*${digestOf(bytes)}.*(${says.source})`) };

@@ -9,6 +9,7 @@ import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance
 import { readMark } from "../../../../../storage/guard.js";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { defaultDeadlines } from "../../../../fixture.js";
+import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { inverted } from "../../../../storage/snapshot.js";
 import { startsWith, type Test } from "../../../../tap.js";
@@ -159,7 +160,8 @@ export const DAMAGED_FILES: Record<string, Harm> = {
 export async function damagesHeal(t: Test, kinds: Record<string, Harm>): Promise<void> {
   const template = await makeTemplate(t);
   const list = Object.entries(kinds);
-  for (let index = 0; index < list.length; index += 2) {
+  const firsts = [...list.keys()].filter((index) => index % 2 === 0);
+  for (const index of sample(firsts, { stride: Math.min(3, firsts.length) })) {
     const harms = new Map(["n2", "n3"].map((node, offset) => [node, list[(index + offset) % list.length]]));
     const hosts = index % 4 === 0 ? "threads" : "processes";
     await t.test(`${[...harms.values()].map((harm) => harm?.[0]).join(" and ")}, in ${hosts}`, async (t) => {
