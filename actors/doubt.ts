@@ -21,6 +21,10 @@ export type InDoubt = {
   reads: Key[];
   /** When it began here. */
   at: Millis;
+  /** When it stops waiting for votes, for a counting client or for the coordinator of a register. Other waits have no timeout. */
+  timeoutAt?: Millis;
+  /** VOTE1. Until that time it waits for its client, and only then for `waitingFor`. */
+  isCounted?: true;
 };
 
 /** All transactions of which a node has not seen the end. */
@@ -31,17 +35,24 @@ export function inDoubtOf(
 ): InDoubt[] {
   const leading = coordinating.map((state): InDoubt => {
     const waitingFor = awaitedByCoordinator(state, actor);
-    const { txn, phase, at } = state;
-    return { txn, role: "coordinator", phase, waitingFor: [...waitingFor], writes: [], reads: [], at };
+    const { txn, phase, at, alarmAt } = state;
+    const timeout = phase === "working" && alarmAt !== undefined && { timeoutAt: alarmAt };
+    return { txn, role: "coordinator", phase, waitingFor: [...waitingFor], writes: [], reads: [], at, ...timeout };
   });
   const following = participating.flatMap((state): InDoubt[] => {
     if (state.protocol === "forced") return [];
     const writes = [...new Set(state.writes.map(({ key }) => key))];
     const { txn, phase, at } = state;
     const waitingFor = state.protocol === "3pc" ? awaitedBy(state, actor) : [deciderOf(state)];
-    return [{ txn, role: "participant", phase, waitingFor, writes, reads: [...state.reads], at }];
+    return [{ txn, role: "participant", phase, waitingFor, writes, reads: [...state.reads], at, ...timeoutOf(state) }];
   });
   return [...leading, ...following];
+}
+
+function timeoutOf(state: FreeState): Pick<InDoubt, "timeoutAt" | "isCounted"> {
+  if (state.protocol === "3pc") return state.duty.is === "voting" ? { timeoutAt: state.alarmAt ?? 0 } : {};
+  if (state.way === "counted") return { timeoutAt: state.until, isCounted: true };
+  return state.way === "register" ? { timeoutAt: state.until } : {};
 }
 
 function awaitedByCoordinator({ phase, silent, unacked }: CoordinatorState, { register }: Actor): readonly NodeId[] {

@@ -61,11 +61,21 @@ async function openAndPrompt(flags: AyesFlags): Promise<number> {
   try {
     if (isScript) return await runScript(link, flags);
     served = await serveSomewhere(cluster, flags.port, flags.chaos === true);
-    return await prompt(link, flags, await banner(cluster, served), notices);
+    return await prompt(
+      embedded(withAddress(cluster, served.served.url)),
+      flags,
+      await banner(cluster, served),
+      notices,
+    );
   } finally {
     await served?.served.close();
     await link.close();
   }
+}
+
+/** An embedded cluster does not know its server, but `status` at the prompt must show the address of the dashboard. */
+function withAddress(cluster: Cluster, url: string): Cluster {
+  return Object.assign(Object.create(cluster), { status: async () => ({ ...(await cluster.status()), url }) });
 }
 
 /** Leads to the cluster that has the folder open already, if it can be found. */

@@ -80,7 +80,7 @@ export function phaseAfter(record: LogRecord): PhaseName | undefined {
 }
 
 /** Bookkeeping keys, such as the list of members, are named only if nothing else is locked. */
-function labelsOf(keys: readonly string[]): string[] {
+export function labelsOf(keys: readonly string[]): string[] {
   const named = keys.filter((key) => isUserKey(key) || isHiddenKey(key));
   return [...new Set((named.length > 0 ? named : keys).map(keyLabel))];
 }

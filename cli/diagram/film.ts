@@ -31,16 +31,17 @@ type Event = Turn & { first: RowNumber; last: RowNumber; ms: number };
 
 const IN_A_ROUND = 3;
 
-export function filmOf(diagram: Diagram): Film {
+/** With `isStepwise`, no two turns share a moment. */
+export function filmOf(diagram: Diagram, { isStepwise = false } = {}): Film {
   const arrows = diagram.arrows.filter((arrow) => !isDuplicate(arrow, diagram));
-  return { ...divided({ ...diagram, arrows }), diagram };
+  return { ...divided({ ...diagram, arrows }, isStepwise), diagram };
 }
 
-function divided(diagram: Diagram): Film {
+function divided(diagram: Diagram, isStepwise: boolean): Film {
   const groups: Event[][] = [];
   for (const event of eventsIn(diagram)) {
     const open = groups.at(-1);
-    if (open && isAtOnce(event, open, diagram)) open.push(event);
+    if (open && !isStepwise && isAtOnce(event, open, diagram)) open.push(event);
     else groups.push([event]);
   }
   const moments = runsOf(groups, diagram).flatMap((run) =>

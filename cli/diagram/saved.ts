@@ -11,7 +11,12 @@ const PLACE = `<script type="application/json" id="${SAVED}"></script>`;
 
 /** `page` is the built page without data. */
 export function savedPage(page: string, saved: Saved): string {
+  // A file that is passed on must not name the keys of other transactions.
+  const traces = saved.traces.map((trace) => ({
+    ...trace,
+    steps: trace.steps.map(({ holdings: _, ...step }) => step),
+  }));
   // No text in it may end the element.
-  const data = JSON.stringify(saved).replace(/</g, "\\u003c");
+  const data = JSON.stringify({ ...saved, traces }).replace(/</g, "\\u003c");
   return page.replace(PLACE, () => PLACE.replace("><", () => `>${data}<`));
 }

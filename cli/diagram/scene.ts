@@ -3,9 +3,11 @@
 import type { Message } from "../../actors/message.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import { type PhaseName, phaseAfter } from "./bars.js";
+import { CLIENT } from "./causality.js";
 import type { Mark } from "./diagram.js";
 import { type Film, type Flight, isTaken } from "./film.js";
 import type { RowNumber } from "./rows.js";
+import { spanText } from "./spans.js";
 import type { Pair } from "./stage.js";
 import { cutsIn } from "./suspicions.js";
 import { DECISIONS, type Role, roleOf } from "./terms.js";
@@ -25,6 +27,8 @@ export type Member = {
   fresh: number;
   /** The node's state in a few words. */
   says: string;
+  /** What the node waits for, and when it times out. */
+  wait?: string | undefined;
 };
 
 /** `number` is how many moments are over. */
@@ -47,9 +51,9 @@ export function sceneAt(film: Film, number: number): Scene {
   const past = { film, number, row };
   const nodes = diagram.lanes.map(({ id }) => factsOf(id, past));
   const members = nodes.map((node): Member => {
-    if (node.role === "client") return clientAt(node, past);
+    if (node.role === "client") return { ...clientAt(node, past), wait: votesAwaited(node.lane, past) };
     const facts: Facts = isBlocked(node, nodes, past) ? { ...node, state: "blocked" } : node;
-    return { ...facts, says: stateText(facts, past) };
+    return { ...facts, says: stateText(facts, past), wait: waitText(facts, past) };
   });
   const underWay = flights.filter(({ leaves, arrives }) => leaves <= number && number < arrives);
   const cuts = cutsIn(diagram.suspicions)
@@ -170,16 +174,39 @@ function participantText(lane: string, phase: PhaseName, past: Past): string {
 
 function coordinatorText(lane: string, phase: PhaseName, past: Past): string {
   if (phase !== "working") return PHASES[phase];
-  const { film, number } = past;
   const sent = sentBy(lane, past);
   const last = sent.findLast((body) => body.kind === "prepare" || isTurnedAway(body));
   if (last?.kind !== "prepare") return last ? "refused it" : "has not sent PREPARE";
-  const voters = film.flights.flatMap(({ arrow, arrives }) => {
-    const isVote = arrow.body.kind === "vote" && arrow.target === lane && isTaken(arrow);
-    return isVote && arrives <= number ? [arrow.source] : [];
+  const votes = votersOf(lane, past).size;
+  return votes === 0 ? "waiting for votes" : `has ${votes} of ${past.film.diagram.participants.length} votes`;
+}
+
+function votersOf(lane: string, { film, number }: Past): Set<string> {
+  const votes = film.flights.filter(({ arrow, arrives }) => {
+    return arrow.body.kind === "vote" && arrow.target === lane && isTaken(arrow) && arrives <= number;
   });
-  const votes = new Set(voters).size;
-  return votes === 0 ? "waiting for votes" : `has ${votes} of ${film.diagram.participants.length} votes`;
+  return new Set(votes.map(({ arrow }) => arrow.source));
+}
+
+function waitText({ lane, role, state, phase }: Facts, past: Past): string | undefined {
+  if (state !== "up" && state !== "blocked") return undefined;
+  if (role === "coordinator" && phase === "working") return votesAwaited(lane, past);
+  return role === "participant" && isInDoubt(phase) ? "waits for the decision" : undefined;
+}
+
+/** Undefined unless this lane has asked for votes, and neither has them all nor has given up. */
+function votesAwaited(lane: string, past: Past): string | undefined {
+  const sent = sentBy(lane, past);
+  const request = sent.find((body) => body.kind === "prepare");
+  if (!request || sent.some(({ kind }) => kind === "decide" || kind === "ask")) return undefined;
+  const voters = votersOf(lane, past);
+  const missing = request.participants.filter((node) => node !== lane && !voters.has(node));
+  return missing.length > 0 ? awaitedText(missing, `times out after ${spanText(request.deadlineMs)}`) : undefined;
+}
+
+export function awaitedText(names: readonly string[], timeout: string): string {
+  const named = names.map((name) => (name === CLIENT ? "the client" : name));
+  return `waits for ${names.length > 3 ? `${names.length} nodes` : named.join(", ")}; ${timeout.replace(/(?<=\d) /g, "\u00a0")}`;
 }
 
 /** The client knows its last reply. Without a reply it waits until its deadline. */

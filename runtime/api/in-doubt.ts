@@ -47,6 +47,8 @@ export type InDoubtStatus = {
   waitingFor: string[];
   /** Its protocol phase at each node that knows about it. */
   phases: Record<string, string>;
+  /** For each node that waits: the nodes or the `client` that it waits for, and the time left if the wait has a timeout. */
+  waits?: Record<string, { for: string[]; timeoutMs?: number }>;
 };
 
 /** The outcome to force with `doubt.resolve()`. */

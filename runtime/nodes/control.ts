@@ -87,6 +87,8 @@ export interface NodeControl {
 }
 
 export type NodeReport = {
+  /** The time on the node's own clock, which stands still during stepping. Nodes up to 0.3.0 report none. */
+  now?: number;
   details?: NodeDetails;
   validator: Validator;
   inDoubt: InDoubt[];

@@ -2,7 +2,9 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import type { Browser } from "playwright-core";
 import { poll, until } from "../../cli/terminal/polling.js";
+import { GENEROUS } from "../fixture.js";
 import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
@@ -42,6 +44,40 @@ async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> 
   await visit.see(`${showing("present")} .caption`, "The last replay was put stock = 8");
   await visit.see(`${card("n1")} .log-end`, /prepare.*commit/);
   t.match([...visit.asked].slice(before), [/v1\/traces\/\w+$/], "the page asks for the trace");
+}
+
+/** At the usual speed, the replay of one commit takes about half a minute. */
+async function hurried(browser: Browser, stage: Stage): Promise<Visit> {
+  const visit = await Visit.begin(browser, stage.url);
+  await visit.page.getByRole("combobox", { name: "Speed" }).selectOption("8");
+  return visit;
+}
+
+/** Steps through a paused replay until its caption matches. */
+function stepTo(visit: Visit, words: RegExp): Promise<void> {
+  return until(`a caption matches ${words}`, async () => {
+    const [caption = ""] = await visit.texts(`${showing("frame")} .caption[role=status]`);
+    if (words.test(caption) || caption === "") return caption !== "";
+    await visit.press("One step forward", ".living");
+    await until("the caption changes", async () => (await visit.texts(".living .caption"))[0] !== caption);
+    return false;
+  });
+}
+
+async function applicationWriteIsStepped(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  await seeLog(visit, "n1");
+  await visit.press("Pause replay");
+  await stage.tell("v1/transactions", { operations: [{ op: "put", key: "counted", value: 1 }], ...GENEROUS });
+  await visit.see(".living .subject", "put counted = 1. Two-phase commit in which the client counts the votes.");
+  await stepTo(visit, /This is the commit point\. Every replica/);
+  for (const node of ["n1", "n2", "n3"]) await visit.see(`${card(node)} .holds`, "counted");
+  await visit.see(card("c1"), "takes no part");
+  await stepTo(visit, /sends COMMIT/);
+  await visit.press("One step back", ".living");
+  await visit.miss(".living .caption :text('sends COMMIT')");
+  await visit.press("Play", ".living");
+  await visit.see(`${showing("present")} .caption`, "The last replay was put counted = 1");
+  t.same(await visit.page.evaluate(CUT_OFF), []);
 }
 
 async function keyboardKillsNode(t: Test, visit: Visit): Promise<void> {
@@ -168,7 +204,8 @@ if (browser) {
   mkdirSync(PICTURES, { recursive: true });
   await t.test("three replicas", async (t) => {
     const stage = await Stage.begin(t);
-    const visit = await Visit.begin(browser, stage.url);
+    const visit = await hurried(browser, stage);
+    await t.test("a person steps through an application's write", (t) => applicationWriteIsStepped(t, visit, stage));
     await t.test("a write from the prompt travels through the nodes", (t) => writeTravels(t, visit, stage));
     await t.test("a node is killed with the keyboard, and restarts", (t) => keyboardKillsNode(t, visit));
     await t.test("a crashed coordinator blocks until a click restarts it", (t) => crashBlocks(t, visit, stage));
@@ -183,7 +220,7 @@ if (browser) {
   });
   await t.test("two replicas", async (t) => {
     const stage = await Stage.begin(t, ["--replicas", "2"]);
-    const visit = await Visit.begin(browser, stage.url);
+    const visit = await hurried(browser, stage);
     await t.test("another cluster inherits no replay", (t) => otherClusterStartsAfresh(t, visit, stage));
     // The headline shortens a long key.
     await stage.block("k".repeat(1000));
@@ -192,7 +229,7 @@ if (browser) {
   });
   await t.test("nine replicas fit, also on a phone", async (t) => {
     const stage = await Stage.begin(t, ["--replicas", "9"]);
-    const visit = await Visit.begin(browser, stage.url);
+    const visit = await hurried(browser, stage);
     await nineReplicasFit(t, visit, stage);
     t.same(visit.wrongs, []);
   });

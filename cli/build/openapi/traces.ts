@@ -14,6 +14,7 @@ const Step = z.object({
   messages: z.array(z.object({ target: z.string(), body: z.unknown() })),
   flushed: z.boolean(),
   flushedAfterMs: z.number().optional().describe("The time from `at` until the step's records were on disk."),
+  holdings: z.unknown().optional().describe("The node's locks and last log records, `before` and `after` the step."),
 });
 const Life = z.object({
   node: z.string(),

@@ -33,23 +33,54 @@ export function conditionOf(node: NodeStatus, { nodes, inDoubt }: ClusterState):
     return { word: "paused", tone: "warn", why: node.reason };
   const why = node.next === undefined ? node.reason : `${node.reason}; ${node.next}`;
   if (node.state !== "up") return { word, tone, why };
-  const held = inDoubt.filter((doubt) => isBlockedAt(node.id, doubt, nodes));
+  const held = inDoubt.filter((doubt) => blockersOf(node.id, doubt, nodes).length > 0);
   const [first] = held;
   if (!first) return { word, tone, why };
-  const missing = missingFor(first, nodes).join(", ");
+  const missing = blockersOf(node.id, first, nodes).join(", ");
   const what = held.length === 1 ? "a transaction" : `${held.length} transactions`;
   return { word: "blocked", tone: "warn", why: `it has prepared ${what} and cannot decide without ${missing}` };
 }
 
 /** Finds the nodes that a transaction waits for and that do not serve. */
-export function missingFor({ waitingFor }: InDoubtStatus, nodes: readonly NodeStatus[]): string[] {
+export function missingFor({ waitingFor }: Pick<InDoubtStatus, "waitingFor">, nodes: readonly NodeStatus[]): string[] {
   return waitingFor.filter((name) => nodes.find(({ id }) => id === name)?.state !== "up");
 }
 
-/** Whether this node has promised, and the nodes that may know the outcome are away. */
-function isBlockedAt(id: string, doubt: InDoubtStatus, nodes: readonly NodeStatus[]): boolean {
-  return PROMISED.has(doubt.phases[id] ?? "") && missingFor(doubt, nodes).length > 0;
+/** The nodes without which this prepared node can neither go on nor time out. A node that waits for a vote aborts by itself. */
+export function blockersOf(id: string, doubt: InDoubtStatus, nodes: readonly NodeStatus[]): string[] {
+  const { for: waitingFor = doubt.waitingFor, timeoutMs } = doubt.waits?.[id] ?? {};
+  return PROMISED.has(doubt.phases[id] ?? "") && timeoutMs === undefined ? missingFor({ waitingFor }, nodes) : [];
+}
+
+/** `paused` or `down`. The state of a database or an external decision log is not known. */
+export function awayText(name: string, nodes: readonly NodeStatus[]): string | undefined {
+  const node = nodes.find(({ id }) => id === name);
+  if (node?.state === "gave-up") return "down for good";
+  return node && conditionOf(node, { nodes, inDoubt: [] }).word;
+}
+
+/** `c1, which is down`. */
+export function whoIs(name: string, nodes: readonly NodeStatus[]): string {
+  const state = awayText(name, nodes);
+  return state === undefined ? name : `${name}, which is ${state}`;
+}
+
+/** A node that hangs still runs, and one that starts needs no second start. */
+export function needsRestart(name: string, nodes: readonly NodeStatus[]): boolean {
+  return nodes.some(({ id, state }) => id === name && ["down", "held", "gave-up", "stopped"].includes(state));
 }
 
 /** Phases in which a node cannot decide alone. */
 export const PROMISED: ReadonlySet<string> = new Set(["prepared", "precommitted"]);
+
+export function isReplica(name: string, nodes: readonly NodeStatus[]): boolean {
+  return nodes.some(({ id, role }) => id === name && role !== "coordinator");
+}
+
+/** `n1, n3 have voted yes`. A coordinator can be pre-committed too, but it does not vote. */
+export function votedYes({ phases }: InDoubtStatus, nodes: readonly NodeStatus[]): string {
+  const voters = Object.keys(phases).filter((id) => PROMISED.has(phases[id] ?? "") && isReplica(id, nodes));
+  return voters.length === 0
+    ? "The replicas have voted yes"
+    : `${voters.join(", ")} ${voters.length === 1 ? "has" : "have"} voted yes`;
+}

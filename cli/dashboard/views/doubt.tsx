@@ -9,7 +9,7 @@ import { ask } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { has, may } from "../live/session.js";
-import { missingFor, PROMISED } from "../live/states.js";
+import { awayText, blockersOf, missingFor, needsRestart, votedYes, whoIs } from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { Chips } from "../parts/key.js";
 import { hrefOf } from "../parts/route.js";
@@ -133,7 +133,7 @@ function DoubtCard({ doubt, nodes, locks, chaos, forcing }: DoubtProps) {
   return (
     <article class={missing.length > 0 ? "card stuck" : "card"} data-txn={txn}>
       <Heading txn={txn} ageMs={ageMs} isOld={ageMs >= OLD_MS} />
-      <p>{explain(doubt, missing)}</p>
+      <p>{explain(doubt, nodes)}</p>
       <dl>
         <dt>What each log proves</dt>
         <dd class="chips">
@@ -145,7 +145,7 @@ function DoubtCard({ doubt, nodes, locks, chaos, forcing }: DoubtProps) {
         </dd>
         <dt>Waits for</dt>
         <dd class="chips">
-          <Awaited names={waitingFor} missing={missing} chaos={chaos} />
+          <Awaited names={waitingFor} missing={missing} nodes={nodes} chaos={chaos} />
         </dd>
         <dt>Locked</dt>
         <dd class="chips">
@@ -160,24 +160,31 @@ function DoubtCard({ doubt, nodes, locks, chaos, forcing }: DoubtProps) {
   );
 }
 
-type AwaitedProps = { names: readonly string[]; missing: readonly string[]; chaos: boolean };
+type AwaitedProps = {
+  names: readonly string[];
+  missing: readonly string[];
+  nodes: readonly NodeStatus[];
+  chaos: boolean;
+};
 
-function Awaited({ names, missing, chaos }: AwaitedProps) {
+function Awaited({ names, missing, nodes, chaos }: AwaitedProps) {
   if (names.length === 0) return <span class="faint">no node: it is under way</span>;
   return (
     <>
       {names.map((node) => (
         <span key={node} class="chip">
           <Text>{node}</Text>{" "}
-          <span class={missing.includes(node) ? "bad" : "good"}>{missing.includes(node) ? "is down" : "is up"}</span>
+          <span class={missing.includes(node) ? "bad" : "good"}>{awayText(node, nodes)?.replace(/^/, "is ")}</span>
         </span>
       ))}
       {chaos &&
-        missing.map((node) => (
-          <button key={node} type="button" onClick={() => askToRestart(node)}>
-            Restart {node}
-          </button>
-        ))}
+        missing
+          .filter((node) => needsRestart(node, nodes))
+          .map((node) => (
+            <button key={node} type="button" onClick={() => askToRestart(node)}>
+              Restart {node}
+            </button>
+          ))}
     </>
   );
 }
@@ -188,20 +195,15 @@ function Locked({ doubt: { keys, files = [] } }: { doubt: InDoubtStatus }) {
 }
 
 /** Explains in one sentence why it is not decided. */
-function explain({ phases, waitingFor }: InDoubtStatus, missing: readonly string[]): string {
-  const promised = Object.entries(phases)
-    .filter(([, phase]) => PROMISED.has(phase))
-    .map(([node]) => node);
-  if (missing.length > 0 && promised.length > 0) {
-    const have = promised.length === 1 ? "has" : "have";
-    const away = missing.length === 1 ? "is" : "are";
-    return (
-      `${promised.join(", ")} ${have} voted yes, and deciding alone could contradict ` +
-      `${missing.join(" and ")}, which may have decided and ${away} down.`
-    );
-  }
-  if (missing.length > 0) return `It ends when ${missing.join(" and ")} can be asked.`;
-  return waitingFor.length > 0 ? "All that it waits for run: it is about to end." : "It is under way.";
+function explain(doubt: InDoubtStatus, nodes: readonly NodeStatus[]): string {
+  const missing = missingFor(doubt, nodes).join(" and ");
+  const [blocker] = Object.keys(doubt.phases).flatMap((id) => blockersOf(id, doubt, nodes));
+  if (blocker !== undefined)
+    return `${votedYes(doubt, nodes)}, and deciding alone could contradict ${whoIs(blocker, nodes)}.`;
+  const [timeoutMs] = Object.values(doubt.waits ?? {}).flatMap((wait) => wait.timeoutMs ?? []);
+  if (timeoutMs !== undefined) return `It is under way, and times out in ${spanText(timeoutMs)}.`;
+  if (missing) return `It ends when ${missing} can be asked.`;
+  return doubt.waitingFor.length > 0 ? "Every node that it waits for is up." : "It is under way.";
 }
 
 /** Lists the readers that wait for it. Writers are refused at once. */

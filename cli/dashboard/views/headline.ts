@@ -4,7 +4,16 @@ import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js"
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import { shortened } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
-import { missingFor, PROMISED, type Tone } from "../live/states.js";
+import {
+  awayText,
+  blockersOf,
+  isReplica,
+  missingFor,
+  needsRestart,
+  type Tone,
+  votedYes,
+  whoIs,
+} from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { keyText } from "../parts/key.js";
 
@@ -36,7 +45,8 @@ export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headli
   const blocking = blocked(status);
   // The headline of a blocked transaction already names the node that it waits for.
   const nodes = status.nodes.filter(({ id }) => id !== blocking?.restart);
-  return problemsOr([blocking, wrong(status), away({ ...status, nodes }), cutLinks(status), ...ofJobs], well(status));
+  const ofNodes = [blocking, lateVote(status), wrong(status), away({ ...status, nodes }), cutLinks(status)];
+  return problemsOr([...ofNodes, ...ofJobs], well(status));
 }
 
 /** A check that has not finished is shown only while no problem is known, because "all is well" would be premature. */
@@ -46,29 +56,41 @@ export function problemsOr(checks: readonly (Headline | undefined)[], allIsWell:
   return problems.length > 0 ? problems : [found[0] ?? allIsWell];
 }
 
+/** The status does not say what the log of a node that is away contains, so the headline does not either. */
 function blocked({ inDoubt, nodes }: Status): Headline | undefined {
-  const waiting = inDoubt.filter((doubt) => doubt.ageMs >= OLD_MS && isBlocked(doubt, nodes));
+  const blockersIn = (doubt: InDoubtStatus) => Object.keys(doubt.phases).flatMap((id) => blockersOf(id, doubt, nodes));
+  const waiting = inDoubt.filter((doubt) => doubt.ageMs >= OLD_MS && blockersIn(doubt).length > 0);
   const [first] = waiting;
   if (!first) return undefined;
-  const [missing = ""] = missingFor(first, nodes);
-  const promised = Object.keys(first.phases).filter((node) => PROMISED.has(first.phases[node] ?? ""));
-  const have = promised.length === 1 ? "has" : "have";
-  const held = [...first.keys.map(keyText), ...(first.files ?? [])].map((name) => `"${shortened(name)}"`);
-  const name = held.length > 1 ? `${held[0]} and ${held.length - 1} more` : (held[0] ?? first.txn);
+  const [missing = ""] = blockersIn(first);
+  const name = subjectOf(first);
   const what = waiting.length > 1 ? `${many(waiting.length, "transaction")} wait` : `the write to ${name} waits`;
   return {
     tone: "blocked",
-    says: `Blocked: ${what} for ${missing}, which is down.`,
-    so:
-      `${promised.join(", ")} ${have} voted yes, and only the log of ${missing} has the decision. ` +
-      `Locked for ${spanText(first.ageMs)}: ${name}.`,
+    says: `Blocked: ${what} for ${whoIs(missing, nodes)}.`,
+    so: `${votedYes(first, nodes)} and may not decide without ${missing}. Locked for ${spanText(first.ageMs)}: ${name}.`,
     txn: first.txn,
-    restart: missing,
+    ...(needsRestart(missing, nodes) && { restart: missing }),
   };
 }
 
-function isBlocked(doubt: InDoubtStatus, nodes: readonly NodeStatus[]): boolean {
-  return missingFor(doubt, nodes).length > 0 && Object.values(doubt.phases).some((phase) => PROMISED.has(phase));
+/** A missing vote blocks nothing, because the node that collects the votes times out. */
+function lateVote({ inDoubt, nodes }: Status): Headline | undefined {
+  const late = inDoubt.flatMap((doubt) =>
+    Object.entries(doubt.waits ?? {}).flatMap(([id, { for: waitingFor, timeoutMs }]) => {
+      const [missing] = missingFor({ waitingFor }, nodes).filter((name) => isReplica(name, nodes));
+      if (missing === undefined || timeoutMs === undefined || doubt.ageMs < OLD_MS) return [];
+      const says = `The write to ${subjectOf(doubt)} waits for the vote of ${whoIs(missing, nodes)}.`;
+      const so = `Nothing is decided yet. Without that vote, ${id} aborts the write in ${spanText(timeoutMs)}.`;
+      return [{ tone: "warn", says, so, txn: doubt.txn } as const];
+    }),
+  );
+  return late[0];
+}
+
+function subjectOf({ keys, files = [], txn }: InDoubtStatus): string {
+  const held = [...keys.map(keyText), ...files].map((name) => `"${shortened(name)}"`);
+  return held.length > 1 ? `${held[0]} and ${held.length - 1} more` : (held[0] ?? txn);
 }
 
 /** An outcome that a person forced, and that is known to be wrong. */
@@ -80,18 +102,22 @@ function wrong({ forced = [] }: Status): Headline | undefined {
   return { tone: "bad", says: `${txn} was forced to a wrong outcome.`, so, txn };
 }
 
-function away({ nodes, membership }: Status): Headline | undefined {
+function away({ nodes, membership, protocol }: Status): Headline | undefined {
   const missing = nodes.filter(({ state }) => state !== "up");
   const [first] = missing;
   if (!first) return undefined;
-  const { id, state, role, next } = first;
+  const { id, state, next } = first;
   if (state === "starting" || state === "catching-up") {
     return { tone: "warn", says: `${id} is coming back.`, so: "It is replaying its write-ahead log." };
   }
   const says =
-    missing.length === 1 ? `${id} is ${stateText(first)}.` : `${many(missing.length, "node")} are unavailable.`;
-  const needed = role === "coordinator" || membership === "all";
-  const so = next ?? (needed ? `${writesWithout(first)} Reads work.` : "The others go on without it.");
+    missing.length === 1 ? `${id} is ${awayText(id, nodes)}.` : `${many(missing.length, "node")} are unavailable.`;
+  const hasDeputy = protocol === "3pc" || nodes.some((other) => other.role === "coordinator" && other.state === "up");
+  const isSpare =
+    state !== "silent" && missing.every(({ role }) => (role === "coordinator" ? hasDeputy : membership !== "all"));
+  const reads = nodes.some((other) => other.role !== "coordinator" && other.state === "up") ? " Reads work." : "";
+  const effect = isSpare ? "The others go on without it." : writesWithout(first) + reads;
+  const so = state === "silent" ? effect : (next ?? effect);
   return { tone: "bad", says, so, ...(state !== "silent" && { restart: id }) };
 }
 
@@ -110,11 +136,6 @@ function cutLinks({ links = [] }: Status): Headline | undefined {
 function writesWithout({ state }: NodeStatus): string {
   const returns = state === "down" || state === "silent";
   return returns ? "Writes wait for it, and fail if it takes long." : "Writes are refused until it is back.";
-}
-
-function stateText({ state, next }: NodeStatus): string {
-  if (state === "silent") return next?.startsWith("resume") ? "paused" : "not answering";
-  return state === "gave-up" ? "down for good" : "down";
 }
 
 function well({ nodes, inDoubt }: Status): Headline {

@@ -41,7 +41,7 @@ export function PlaygroundView() {
     </button>
   );
   return (
-    <section class="playground" aria-busy={isBusy}>
+    <section class={setup.race ? "playground is-race" : "playground"} aria-busy={isBusy}>
       <div class="head">
         <h1>Playground</h1>
         <p class="faint">

@@ -12,7 +12,9 @@ export function Tours({ labs: all }: { labs: LabList }) {
   return (
     <>
       <h2>Guided tours</h2>
-      <p class="faint under-head">Each runs on a small cluster of its own, step by step. Nothing happens to yours.</p>
+      <p class="faint under-head">
+        Each runs step by step, on a temporary cluster or in the model checker. Nothing happens to your data.
+      </p>
       <TourList labs={{ ...all, labs: all.labs.slice(0, FIRST) }}>
         <article class="card tour">
           <h3>With other people: the room</h3>

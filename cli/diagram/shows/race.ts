@@ -41,7 +41,8 @@ export function raceMembers(contenders: readonly Contender[]): Member[] {
   return [...own, ...distinct.map((replica) => sharedCard(replica, contenders))];
 }
 
-function sharedCard(replica: Member, contenders: readonly Contender[]): Member {
+/** The card of a node that takes part in several transactions. */
+export function sharedCard(replica: Member, contenders: readonly Contender[]): Member {
   const parts = contenders.flatMap(({ name, members, film }) =>
     members.filter(({ lane }) => lane === replica.lane).map((member) => ({ name, member, film })),
   );

@@ -34,7 +34,8 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   coordinator: "`ayes up` starts the participants and their coordinator",
   prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
   kill: "`crash NODE` kills a node. To kill its process from a shell, find the pid with `status`",
-  dashboard: "this cluster already serves its dashboard. `status` shows the address, which you open in a browser",
+  dashboard:
+    "the dashboard is at the address of the server. At the prompt that `ayes` opens, `status` shows the address, which you open in a browser",
   cat: "`read` shows a file",
   select: "`scan` and `get` read keys",
   insert: "`put` sets a key",

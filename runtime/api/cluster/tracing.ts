@@ -6,10 +6,21 @@ import type { Why } from "../errors.js";
 import type { Key } from "../operations.js";
 import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
-import type { NodeState } from "./status.js";
+import type { LogTailEntry, NodeState } from "./status.js";
 
 /** What one node received, wrote and sent for one transaction in one step. Long values are truncated. */
-export type Step = JournalLine;
+export type Step = JournalLine & {
+  /** What the node held before and after the step, for all transactions. Absent under load, and in traces of an earlier run. */
+  holdings?: { before: Holdings; after: Holdings };
+};
+
+/** The locks and the last log records of a node, as far as they were traced. */
+export type Holdings = {
+  /** Up to eight transactions that hold locks, each with up to eight of its keys as they are stored. */
+  locks: readonly { txn: string; keys: readonly string[] }[];
+  /** Up to four records, oldest first. */
+  log: readonly LogTailEntry[];
+};
 
 /** A node started or stopped serving. `at` is in milliseconds since 1970. */
 export type Life = { node: string; epoch?: number; at: number; state: NodeState; reason?: string; code?: ErrorCode };

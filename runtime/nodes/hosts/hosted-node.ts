@@ -151,6 +151,7 @@ export class HostedNode implements NodeControl {
     this.#catchUp();
     const core = this.#core;
     const report = {
+      now: this.#clock.now(),
       validator: core.validator,
       inDoubt: core.inDoubt(),
       forced: core.forced(),

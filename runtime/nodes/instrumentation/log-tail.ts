@@ -14,8 +14,12 @@ export class LogTail {
   }
 
   add(appends: readonly Append[]): void {
-    if (appends.length > 0) this.#entries = [...this.#entries, ...appends.slice(-KEPT).map(entryOf)].slice(-KEPT);
+    this.#entries = tailWith(this.#entries, appends);
   }
+}
+
+export function tailWith(tail: readonly LogTailEntry[], appends: readonly Append[]): readonly LogTailEntry[] {
+  return appends.length === 0 ? tail : [...tail, ...appends.slice(-KEPT).map(entryOf)].slice(-KEPT);
 }
 
 function entryOf({ record, forced }: Append): LogTailEntry {

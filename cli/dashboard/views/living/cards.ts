@@ -2,9 +2,11 @@
 
 import type { LogTailEntry, NodeState, NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
 import { listed } from "../../../../runtime/support/text.js";
+import { labelsOf } from "../../../diagram/bars.js";
 import { CLIENT } from "../../../diagram/causality.js";
-import type { Film } from "../../../diagram/film.js";
-import { type Member, type Scene, STATES, sceneAt } from "../../../diagram/scene.js";
+import { awaitedText, type Member, type Scene, STATES } from "../../../diagram/scene.js";
+import type { Replay } from "../../../diagram/shows/replay.js";
+import { spanText } from "../../../diagram/spans.js";
 import { NARROW, type Pair, type Seating, WIDE } from "../../../diagram/stage.js";
 import { conditionOf, PROMISED } from "../../live/states.js";
 import { many } from "../../parts/amounts.js";
@@ -20,6 +22,8 @@ export type NodeCard = Face & {
   mailbox?: number | undefined;
   locks?: string | undefined;
   log?: readonly LogTailEntry[] | undefined;
+  /** The node may have earlier records, so an empty `log` does not mean that it has none. */
+  isLogPartial?: boolean;
   isFresh?: boolean;
 };
 
@@ -37,15 +41,16 @@ const LOOKS: Readonly<Record<NodeState, Member["state"]>> = {
   stopped: "down",
 };
 
-export function seatingFor(status: Status, width: number): Seating {
+/** A client that counts the votes has lines to the replicas. */
+export function seatingFor(status: Status, width: number, isCounted: boolean): Seating {
   const idsOf = (isAbove: boolean) =>
     status.nodes.filter(({ role }) => (role === "coordinator") === isAbove).map(({ id }) => id);
   const [above, below] = [idsOf(true), idsOf(false)];
-  const ways = coordinatorsOf(status).flatMap((id) =>
+  const ways = (isCounted ? [CLIENT] : coordinatorsOf(status)).flatMap((id) =>
     [CLIENT, ...below].filter((other) => other !== id).map((other): Pair => [id, other]),
   );
   const least = width < NARROW ? 100 : 118;
-  const card = { least, high: isCompact(status, width) ? 172 : 146 };
+  const card = { least, high: isCompact(status, width) ? 204 : 164 };
   if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card };
   return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card };
 }
@@ -55,8 +60,8 @@ export function isCompact({ nodes }: Status, width: number): boolean {
   return width < NARROW || width / Math.max(coordinators, nodes.length - coordinators) < COMPACT_WIDTH;
 }
 
-/** `latest` is the last film. It knows the log of a node that crashed in it. */
-export function presentCards(status: Status, traffic: Traffic | undefined, latest: Film | undefined): NodeCard[] {
+/** `latest` is the last replay. It knows the log of a node that crashed in it. */
+export function presentCards(status: Status, traffic: Traffic | undefined, latest: Replay | undefined): NodeCard[] {
   const nodes = status.nodes.map((node) => {
     const card = nodeCard(node, status, traffic);
     return card.state === "down" && latest ? { ...card, log: logAtCrash(node, latest) } : card;
@@ -76,14 +81,15 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   const doubts = status.inDoubt.filter(({ phases }) => PROMISED.has(phases[id] ?? ""));
   const rates = traffic?.nodes.get(id);
   const phase = traffic ? undefined : (doubts[0]?.phases[id] as Member["phase"]);
-  const calm = phase ? "prepared: in doubt" : activityOf(id, status);
+  const wait = traffic ? undefined : waitText(id, status);
+  const calm = linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || "idle";
   const busy = rates ? `${rateText(rates.messages, "msg")}, ${rateText(rates.flushes, "flushes")}` : calm;
   return {
     lane: id,
     role: role.replace("+", " + "),
     state: word === "blocked" ? word : LOOKS[node.state],
     phase,
-    says: { up: busy, blocked: STATES.blocked }[word] ?? word,
+    says: { up: busy, blocked: linesOf(STATES.blocked, wait) }[word] ?? word,
     host: host === "process" && pid !== undefined ? `process ${pid}` : host,
     mailbox: details?.mailbox,
     locks: role === "coordinator" ? undefined : locksText(node, traffic ? [] : doubts),
@@ -91,30 +97,27 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   };
 }
 
-/** Names the keys of a single transaction that is in doubt, and otherwise counts them. */
-function locksText({ details }: NodeStatus, [doubt, ...more]: Status["inDoubt"]): string | undefined {
+/** Names the keys of the transactions that are in doubt. Under load they change too fast, so it counts the transactions. */
+function locksText({ details }: NodeStatus, doubts: Status["inDoubt"]): string | undefined {
   if (!details) return undefined;
-  if (doubt && more.length === 0) return [...doubt.keys.map(keyText), ...(doubt.files ?? [])].join(", ");
-  return details.locks ? many(details.locks, "key") : "";
+  const names = doubts.flatMap(({ keys, files = [] }) => [...keys.map(keyText), ...files]);
+  return names.length > 0 ? names.join(", ") : details.locks ? many(details.locks, "transaction") : "";
 }
 
-function activityOf(id: string, { inDoubt }: Status): string {
-  const open = inDoubt.filter(({ phases }) => phases[id] !== undefined);
-  const awaited = [...new Set(open.flatMap(({ waitingFor }) => waitingFor))].filter((other) => other !== id);
-  return awaited.length === 0
-    ? "idle"
-    : `waiting for ${awaited.length > 3 ? many(awaited.length, "node") : listed(awaited)}`;
+/** What a node waits for in its oldest open transaction. */
+function waitText(id: string, { inDoubt }: Status): string | undefined {
+  const wait = inDoubt.map(({ waits }) => waits?.[id]).find((one) => one?.for.some((other) => other !== id));
+  const timeout = wait?.timeoutMs === undefined ? "no timeout" : `times out in ${spanText(wait.timeoutMs)}`;
+  return wait && awaitedText(wait.for, timeout);
 }
 
-function logAtCrash({ id, epoch }: NodeStatus, film: Film): LogTailEntry[] | undefined {
-  const member = sceneAt(film, film.moments.length).members.find(({ lane }) => lane === id);
-  const isThisCrash = film.diagram.trace.lives.findLast(({ node }) => node === id)?.epoch === epoch;
+function logAtCrash({ id, epoch }: NodeStatus, replay: Replay): readonly LogTailEntry[] | undefined {
+  const isThisCrash = replay.films.some(({ diagram }) =>
+    diagram.trace.lives.some((life) => life.node === id && life.epoch === epoch && life.state !== "up"),
+  );
   // A crash can take back a record that was not flushed.
-  return member?.state === "down" && isThisCrash ? entriesOf(member).filter(({ forced }) => forced) : undefined;
-}
-
-function entriesOf({ log }: Member): LogTailEntry[] {
-  return log.map(({ record, forced }) => ({ ...record, forced }));
+  const log = replay.holdingsAt(id, replay.frames.length - 1)?.log.filter(({ forced }) => forced);
+  return isThisCrash && log?.length ? log : undefined;
 }
 
 function supervisorCard(nodes: readonly Pick<NodeStatus, "id" | "state">[]): NodeCard {
@@ -129,29 +132,49 @@ function supervisorCard(nodes: readonly Pick<NodeStatus, "id" | "state">[]): Nod
   return { lane: SUPERVISOR, role: SUPERVISOR, state: starting ? "starting" : "up", phase: undefined, says };
 }
 
-/** A node that was down before the transaction began has no state in its film. */
-export function withScene(
-  cards: readonly NodeCard[],
-  { members, number }: Scene,
-  { diagram, moments }: Film,
-): NodeCard[] {
-  const row = moments[number - 1]?.last ?? -1;
-  const replayed = cards.map((card) => {
-    const member = members.find(({ lane }) => lane === card.lane);
-    const isAway =
-      card.state !== "up" && card.state !== "blocked" && !diagram.breaks.some(({ lane }) => lane === card.lane);
-    if (!member || isAway) return card;
-    const { state, phase, says, locked, fresh } = member;
-    if (card.lane === CLIENT) return { ...card, phase, says };
-    const locks = card.role === "coordinator" ? undefined : locked.join(", ");
-    return { ...card, state, phase, says, locks, log: entriesOf(member), isFresh: fresh > 0 };
-  });
-  if (diagram.breaks.length === 0) return replayed;
-  const states = cards
-    .filter(({ host }) => host !== undefined)
-    .map(({ lane }) => ({
-      id: lane,
-      state: diagram.breaks.findLast((one) => one.lane === lane && one.row <= row)?.state ?? "up",
-    }));
-  return replayed.map((card) => (card.lane === SUPERVISOR ? supervisorCard(states) : card));
+/** The cards in a frame of a replay. They show nothing of the present but the names of the nodes and a node that still hangs. */
+export function replayedCards(status: Status, replay: Replay, scene: Scene): NodeCard[] {
+  const nodes = status.nodes.map((node) => ({ ...node, state: stateIn(node, status, replay, scene) }));
+  const client = scene.members.find(({ lane }) => lane === CLIENT);
+  return [
+    { lane: CLIENT, role: CLIENT, state: "up", phase: client?.phase, says: linesOf(client?.says, client?.wait) },
+    ...nodes.map((node) => replayedCard(node, replay, scene)),
+    supervisorCard(nodes),
+  ];
+}
+
+function stateIn({ id, state }: NodeStatus, { lives }: Status, replay: Replay, { number }: Scene): NodeState {
+  const shown = replay.breaksAt(id, number).at(-1);
+  if (shown) return shown.state;
+  if (replay.stepsAt(id, number).length > 0) return "up";
+  if (state === "silent" && replay.stepsAt(id).length === 0) return state;
+  const startedAt = Math.min(...replay.films.map(({ diagram }) => diagram.startedAt));
+  return lives.findLast(({ node, at }) => node === id && at < startedAt)?.state ?? "up";
+}
+
+function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Scene): NodeCard {
+  const { id, role, host } = node;
+  const member = members.find(({ lane }) => lane === id);
+  const card = { lane: id, role: role.replace("+", " + "), host, phase: undefined, state: LOOKS[node.state] };
+  const { locks, log = [] } = replay.holdingsAt(id, number) ?? {};
+  if (node.state !== "up") {
+    const { word } = conditionOf(node, { nodes: [], inDoubt: [] });
+    return { ...card, says: word, log: log.filter(({ forced }) => forced), isLogPartial: true };
+  }
+  if (!member) return { ...card, says: "takes no part" };
+  const { state, phase, says, wait, locked, fresh } = member;
+  const held = locks?.map(({ txn, keys }) => [labelsOf(keys).join(", "), replay.nameOf(txn) ?? []].flat().join(": "));
+  // A restart can bring back a lock whose release was not flushed.
+  const hasCrashed = replay.breaksAt(id, number).length > 0;
+  const all = [...new Set([...(held ?? []), ...(hasCrashed || !held ? locked : [])])];
+  const isKnown = role !== "coordinator" && (held !== undefined || all.length > 0);
+  return {
+    ...{ ...card, state, phase, says: linesOf(says, wait), locks: isKnown ? all.join(", ") : undefined },
+    ...{ log: hasCrashed ? log.filter(({ forced }, index) => forced || index >= log.length - fresh) : log },
+    ...{ isLogPartial: true, isFresh: fresh > 0 },
+  };
+}
+
+function linesOf(...lines: (string | undefined)[]): string {
+  return lines.filter(Boolean).join("\n");
 }

@@ -3,10 +3,10 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogTailEntry, NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../../runtime/api/cluster/tracing.js";
-import { type Caption, captionOf } from "../../../diagram/captions.js";
+import type { Caption } from "../../../diagram/captions.js";
 import { CLIENT } from "../../../diagram/causality.js";
-import { sceneAt } from "../../../diagram/scene.js";
 import { lifeCaption } from "../../../diagram/shows/news.js";
+import type { Replay } from "../../../diagram/shows/replay.js";
 import { stageFor } from "../../../diagram/stage.js";
 import { recordLabel } from "../../../diagram/terms.js";
 import type { Refusal } from "../../live/ask.js";
@@ -20,15 +20,16 @@ import { Card, Locks } from "../../player/card.js";
 import { type Choice, type Interaction, useMenu } from "../../player/menu.js";
 import { Messages, motionBetween, Ways } from "../../player/messages.js";
 import { actOnNode } from "../node-actions.js";
-import { isCompact, type NodeCard, presentCards, SUPERVISOR, seatingFor, withScene } from "./cards.js";
-import { type Clip, Reel, type Replayed } from "./reel.js";
+import { isCompact, type NodeCard, presentCards, replayedCards, SUPERVISOR, seatingFor } from "./cards.js";
+import { type Pace, SPEEDS } from "./pace.js";
+import { type Clip, Reel } from "./reel.js";
 import { busyWays, type Traffic, trafficOf } from "./traffic.js";
 
 const RECORDS_SHOWN = 2;
 /** The end of a generated id is its random part. */
 const ID_SHOWN = 8;
 const ABOUT: Readonly<Record<string, string>> = {
-  [CLIENT]: "Stands for the prompt, this page and your programs.",
+  [CLIENT]: "The process that sends your writes to the nodes.",
   [SUPERVISOR]: "Restarts a node that crashes, which then replays its log.",
 };
 
@@ -47,7 +48,7 @@ export function LivingCluster({ status }: { status: Status }) {
   const [clip, latest, traffic] = [reel.clip.value, reel.latest.value, mayReplay ? undefined : recent];
   const shown = { status, clip, latest, traffic };
   // A frame is a new clip in every repaint, but keeps its caption.
-  const [subject, number] = clip?.kind === "frame" ? [clip.film, clip.number] : [clip];
+  const [subject, number] = clip?.kind === "frame" ? [clip.replay, clip.number] : [clip];
   const caption = useMemo(() => captionFor(shown), [status, latest, traffic, subject, number]);
   return (
     <section
@@ -65,13 +66,47 @@ export function LivingCluster({ status }: { status: Status }) {
         )}
       </div>
       <div class="captions">
-        <p class="caption">
-          <span>{visible(caption.says)}</span>
+        <p class="caption" role="status">
+          <span>{caption.says.split("\n").map(visible).join("\n")}</span>
           <span class="faint">{visible(caption.means)}</span>
         </p>
       </div>
+      <Controls pace={reel.pace} clip={clip} />
       <Alert>{failure && !hasRestarted(failure.node, status) ? failure.text : undefined}</Alert>
     </section>
+  );
+}
+
+/** The buttons stay enabled, because a disabled one would drop the focus. */
+function Controls({ pace, clip }: { pace: Pace; clip: Clip | undefined }) {
+  const replay = clip?.kind === "frame" ? clip.replay : undefined;
+  const subject = useMemo(() => replay && `Slow-motion replay of ${replay.title}. ${replay.variant}.`, [replay]);
+  const isPaused = pace.isPaused.value;
+  const idle = isPaused ? "The next replay will stop at its first step." : "This is the cluster as it is now.";
+  return (
+    <div class="controls">
+      <button type="button" class="play" onClick={() => pace.toggle()}>
+        {isPaused ? "Play" : "Pause replay"}
+      </button>
+      <button type="button" onClick={() => replay && pace.step(-1)} aria-disabled={!replay} aria-label="One step back">
+        ‹
+      </button>
+      <button type="button" onClick={() => clip && pace.step(1)} aria-disabled={!clip} aria-label="One step forward">
+        ›
+      </button>
+      <select
+        aria-label="Speed"
+        value={pace.speed.value}
+        onChange={({ currentTarget }) => pace.setSpeed(Number(currentTarget.value))}
+      >
+        {SPEEDS.map((speed) => (
+          <option key={speed} value={speed}>
+            {speed}×
+          </option>
+        ))}
+      </select>
+      <span class="faint subject">{visible(subject ?? (clip ? "Replay of a change in a node's state." : idle))}</span>
+    </div>
   );
 }
 
@@ -79,24 +114,25 @@ function hasRestarted(before: NodeStatus, { nodes }: Status): boolean {
   return nodes.some(({ id, state, epoch }) => id === before.id && state === "up" && epoch !== before.epoch);
 }
 
-type Shown = { status: Status; clip: Clip | undefined; latest: Replayed | undefined; traffic: Traffic | undefined };
+type Shown = { status: Status; clip: Clip | undefined; latest: Replay | undefined; traffic: Traffic | undefined };
 type PictureProps = Shown & { width: number; interaction: Interaction | undefined };
 
 function Picture({ status, clip, latest, traffic, width, interaction }: PictureProps) {
-  const stage = useMemo(() => stageFor(seatingFor(status, width), width), [status, width]);
-  const [clicks, menu] = useMenu(interaction, stage);
   const frame = clip?.kind === "frame" ? clip : undefined;
+  const isCounted = frame?.replay.films.every(({ diagram }) => diagram.costs.way === "counted") === true;
+  const stage = useMemo(() => stageFor(seatingFor(status, width, isCounted), width), [status, width, isCounted]);
+  const [clicks, menu] = useMenu(interaction, stage);
   const life = clip?.kind === "life" ? clip.life : undefined;
   const scenes = useMemo(
-    () => frame && ([sceneAt(frame.film, frame.number - 1), sceneAt(frame.film, frame.number)] as const),
-    [frame?.film, frame?.number],
+    () => frame && ([frame.replay.sceneAt(frame.number - 1), frame.replay.sceneAt(frame.number)] as const),
+    [frame?.replay, frame?.number],
   );
   const present = useMemo(
-    () => presentCards(life ? withLife(status, life) : status, traffic, latest?.film),
+    () => presentCards(life ? withLife(status, life) : status, traffic, latest),
     [status, life, traffic, latest],
   );
   const motion = frame && scenes && motionBetween(...scenes, frame.share);
-  const cards = frame && motion ? withScene(present, motion.shown, frame.film) : present;
+  const cards = frame && motion ? replayedCards(status, frame.replay, motion.shown) : present;
   const hasRoom = stage.boxes.get(CLIENT)?.height === stage.boxes.get(status.nodes[0]?.id ?? "")?.height;
   const cuts = (status.links ?? []).filter(({ cut }) => cut).map(({ between }) => between);
   const looks = ["stage", stage.isNarrow && "is-narrow", isCompact(status, width) && "is-compact"];
@@ -113,7 +149,7 @@ function Picture({ status, clip, latest, traffic, width, interaction }: PictureP
           subtitle={<Host card={card} />}
         >
           {card.locks !== undefined && <Locks text={card.locks} />}
-          {card.log && <LogEnd log={card.log} />}
+          {card.log && <LogEnd log={card.log} empty={card.isLogPartial ? "…" : "–"} />}
           {hasRoom && ABOUT[card.lane] && <span class="about">{ABOUT[card.lane]}</span>}
         </Card>
       ))}
@@ -140,11 +176,11 @@ function Host({ card: { host, mailbox, state } }: { card: NodeCard }) {
 }
 
 /** A filled square is a record that the protocol has flushed. */
-function LogEnd({ log }: { log: readonly LogTailEntry[] }) {
+function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string }) {
   return (
     <span class="log log-end">
       <span class="role">write-ahead log</span>
-      {log.length === 0 && <span class="records">–</span>}
+      {log.length === 0 && <span class="records">{empty}</span>}
       {log.slice(-RECORDS_SHOWN).map(({ txn = "", forced, ...record }, index) => (
         <span key={`${index}`} class="records" title={visible(txn)}>
           <i class={forced ? "on-disk" : "in-memory"} />
@@ -158,7 +194,7 @@ function LogEnd({ log }: { log: readonly LogTailEntry[] }) {
 
 function captionFor({ status, clip, latest, traffic }: Shown): Caption {
   if (clip?.kind === "life") return lifeCaption(clip.life);
-  if (clip) return { says: captionOf(clip.film, clip.number).says, means: `Slow-motion replay of ${clip.title}` };
+  if (clip) return clip.replay.captionAt(clip.number);
   const hint = status.chaos ? "Click a node to kill or restart it." : "";
   if (traffic) {
     const why = traffic.isBusy
@@ -166,13 +202,11 @@ function captionFor({ status, clip, latest, traffic }: Shown): Caption {
       : "Single messages are shown only for traced transactions.";
     return { says: "These are the rates of the last few seconds.", means: `${why} ${hint}` };
   }
-  const doubt = status.inDoubt.find(({ txn }) => txn === latest?.film.diagram.txn);
   // The film of an open transaction can be older than the status.
-  const isCurrent =
-    latest &&
-    (doubt !== undefined) === (latest.film.diagram.end.outcome === "undecided" || latest.film.diagram.end.blocked);
-  if (latest && isCurrent)
-    return { says: latest.film.diagram.end.sentence, means: `The last replay was ${latest.title}. ${hint}` };
+  const isCurrent = latest?.films.every(({ diagram: { txn, end } }) => {
+    return status.inDoubt.some((doubt) => doubt.txn === txn) === (end.outcome === "undecided" || end.blocked);
+  });
+  if (latest && isCurrent) return { says: latest.ending, means: `The last replay was ${latest.title}. ${hint}` };
   const invitation = status.traced && may("trace") ? "Write a key below or at the prompt, and watch it travel." : "";
   return {
     says: "Each node is an actor with its own mailbox, locks and write-ahead log.",

@@ -3,33 +3,28 @@
 import { signal } from "@preact/signals";
 import type { Status } from "../../../../runtime/api/cluster/status.js";
 import type { Life, Trace } from "../../../../runtime/api/cluster/tracing.js";
-import { titleOf } from "../../../../runtime/engines/cluster/tracing/trace-title.js";
-import { diagramOf } from "../../../diagram/diagram.js";
-import { type Film, filmOf } from "../../../diagram/film.js";
-import { folded, withoutPolls } from "../../../diagram/folding.js";
-import { framesToReplay, isSame, newsBetween } from "../../../diagram/shows/news.js";
+import { framesToReplay, isSame, lifeCaption, newsBetween } from "../../../diagram/shows/news.js";
+import { type Replay, replaysOf } from "../../../diagram/shows/replay.js";
 import { ask, part } from "../../live/ask.js";
 import { spendPoll } from "../../live/cluster.js";
-import { isStill } from "../../player/playing.js";
+import { Pace } from "./pace.js";
 
-export type Replayed = { film: Film; title: string };
+/** A frame of a replay, of whose movement `share` is over, or a change in the life of a node. */
+export type Clip = { kind: "frame"; replay: Replay; number: number; share: number } | { kind: "life"; life: Life };
 
-/** A frame of a transaction, of which `share` is over, or a change in the life of a node. */
-export type Clip = (Replayed & { kind: "frame"; number: number; share: number }) | { kind: "life"; life: Life };
-
-const FRAME_MS = 1100;
-const LIFE_MS = 1200;
 /** The replay must not fall far behind the cluster, so only the latest events wait for it. */
-const TXNS_WAITING = 2;
+const TXNS_WAITING = 3;
 const LIVES_WAITING = 6;
 const TXNS_REMEMBERED = 8;
+const STUCK_MS = 1000;
 /** After a longer time without a status, such as in a hidden tab, the events in between are no news any more. */
 const STALE_MS = 15_000;
 
 export class Reel {
   readonly clip = signal<Clip | undefined>(undefined);
-  /** The last transaction whose replay has ended. */
-  readonly latest = signal<Replayed | undefined>(undefined);
+  /** The last replay that has ended. */
+  readonly latest = signal<Replay | undefined>(undefined);
+  readonly pace = new Pace();
   #before: { status: Status; at: number } | undefined;
   #txns: string[] = [];
   #lives: Life[] = [];
@@ -47,7 +42,7 @@ export class Reel {
     this.#before = { status, at: Date.now() };
     const isContinued = before?.status.cluster === status.cluster && Date.now() - before.at < STALE_MS;
     // A transaction that is stuck explains the picture of a page that has just been opened.
-    const stuck = status.inDoubt.slice(0, 1).flatMap(({ txn, ageMs }) => (ageMs > FRAME_MS ? [txn] : []));
+    const stuck = status.inDoubt.slice(0, 1).flatMap(({ txn, ageMs }) => (ageMs > STUCK_MS ? [txn] : []));
     const { txns, lives } = isContinued ? newsBetween(before.status, status) : { txns: stuck, lives: [] };
     // For a transaction without a trace, the server would read the logs of all nodes.
     const wasTraced = !isContinued || before.status.traced === true;
@@ -58,14 +53,22 @@ export class Reel {
 
   close(): void {
     this.#isClosed = true;
+    this.pace.close();
+  }
+
+  /** The nodes that run but do not answer. No life reports that. */
+  get #silent(): string {
+    return String(this.#before?.status.nodes.flatMap(({ id, state }) => (state === "silent" ? id : [])));
   }
 
   async #run(): Promise<void> {
     this.#isRunning = true;
     try {
       while (!this.#isClosed && this.#txns.length + this.#lives.length > 0) {
-        const txn = this.#txns.shift();
-        await (txn === undefined ? this.#playLives(Number.POSITIVE_INFINITY) : this.#playTransaction(txn));
+        const txns = this.#txns.splice(0);
+        if (txns.length === 0) await this.#playLives(Number.POSITIVE_INFINITY);
+        const replays = await replaysOf(txns, readTrace, (txn) => this.#shown.some((one) => one.txn === txn));
+        for (const replay of replays) await this.#play(replay);
       }
     } finally {
       this.clip.value = undefined;
@@ -78,47 +81,48 @@ export class Reel {
       this.#lives.shift();
       this.#livesShown += 1;
       this.clip.value = { kind: "life", life };
-      await rest(LIFE_MS);
+      await this.pace.show(lifeCaption(life), () => undefined);
     }
   }
 
-  async #playTransaction(txn: string): Promise<void> {
-    spendPoll();
-    // The page says by itself when the server does not answer, and the cards show the result without a replay.
-    const trace = await ask<Trace>(`v1/traces/${part(txn)}`).catch(() => undefined);
-    const { title = txn, internal } = titleOf(trace?.steps ?? []);
-    if (trace?.source !== "journal" || internal) return;
-    const film = filmOf(folded(diagramOf({ ...trace, steps: trace.steps.flatMap(withoutPolls) })));
-    const earlier = this.#shown.find((one) => one.txn === txn);
-    const frames = framesToReplay(
-      film,
-      earlier?.untilMs ?? -1,
-      earlier !== undefined && earlier.lives < this.#livesShown,
-    );
-    await this.#playLives(film.diagram.startedAt);
-    for (const number of frames) {
-      const isOthers = (life: Life) => !trace.lives.some((own) => isSame(own, life));
-      this.#lives = this.#lives.filter(isOthers);
-      if (this.#isClosed || !this.#mayReplay) return;
-      // A new crash matters more than the rest of an ordinary commit.
-      if (this.#lives.length > 0 && film.diagram.breaks.length === 0) break;
-      await this.#playFrame({ film, title }, number);
+  async #play(replay: Replay): Promise<void> {
+    const diagrams = replay.films.map(({ diagram }) => diagram);
+    const numbers = this.#newFrames(replay).filter((number) => !replay.isSkipped(number));
+    const silent = this.#silent;
+    await this.#playLives(Math.min(...diagrams.map(({ startedAt }) => startedAt)));
+    const isOwn = (life: Life) => diagrams.some(({ trace }) => trace.lives.some((own) => isSame(own, life)));
+    const isOrdinary = diagrams.every(({ breaks }) => breaks.length === 0);
+    for (let place = 0; place < numbers.length && !this.#isClosed; ) {
+      this.#lives = this.#lives.filter((life) => !isOwn(life));
+      // Load, a new crash or a node that hangs matters more than the rest of an ordinary commit, unless a person steps through it.
+      const hasNews = isOrdinary && (this.#lives.length > 0 || this.#silent !== silent);
+      if (!this.pace.isPaused.value && (hasNews || !this.#mayReplay)) break;
+      const number = numbers[place] as number;
+      const by = await this.pace.show(replay.captionAt(number), (share) => {
+        this.clip.value = { kind: "frame", replay, number, share };
+      });
+      place = Math.max(0, place + by);
     }
-    const shown = { txn, untilMs: film.diagram.times.at(-1) ?? 0, lives: this.#livesShown };
-    this.#shown = [shown, ...this.#shown].slice(0, TXNS_REMEMBERED);
-    this.latest.value = { film, title };
+    const shown = diagrams.map(({ txn, times }) => ({ txn, untilMs: times.at(-1) ?? 0, lives: this.#livesShown }));
+    this.#shown = [...shown, ...this.#shown].slice(0, TXNS_REMEMBERED);
+    // The last record of a race's winner can be news of the next poll, and must not replace the race.
+    const isRepeated =
+      numbers.length === 0 && diagrams.every(({ txn }) => this.latest.value?.nameOf(txn) !== undefined);
+    if (!isRepeated) this.latest.value = replay;
   }
 
-  async #playFrame(replayed: Replayed, number: number): Promise<void> {
-    const startedAt = performance.now();
-    for (let share = 0; share < 1; ) {
-      share = isStill() ? 1 : Math.min(1, (performance.now() - startedAt) / FRAME_MS);
-      this.clip.value = { kind: "frame", ...replayed, number, share };
-      await (isStill() ? rest(LIFE_MS) : new Promise((resolve) => requestAnimationFrame(resolve)));
-    }
+  /** A transaction that goes on is replayed from where its last replay has ended. */
+  #newFrames({ films, frames }: Replay): number[] {
+    const wanted = films.map((film) => {
+      const earlier = this.#shown.find(({ txn }) => txn === film.diagram.txn);
+      return framesToReplay(film, earlier?.untilMs ?? -1, earlier !== undefined && earlier.lives < this.#livesShown);
+    });
+    return frames.flatMap(({ film, numbers }, number) => (wanted[film]?.includes(numbers[film] ?? 0) ? number : []));
   }
 }
 
-function rest(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+/** The page says by itself when the server does not answer, and the cards show the result without a replay. */
+function readTrace(txn: string): Promise<Trace | undefined> {
+  spendPoll();
+  return ask<Trace>(`v1/traces/${part(txn)}`).catch(() => undefined);
 }

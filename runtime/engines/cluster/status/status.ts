@@ -14,6 +14,8 @@ import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
 import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
 import { isServing, waitText } from "./serving-replicas.js";
 
+type Wait = NonNullable<InDoubtStatus["waits"]>[string];
+
 /** Asks every node that is up. One that does not answer has no details, nor has any with `isBrief`. */
 export async function statusOf(
   children: readonly Child[],
@@ -35,7 +37,11 @@ export async function statusOf(
     }),
   }));
   const known = children.flatMap((child, index) =>
-    (reports[index]?.inDoubt ?? []).map((open) => ({ ...open, node: child.spec.self })),
+    (reports[index]?.inDoubt ?? []).map((open) => ({
+      ...open,
+      node: child.spec.self,
+      wait: waitOf(open, reports[index]?.now),
+    })),
   );
   const leader = reports.map((report) => report?.membership?.leader).find((node) => node !== undefined);
   const forced = children.flatMap((child, index) =>
@@ -94,10 +100,15 @@ function nextFor({ spec, state, code }: Child, report: NodeReport | undefined, s
   return { next: isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice };
 }
 
+function waitOf({ waitingFor, timeoutAt = 0, isCounted }: InDoubt, now = Number.POSITIVE_INFINITY): Wait {
+  const timeoutMs = Math.round(timeoutAt - now);
+  return timeoutMs > 0 ? { for: isCounted ? ["client"] : waitingFor, timeoutMs } : { for: waitingFor };
+}
+
 /** Joins the reports of all nodes: one entry for each transaction. */
-function inDoubtStatus(known: readonly (InDoubt & { node: string })[], now: number): InDoubtStatus[] {
+function inDoubtStatus(known: readonly (InDoubt & { node: string; wait: Wait })[], now: number): InDoubtStatus[] {
   const byTransaction = new Map<string, Omit<InDoubtStatus, "keys"> & { keys: string[] }>();
-  for (const { txn, node, phase, at, writes, reads, waitingFor } of known) {
+  for (const { txn, node, phase, at, writes, reads, waitingFor, wait } of known) {
     const entry = byTransaction.get(txn) ?? { txn, ageMs: 0, keys: [], waitingFor: [], phases: {} };
     byTransaction.set(txn, {
       txn,
@@ -105,6 +116,7 @@ function inDoubtStatus(known: readonly (InDoubt & { node: string })[], now: numb
       keys: [...new Set([...entry.keys, ...writes, ...reads])],
       waitingFor: [...new Set([...entry.waitingFor, ...waitingFor])],
       phases: { ...entry.phases, [node]: phase },
+      waits: { ...entry.waits, [node]: wait },
     });
   }
   return [...byTransaction.values()]

@@ -59,14 +59,15 @@ export class TraceBook {
   }
 
   /** Takes a line of a journal, and returns its steps: one for each transaction in it. */
-  take(line: JournalLine, isTraced: (txn: TxnId) => boolean = () => true): { txn: TxnId; step: Step }[] {
+  take(line: JournalLine, isTraced = (_: TxnId) => true, holdings?: Step["holdings"]): { txn: TxnId; step: Step }[] {
     const parts = [...splitByTransaction(line)].filter(([txn]) => isTraced(txn));
-    return parts.map(([txn, part]) => this.keep(txn, line.whole ? cutLine(part) : part));
+    return parts.map(([txn, part]) => this.keep(txn, line.whole ? cutLine(part) : part, holdings));
   }
 
-  keep(txn: TxnId, step: Step): { txn: TxnId; step: Step } {
+  /** The holdings stay in memory, because they would double the size of the file. */
+  keep(txn: TxnId, step: Step, holdings?: Step["holdings"]): { txn: TxnId; step: Step } {
     this.#file?.write({ txn, step });
-    this.#add(txn, step);
+    this.#add(txn, holdings ? { ...step, holdings } : step);
     return { txn, step };
   }
 

@@ -6,6 +6,7 @@ import type { Heading, RecordingEntry, StandpointEntry } from "../../../api/clus
 import type { Life, Trace, TraceEvent, TraceQuery, TraceSummary, Tracing } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import { isAmong, type TraceFilter } from "../../../nodes/instrumentation/trace-filter.js";
+import { HoldingsTracker } from "./holdings.js";
 import { TraceBook, type TraceBookOptions } from "./trace-book.js";
 
 export type TracerOptions = TraceBookOptions & {
@@ -43,6 +44,7 @@ const DEFERRED_MS = 5;
 export class Tracer implements Tracing {
   readonly #options: TracerOptions;
   readonly #book: TraceBook;
+  readonly #holdings = new HoldingsTracker();
   #recorder: Recorder | undefined;
   readonly #observers = new Set<(event: TraceEvent) => void>();
   readonly #pacer: NodeJS.Timeout;
@@ -100,8 +102,11 @@ export class Tracer implements Tracing {
     const lines = this.#deferred;
     clearTimeout(this.#deferral);
     [this.#deferred, this.#deferredEvents, this.#deferral] = [[], 0, undefined];
-    // A line is whole during a recording, and it can be older than the latest change of the share.
-    for (const line of lines) for (const kept of this.#book.take(line, (txn) => this.isSampled(txn))) this.#show(kept);
+    for (const line of lines) {
+      const holdings = this.#share === 1 ? this.#holdings.take(line) : undefined;
+      // The line is whole during a recording, and it can be older than the latest change of the share.
+      for (const kept of this.#book.take(line, (txn) => this.isSampled(txn), holdings)) this.#show(kept);
+    }
   }
 
   /** Takes what a program tells of a store, if its transaction is traced. */
@@ -217,6 +222,7 @@ export class Tracer implements Tracing {
     const isNews = share === 0 || share === 1 ? share !== this.#share : Math.abs(share / this.#share - 1) > 0.5;
     if (!isNews) return;
     this.#share = share;
+    this.#holdings.forget();
     if (!this.#options.whole && !this.#recorder) this.#listen();
     this.#tell({ kind: "share", share });
   }
