@@ -80,9 +80,9 @@ export class JobDraft {
   }
 
   /** The withdrawal takes its place at once, and is dropped if `check` rejects. That check cannot see the earlier changes. */
-  async withdraw(withdrawal: Withdrawal, check: () => Promise<void>): Promise<void> {
+  async withdraw(withdrawal: Withdrawal, check: () => Promise<void>, hasKeyWrites: () => boolean): Promise<void> {
     if (this.#changes.some((one) => !this.#undone.has(one) && touches(one, withdrawal))) throw withdrawal.refusal();
-    this.addUndoable(withdrawal);
+    this.addUndoable(withdrawal, hasKeyWrites);
     this.#unchecked += 1;
     try {
       await check();
@@ -99,11 +99,11 @@ export class JobDraft {
     this.addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event) });
   }
 
-  /** With several databases, the change may belong to rows that stay, so neither keeping it nor dropping it is safe. */
-  addUndoable(change: Change): void {
+  /** If the change may belong to rows of another database or to keys, which stay, then neither keeping it nor dropping it is safe. */
+  addUndoable(change: Change, mayBelongToKeys?: () => boolean): void {
     this.#changes.push(change);
     this.#onRollback((isAlone) => {
-      if (isAlone) this.#undone.add(change);
+      if (isAlone && !mayBelongToKeys?.()) this.#undone.add(change);
       else this.#isAmbiguous = true;
     });
   }
@@ -172,7 +172,7 @@ function keepsRecipient(change: Change, index: number, changes: readonly Change[
 
 function ambiguousRollback(): AyesError {
   const detail =
-    "t.send(), t.cancel() or t.notify() was called inside a savepoint, which only one of the transaction's databases has rolled back. Nothing was written";
+    "t.send(), t.cancel(), t.notify() or uploads was called inside a savepoint, which only one of the transaction's databases has rolled back, while its keys and other databases keep their writes. Nothing was written";
   return new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
 }
 

@@ -103,10 +103,11 @@ export class StoreUploads implements Uploads {
   /** The commit decides. The earlier check of the jobs lets the function catch the refusal. */
   #keepIn(t: Attempt, key: string, withdrawal: Withdrawal): Promise<void> {
     const view = jobTransactionOf(t, this.#engine, t.openBranches);
-    return this.#draftOf(t).withdraw(withdrawal, async () => {
+    const check = async (): Promise<void> => {
       if (!(await this.#jobs.store.writer.mayWithdraw(view, withdrawal))) throw withdrawal.refusal();
       await this.#requireFile(key, withdrawal);
-    });
+    };
+    return this.#draftOf(t).withdraw(withdrawal, check, () => t.size.writes > 0);
   }
 
   async #requireFile(key: string, { refusal }: Withdrawal): Promise<void> {

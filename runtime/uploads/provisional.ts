@@ -92,10 +92,10 @@ export class Provisional {
     }
   }
 
-  /** The progress within a request to the storage is not visible, so such a request gets at least `UPLOAD_IDLE_MS`. */
+  /** The progress within a request to the storage is not visible, so such a request gets `UPLOAD_IDLE_MS`. */
   #tick({ state }: Source): void {
     const isSource = state === "waiting";
-    const limitMs = Math.max(this.#expiresMs, isSource ? 0 : UPLOAD_IDLE_MS);
+    const limitMs = isSource ? this.#expiresMs : UPLOAD_IDLE_MS;
     if (performance.now() - this.#progressAt > limitMs) {
       const what = isSource ? "its source has delivered nothing" : `${this.#parts.storage.label} has not responded`;
       this.#controller.abort(this.#expired(`${what} for ${limitMs} ms`));
