@@ -56,7 +56,7 @@ export function problemsOr(checks: readonly (Headline | undefined)[], allIsWell:
   return problems.length > 0 ? problems : [found[0] ?? allIsWell];
 }
 
-/** The status does not say what the log of a node that is away contains, so the headline does not either. */
+/** The status does not say what the log of an unavailable node contains, so the headline does not either. */
 function blocked({ inDoubt, nodes }: Status): Headline | undefined {
   const blockersIn = (doubt: InDoubtStatus) => Object.keys(doubt.phases).flatMap((id) => blockersOf(id, doubt, nodes));
   const waiting = inDoubt.filter((doubt) => doubt.ageMs >= OLD_MS && blockersIn(doubt).length > 0);
