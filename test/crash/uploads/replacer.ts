@@ -13,7 +13,6 @@ export type Line = { reserved: string } | { ended: "committed" | "failed" };
 
 /** `place` is the endpoint of the S3 server, or without a bucket the folder. */
 const [url, place = "", bucket] = process.argv.slice(2);
-const EXPIRING = { expiresMs: 1000 };
 const PADDING = Buffer.alloc(8 * 2 ** 20);
 const ignore = (): void => undefined;
 const chance = (share: number): boolean => Math.random() < share;
@@ -27,6 +26,8 @@ const uploads = app.uploads("pictures", client ? s3(client, { bucket: String(buc
 /** Each file begins with its key. A large one pauses after its first part, where a kill leaves a multipart upload. */
 async function upload(): Promise<string> {
   let key = "";
+  // On a slow machine, only the files with the longer time are kept.
+  const expiring = { expiresMs: chance(0.6) ? 1000 : 600_000 };
   const keyOf = (id: string): string => {
     key = `pictures/${id}`;
     report<Line>({ reserved: key });
@@ -36,8 +37,8 @@ async function upload(): Promise<string> {
     yield Buffer.from(key);
     if (chance(0.03)) yield* [PADDING, await sleep(500, Buffer.from("end"))];
   }
-  if (chance(0.8)) return (await uploads.write(keyOf, content(), EXPIRING)).key;
-  await uploads.reserve(keyOf, EXPIRING);
+  if (chance(0.8)) return (await uploads.write(keyOf, content(), expiring)).key;
+  await uploads.reserve(keyOf, expiring);
   if (client) await client.send(new PutObjectCommand({ Bucket: bucket, Key: key, Body: key }));
   else writeFileSync(`${place}/${key}`, key);
   return key;
