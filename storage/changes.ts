@@ -179,7 +179,7 @@ function floorsOf(rows: readonly ChangeRow[]): Position[] {
   return floors;
 }
 
-function inOrder(left: Change, right: Change): number {
+export function inOrder(left: Change, right: Change): number {
   if (left.position !== right.position) return left.position - right.position;
   return left.txn < right.txn ? -1 : 1;
 }

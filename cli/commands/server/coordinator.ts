@@ -12,12 +12,12 @@ import {
   resolveParticipants,
   storedParticipants,
 } from "./participant-list.js";
-import { type UpFlags, up } from "./up.js";
+import { type UpFlags, up, withTls } from "./up.js";
 
 type CoordinatorFlags = Omit<UpFlags, "participants"> & { participants?: ListedParticipant[]; wal?: string };
 
 export function addCoordinator(program: Command): void {
-  withRegister(withLog(program.command("coordinator"), "info"))
+  const command = withRegister(withLog(program.command("coordinator"), "info"))
     .summary("run a coordinator for replicas on other machines")
     .description(
       "Coordinates the participants that you start with `ayes participant`, and serves the cluster like `ayes " +
@@ -44,13 +44,8 @@ export function addCoordinator(program: Command): void {
     )
     .option("--data <folder>", "the coordinator's data folder (default: ./ayes-data)")
     .addOption(new Option("--wal <folder>", "another name for --data").conflicts("data"))
-    .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port)
-    .option(
-      "--host <address>",
-      "address to listen on (default: 127.0.0.1). Serving other computers requires a TLS certificate and a token",
-    )
-    .option("--tls-cert <file>", "serve HTTPS with this certificate (PEM)")
-    .option("--tls-key <file>", "private key (PEM) for --tls-cert")
+    .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port);
+  withTls(command)
     .addOption(protocol("commit protocol for transactions that do not specify one (default: 2pc)"))
     .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
     .option("--chaos", CHAOS)

@@ -1,6 +1,7 @@
 /** Reads the stores of a folder, each in a process of its own, and changes nothing. */
 
 import type { Change, NodeId, TxnId } from "../../../../actors/transaction.js";
+import { inOrder } from "../../../../storage/changes.js";
 import type { StoreHistory } from "../../../../storage/maintenance/history.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { asAyesError } from "../../../api/errors.js";
@@ -89,9 +90,4 @@ async function lackedBy(
 
 function onlyOnce(changes: readonly Change[]): Change[] {
   return [...new Map(changes.map((change) => [change.txn, change])).values()];
-}
-
-function inOrder(left: Change, right: Change): number {
-  if (left.position !== right.position) return left.position - right.position;
-  return left.txn < right.txn ? -1 : 1;
 }
