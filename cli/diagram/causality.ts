@@ -136,12 +136,19 @@ function addCounting(passages: Passage[]): void {
   }
   const received = passages.filter(({ target }) => target === CLIENT);
   joinVotes(received.filter((one) => one.body.kind === "vote" && body.participants.includes(one.source)));
-  for (const passage of sent)
-    passage.leaves = lastArrivalOf(causesOf(passage, received, body.participants)) ?? passage.leaves;
+  for (const passage of sent) {
+    const isFirst = passage === sent.find((one) => one.target === passage.target && one.body.kind === "decide");
+    passage.leaves = lastArrivalOf(causesOf(passage, received, body.participants, isFirst)) ?? passage.leaves;
+  }
 }
 
 /** The messages that a counting client must have received before it sent this one. */
-function causesOf({ body, target }: Passage, received: readonly Passage[], replicas: readonly string[]): Passage[] {
+function causesOf(
+  { body, target }: Passage,
+  received: readonly Passage[],
+  replicas: readonly string[],
+  isFirst: boolean,
+): Passage[] {
   const votes = received.filter((one) => one.body.kind === "vote" && replicas.includes(one.source));
   const refusal = votes.filter(isRefusal).slice(0, 1);
   if (body.kind === "ask" && body.gaveUp) return refusal;
@@ -149,7 +156,8 @@ function causesOf({ body, target }: Passage, received: readonly Passage[], repli
   if (body.outcome === "committed") return votes;
   // VOTE2. Without a refusal, the client aborts only when the coordinator has logged the abort.
   const cause = refusal.length > 0 ? refusal : received.filter((one) => one.body.kind === "outcome").slice(0, 1);
-  return [...cause, ...votes.filter(({ source }) => source === target)];
+  // That abort also goes to the replicas that have not voted. A late vote is answered with a second one.
+  return refusal.length === 0 && isFirst ? cause : [...cause, ...votes.filter(({ source }) => source === target)];
 }
 
 function isRefusal({ body }: Passage): boolean {

@@ -19,7 +19,7 @@ const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
   prepare: "In the voting phase, the coordinator asks each participant whether it can commit.",
   ack: "An acknowledgement means that the participant has the commit on disk and will not ask again.",
   outcome: "This is the reply to the client.",
-  ask: "The client has no reply, so it asks for the outcome.",
+  ask: "A client may ask for the outcome at any time, such as after a lost reply.",
   inquire: "A participant in doubt may not decide alone, so it asks the coordinator and the other participants.",
   undecided: "A node that does not know the outcome cannot help. The keys stay locked.",
   precommit: "Every participant learns that all voted yes before any participant commits.",
@@ -89,7 +89,7 @@ export function isFinalReply(body: Message): boolean {
 }
 
 const COUNTED_COMMIT_POINT =
-  "This is the commit point. Every replica now has its prepare record on disk, so no crash can undo the transaction.";
+  "This is the commit point. Every replica now has its prepare record on disk, and the client has not given up.";
 
 /** VOTE1. The prepare record that comes last in the picture completes the commit. */
 export function isCountedCommitPoint(mark: Mark, { costs, marks, arrows }: Diagram): boolean {
@@ -113,6 +113,7 @@ function directMeaning({ body, source, target }: Arrow, { costs, coordinator }: 
         ? "All replicas voted yes, so the application gets its answer now. Nobody waits for an acknowledgement."
         : "The transaction can no longer commit, so the prepared replicas may release their locks.";
     case "ask":
+      if (!body.gaveUp) return undefined;
       return "The client gives up. The coordinator must log the abort, or a late prepare record could still complete the commit.";
     default:
       return undefined;

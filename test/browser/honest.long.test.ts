@@ -221,7 +221,7 @@ if (browser) {
     await visit.see(cluster, "All is well");
     await stage.leave();
     await visit.see('[data-tone="bad"] h1', /^No answer for [\d.]+ s\.$/);
-    t.equal(await page.getByText("All is well").count(), 0);
+    t.equal(await page.getByText(/All is well|as it is now/).count(), 0);
     await stage.comeBack();
     await visit.see(cluster, "All is well");
   });

@@ -108,7 +108,9 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
   if (!first) return undefined;
   const { id, state, next } = first;
   if (state === "starting" || state === "catching-up") {
-    return { tone: "warn", says: `${id} is coming back.`, so: "It is replaying its write-ahead log." };
+    const so =
+      state === "starting" ? "It is replaying its write-ahead log." : "It is copying the commits that it missed.";
+    return { tone: "warn", says: `${id} is coming back.`, so };
   }
   const says =
     missing.length === 1 ? `${id} is ${awayText(id, nodes)}.` : `${many(missing.length, "node")} are unavailable.`;

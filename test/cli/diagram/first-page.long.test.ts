@@ -177,3 +177,11 @@ for (const [number, situation] of situations().entries()) {
   });
 }
 t.ok(races > 0, `${races} writes have lost a race`);
+
+t.test("a replica that catches up is not said to replay its log", async (t) => {
+  const now = await cluster.status();
+  const nodes = now.nodes.map((node) => ({ ...node, state: node.id === "n2" ? "catching-up" : "up" }) as const);
+  const status = { ...now, nodes };
+  const { headlines } = await pageAfter(status, status, (txn) => cluster.tracing.trace(txn));
+  t.match(headlines.join("\n"), /n2 is coming back\. It is copying the commits/);
+});

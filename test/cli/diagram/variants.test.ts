@@ -70,6 +70,29 @@ t.test("after a no, the coordinator logs the abort", async (t) => {
   t.notMatch(captionsOf(diagram).join("\n"), contains("commit point"));
 });
 
+t.test("a client that only asks for the outcome has not given up", async (t) => {
+  const { txn } = await link.put("asked", 1);
+  await finished(txn, 2);
+  await link.outcome(txn);
+  const read = async () => captionsOf(await finished(txn, 2)).join("\n");
+  const captions = await poll(read, (text) => text.includes("“committed”"));
+  t.notMatch(captions, /gives up|The client has no reply/);
+});
+
+t.test("after a timeout, the abort is on its way to a stalled replica before that replica votes", async (t) => {
+  await using stalling = await open({ temporary: true, trace: true, replicas: 2, hosts: "processes" });
+  const pid = (await stalling.status()).nodes.find(({ id }) => id === "n2")?.pid as number;
+  process.kill(pid, "SIGSTOP");
+  const put = stalling.put("a", 1, { deadlineMs: 1000, retry: false });
+  const { txn, outcome } = await put.finally(() => process.kill(pid, "SIGCONT"));
+  if (outcome !== "aborted")
+    return void t.equal(outcome, "unknown", "the coordinator was too slow, so the client sent no abort");
+  const { arrows } = await finished(txn, 3, stalling);
+  const abort = arrows.find(({ target, body }) => target === "n2" && body.kind === "decide");
+  const vote = arrows.find(({ source, body }) => source === "n2" && body.kind === "vote");
+  t.ok(abort && vote && abort.leaves < vote.leaves);
+});
+
 t.test("each addition of a batch has the trace of the batch", async (t) => {
   const add = () => cluster.transact([{ op: "add", key: "sum", delta: 1 }]);
   const results = await Promise.all(Array.from({ length: 5 }, add));

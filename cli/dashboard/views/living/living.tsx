@@ -10,6 +10,7 @@ import type { Replay } from "../../../diagram/shows/replay.js";
 import { stageFor } from "../../../diagram/stage.js";
 import { recordLabel } from "../../../diagram/terms.js";
 import type { Refusal } from "../../live/ask.js";
+import { reachable } from "../../live/cluster.js";
 import { samples } from "../../live/samples.js";
 import { may } from "../../live/session.js";
 import { conditionOf } from "../../live/states.js";
@@ -82,7 +83,8 @@ function Controls({ pace, clip }: { pace: Pace; clip: Clip | undefined }) {
   const replay = clip?.kind === "frame" ? clip.replay : undefined;
   const subject = useMemo(() => replay && `Slow-motion replay of ${replay.title}. ${replay.variant}.`, [replay]);
   const isPaused = pace.isPaused.value;
-  const idle = isPaused ? "The next replay will stop at its first step." : "This is the cluster as it is now.";
+  const present = reachable.value ? "This is the cluster as it is now." : "This is the last known state.";
+  const idle = isPaused ? "The next replay will stop at its first step." : present;
   return (
     <div class="controls">
       <button type="button" class="play" onClick={() => pace.toggle()}>
