@@ -148,10 +148,10 @@ export class TraceBook {
     const steps = this.#kept.get(txn);
     if (!steps) this.#kept.set(txn, [step]);
     else if (steps.push(step) > STEPS_MOST) {
-      this.#bytes -= heapBytesOf(steps.splice(STEPS_MOST / 2, 1)[0]);
+      this.#bytes -= bytesOf(steps.splice(STEPS_MOST / 2, 1)[0] as Step);
       this.#omitted.set(txn, (this.#omitted.get(txn) ?? 0) + 1);
     }
-    this.#bytes += heapBytesOf(step);
+    this.#bytes += bytesOf(step);
     while (this.#kept.size > KEPT_MOST || (this.#bytes > MAX_BYTES && this.#kept.size > 0)) this.#forgetOldest();
   }
 
@@ -159,7 +159,7 @@ export class TraceBook {
     const [oldest] = this.#kept;
     if (!oldest) return;
     const [txn, steps] = oldest;
-    for (const step of steps) this.#bytes -= heapBytesOf(step);
+    for (const step of steps) this.#bytes -= bytesOf(step);
     this.#kept.delete(txn);
     this.#omitted.delete(txn);
   }
@@ -201,6 +201,11 @@ export class TraceBook {
     });
     return (await Promise.all(logs)).flat();
   }
+}
+
+/** The steps of a node share the entries of their holdings, so those would be counted many times. */
+function bytesOf({ holdings: _, ...step }: Step): number {
+  return heapBytesOf(step);
 }
 
 /** Whether its first request was heard. Under load a node is heard only once a transaction has got stuck. */
