@@ -98,7 +98,7 @@ t.test("the options of a laboratory's client are other names of --url", async (t
 
 t.test("at the prompt, every command of the shell gets advice", async (t) => {
   const names = program.commands.map((command) => command.name()).filter((name) => !commandNamed(name));
-  for (const name of names) t.throws(() => parse(name), /in a shell|`ayes up` starts|already serves/, name);
+  for (const name of names) t.throws(() => parse(name), /in a shell|`ayes up` starts|address of the server/, name);
   t.throws(() => parse("kill n1"), /`crash NODE`/);
 });
 
