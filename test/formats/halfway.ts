@@ -1,6 +1,6 @@
 /** A program that ends in the middle of changing an attached folder. `make.ts` keeps what it leaves behind. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DiskSteps } from "../crash/folders/disk-steps.js";
 import { defaultDeadlines } from "../fixture.js";
@@ -12,11 +12,9 @@ for (const name of ["a", "b", "c", "gone"]) writeFileSync(join(dir, name), "old"
 const steps = new DiskSteps(dir);
 const cluster = await defaultDeadlines.open({ data, replicas: 1 });
 await cluster.folders.attach("site", dir);
-let renames = 0;
 steps.arm((_step, name) => {
-  if (name === "rename") renames += 1;
   // One file is deleted, one is replaced, and the others are as they were.
-  if (renames === 3) process.kill(process.pid, "SIGKILL");
+  if (name === "rename" && readFileSync(join(dir, "a"), "utf8") === "new") process.kill(process.pid, "SIGKILL");
 });
 await cluster.transaction(async (t) => {
   const site = t.folder("site");
