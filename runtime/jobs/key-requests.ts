@@ -1,7 +1,7 @@
 /** Reads and commits of hidden keys, for the key store, sagas and schedules. */
 
 import type { Value as Encoded } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError, type Why } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Entry, ReadResult, SnapshotScan } from "../api/reads.js";
 import type { StoreFunction } from "../api/store.js";
@@ -16,6 +16,11 @@ export const BATCH_SIZE = 100;
 const INLINE_CHARACTERS = 1000;
 
 const SMALLER_MAY_PASS: readonly string[] = ["too-large", "conflict", "check-failed"];
+
+const CHANGED_MEANWHILE: Why = {
+  code: "conflict",
+  detail: "another process changed the job or its queue at the same time",
+};
 
 /** The store, or a transaction function. */
 export type KeyReader = { read(keys: readonly string[]): Promise<ReadResult[]> };
@@ -58,11 +63,14 @@ export async function countOf(keys: Pick<KeyAccess, "snapshot" | "count">, prefi
   return count;
 }
 
-/** Runs a transaction function, and rejects unless it has committed. */
+/**
+ * Runs a transaction function, and rejects unless it has committed. The function has no preconditions of its own, so a failed check
+ * is a conflict for which no retry was left.
+ */
 export async function commit<T>(keys: Pick<KeyAccess, "transaction">, work: StoreFunction<T>): Promise<T> {
   const result = await keys.transaction(work);
   if (result.outcome === "committed") return result.value;
-  throw AyesError.ofResult(result);
+  throw AyesError.ofResult(result.why.code === "check-failed" ? { ...result, why: CHANGED_MEANWHILE } : result);
 }
 
 /** Works on `size` items at a time. If a batch is too large for the engine or meets a conflict, it and the following batches are halved. */

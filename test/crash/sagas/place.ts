@@ -22,9 +22,9 @@ export function connectTo({ databases, decider }: Place) {
   return { pools, stores };
 }
 
-/** The process that has opened a cluster is killed, too. */
+/** The process that has opened a cluster is killed, too. Its restarts can use up the time in which a call would retry a conflict. */
 export function unlessUnavailable(error: unknown): undefined {
-  if (!(error instanceof AyesError && ["unavailable", "unknown"].includes(error.kind))) throw error;
+  if (!(error instanceof AyesError && ["unavailable", "unknown", "conflict"].includes(error.kind))) throw error;
 }
 
 /** Connects as soon as the server responds. */

@@ -3,9 +3,10 @@
 import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../../cli/terminal/polling.js";
+import { deferred } from "../../../runtime/async/deferred.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
-import { BATCH_SIZE } from "../../../runtime/jobs/key-requests.js";
+import { BATCH_SIZE, commit } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/worker/leases.js";
 import { flatStore } from "../../contract/jobs/flat-store.js";
@@ -121,3 +122,22 @@ t.test("heartbeats go by time, not by jobs, and end with the last job", async (t
   await sleep(1.2 * HEARTBEAT_MS);
   t.equal(await heartbeats(), written);
 });
+
+t.test(
+  "a change of a job that loses its last attempt is a conflict, because its caller has set no precondition",
+  async (t) => {
+    await using cluster = await open({ temporary: true, replicas: 1 });
+    const [hasRead, isChanged] = [deferred(), deferred()];
+    const keys = { transaction: (work: never) => cluster.transaction(work, { maxAttempts: 1 }) };
+    const committing = commit(keys as never, async (tx) => {
+      await tx.get("head");
+      hasRead.resolve(undefined);
+      await isChanged.promise;
+      tx.put("head", "late");
+    });
+    await hasRead.promise;
+    await cluster.put("head", "first");
+    isChanged.resolve(undefined);
+    await t.rejects(committing, { code: "conflict", outcome: "aborted", message: /Nothing was written. Try again/ });
+  },
+);
