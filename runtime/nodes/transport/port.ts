@@ -112,27 +112,27 @@ function atPosition<Body extends { txn: string; position?: number }>(): Form<Bod
   };
 }
 
-/** The messages of a commit. */
+/** The messages of a commit. Each request has its own `deadlineMs`, because that is the time which it has left. */
 const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = {
   begin: {
-    own: ["request", "txn", "operations", "checks", "date"],
+    own: ["request", "txn", "deadlineMs", "operations", "checks", "date"],
     accepts: () => true,
     fits: (body, template) => typeof body.date === typeof template.date,
     bare: withoutLists,
     write: (body, cells) => {
-      cells.push(body.request, body.txn);
+      cells.push(body.request, body.txn, body.deadlineMs);
       addLists(body, cells);
       if (body.date !== undefined) cells.push(body.date);
     },
     read: (template, cells) => {
-      const [request, txn] = [cells.number(), cells.text()];
-      const body = { ...template, request, txn, operations: cells.operations(), checks: cells.checks() };
+      const [request, txn, deadlineMs] = [cells.number(), cells.text(), cells.number()];
+      const body = { ...template, request, txn, deadlineMs, operations: cells.operations(), checks: cells.checks() };
       if (template.date !== undefined) body.date = cells.number();
       return body;
     },
   },
   prepare: {
-    own: ["txn", "operations", "checks", "participants", "fingerprint", "date"],
+    own: ["txn", "deadlineMs", "operations", "checks", "participants", "fingerprint", "date"],
     accepts: () => true,
     fits: (body, template) =>
       typeof body.date === typeof template.date &&
@@ -140,13 +140,14 @@ const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = 
       areSame(body.participants, template.participants),
     bare: withoutLists,
     write: (body, cells) => {
-      cells.push(body.txn);
+      cells.push(body.txn, body.deadlineMs);
       addLists(body, cells);
       if (body.date !== undefined) cells.push(body.date);
       if (body.fingerprint !== undefined) cells.push(body.fingerprint);
     },
     read: (template, cells) => {
-      const body = { ...template, txn: cells.text(), operations: cells.operations(), checks: cells.checks() };
+      const [txn, deadlineMs] = [cells.text(), cells.number()];
+      const body = { ...template, txn, deadlineMs, operations: cells.operations(), checks: cells.checks() };
       if (template.date !== undefined) body.date = cells.number();
       if (template.fingerprint !== undefined) body.fingerprint = cells.number();
       return body;

@@ -59,6 +59,7 @@ const KINDS: readonly (readonly [Message, ...object[]])[] = [
   [
     prepare,
     { attempt: 2 },
+    { deadlineMs: 1 },
     { participants: ["n1"] },
     { participants: ["n1", "n3"] },
     { view: "v" },
@@ -192,5 +193,13 @@ t.test("like messages are sent without the names of their fields", async (t) => 
     t.ok(2 * bytesOfLast([], bodies) < serialize(bodies).length, `${plain.kind} takes less than half the bytes`);
     const whole = serialize(envelope("c1", "n1", 1, [plain])).length;
     t.ok(3 * bytesOfLast(bodies, [plain]) < whole, `so does a single ${plain.kind} in a later envelope`);
+  }
+});
+
+t.test("requests that differ in the time which they have left still share a template", async (t) => {
+  for (const plain of [begin, prepare]) {
+    const bytesWith = (stepMs: number) =>
+      bytesOfLast(Array.from({ length: 64 }, (_, index) => ({ ...plain, deadlineMs: 3000 - index * stepMs })));
+    t.equal(bytesWith(1), bytesWith(0), plain.kind);
   }
 });
