@@ -110,7 +110,9 @@ async function byWorkload(
 
 async function byTest(file: string): Promise<Hunt> {
   const { output, code } = await run([file]);
-  const failed = /^not ok \d+ - (.*?)( #.*)?$/m.exec(output)?.[1] ?? "";
+  // The file ends at its first failure, so the last test that has begun is the one that failed.
+  const begun = [...output.matchAll(/^(?:# Subtest:|not ok \d+ -) (.*?)( # .*)?$/gm)].at(-1)?.[1];
+  const failed = (/^ *not ok \d/m.test(output) && begun) || "";
   if (code !== 0 && failed === "") throw new Error(`${file} did not run: ${output}`);
   const skipped = /^ok \d+ - .* # SKIP (.+)$/m.exec(output)?.[1];
   return { found: code !== 0, seeds: 0, by: `${basename(file)}: ${failed}`, ...(code === 0 && skipped && { skipped }) };
@@ -119,7 +121,7 @@ async function byTest(file: string): Promise<Hunt> {
 function run(args: string[]): Promise<{ output: string; code: number | null }> {
   const { NODE_OPTIONS: _, ...rest } = process.env;
   // A test that is slow on a busy machine has found nothing.
-  const env = { ...rest, TAP_TIMEOUT: "420" };
+  const env = { ...rest, TAP_TIMEOUT: "420", TAP_BAIL: "1" };
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
     let output = "";
