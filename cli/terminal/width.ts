@@ -3,7 +3,8 @@
 import { stripVTControlCharacters } from "node:util";
 
 const PLAIN = /^[ -~]*$/;
-const SIGNS = new Intl.Segmenter();
+/** It is created when a text needs it, because loading its rules takes a tenth of the time of a short command. */
+let signs: Intl.Segmenter | undefined;
 /** Chinese, Japanese and Korean, full-width forms, and emoji. */
 const WIDE =
   /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{16fe0}-\u{1b2ff}\u{1f200}-\u{1f265}\u{20000}-\u{3fffd}\p{Emoji_Presentation}]|\ufe0f/u;
@@ -14,7 +15,8 @@ export function widthOf(text: string): number {
   const bare = stripVTControlCharacters(text);
   if (PLAIN.test(bare)) return bare.length;
   let width = 0;
-  for (const { segment } of SIGNS.segment(bare)) width += INVISIBLE.test(segment) ? 0 : WIDE.test(segment) ? 2 : 1;
+  signs ??= new Intl.Segmenter();
+  for (const { segment } of signs.segment(bare)) width += INVISIBLE.test(segment) ? 0 : WIDE.test(segment) ? 2 : 1;
   return width;
 }
 
