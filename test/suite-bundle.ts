@@ -17,6 +17,10 @@ const UNBUNDLED = /^test\/([^/]+\.test\.js$|suite[^/]*$|package\/.*\.test\.js$|m
 /** Each of these modules forms a chunk with what it imports, unless an earlier chunk has that already. */
 const CHUNKS = [
   "runtime/client.js",
+  // Many tests import one of these three, and would otherwise load a large chunk for it.
+  "cli/terminal/polling.js",
+  "runtime/support/entry-files.js",
+  "runtime/network/etcd/client.js",
   "runtime/engines/cluster/open.js",
   "runtime/server/http/server.js",
   "cli/statements/session.js",

@@ -7,7 +7,6 @@ import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { TAKE_ALL } from "./sample.js";
-import { LATE_OPTIMIZATION } from "./servers/node-flags.js";
 
 /** A file that runs this long is taken to hang. The slowest files take four to five minutes on a busy machine. */
 const LIMIT_S = 900;
@@ -62,7 +61,7 @@ export async function runFile(file: string, onFailure?: (line: string) => void):
     onFailure?.(line.trim());
   };
   const limitS = process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S;
-  const run = await runProgram([...LATE_OPTIMIZATION, ...process.execArgv, file], limitS, { onLine });
+  const run = await runProgram([...process.execArgv, file], limitS, { onLine });
   const output = run.output.replace(/^TAP version 14\n/, "");
   const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
   return endedWith(file, { ...run, output }, findings);

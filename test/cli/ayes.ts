@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { programOf } from "../../runtime/support/entry-files.js";
 import { silentUrl } from "../contract/ports.js";
+import { LATE_OPTIMIZATION } from "../servers/node-flags.js";
 
 /** What is shipped as `ayes`. */
 export const MAIN = fileURLToPath(programOf(new URL("../../cli/main.js", import.meta.url)));
@@ -16,12 +17,13 @@ export type Ended = { code: number | null; out: string; err: string };
 /** Where a program runs: words before it, such as those of `ip netns exec`. */
 export type Within = readonly string[];
 
+/** `words` are those of Node. */
 function start(cwd: string, words: readonly string[], extra: Readonly<Record<string, string>>, within: Within) {
   // Neither loaders of the test runner nor settings of whoever runs the tests are for the program.
   const inherited = Object.entries(process.env).filter(
     ([name]) => name !== "NODE_OPTIONS" && !name.startsWith("AYES_"),
   );
-  const [program = "", ...rest] = [...within, process.execPath, MAIN, ...words];
+  const [program = "", ...rest] = [...within, process.execPath, ...words];
   return spawn(program, rest, {
     cwd,
     env: { ...Object.fromEntries(inherited), AYES_URL: CLOSED_URL, ...extra },
@@ -35,7 +37,7 @@ export async function runAyes(
   extra: Record<string, string> = {},
   within: Within = [],
 ): Promise<Ended> {
-  const child = start(cwd, words, extra, within);
+  const child = start(cwd, [MAIN, ...words], extra, within);
   const ended: Ended = { code: null, out: "", err: "" };
   child.stdout.on("data", (chunk) => {
     ended.out += chunk;
@@ -55,7 +57,7 @@ export async function startAyes(
   extra: Record<string, string> = {},
   within: Within = [],
 ) {
-  const child = start(cwd, words, extra, within);
+  const child = start(cwd, [...LATE_OPTIMIZATION, MAIN, ...words], extra, within);
   const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   let said = "";
   const ready = await new Promise<string>((resolve, reject) => {

@@ -14,6 +14,7 @@ import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { type Certificates, readCertificates } from "../../runtime/network/certificates.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
+import { LATE_OPTIMIZATION } from "../servers/node-flags.js";
 import type { Test } from "../tap.js";
 import { Laboratory, type Machine } from "./laboratory.js";
 import type { ClientsAt, Seen } from "./load-client.js";
@@ -135,7 +136,13 @@ export class Service {
   #clientsAt({ name, within }: Machine, origin: string, first: number): Clients {
     const file = join(this.#folder, `history-${name}`);
     const asked: ClientsAt = { url: this.#settings.AYES_URL ?? "", history: { file, origin, first, step: 3 } };
-    const [program = "", ...words] = [...within, process.execPath, PROGRAM, JSON.stringify(asked)];
+    const [program = "", ...words] = [
+      ...within,
+      process.execPath,
+      ...LATE_OPTIMIZATION,
+      PROGRAM,
+      JSON.stringify(asked),
+    ];
     const env = { ...process.env, ...this.#settings };
     const { stdin, stdout } = spawn(program, words, { cwd: this.#folder, env, stdio: ["pipe", "pipe", "inherit"] });
     const end = (): Promise<Seen> => {
