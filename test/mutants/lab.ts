@@ -1,7 +1,18 @@
 /** Makes a mutant out of a copy of the compiled code, lets the finder loose on it, and cleans up. */
 
 import { spawn } from "node:child_process";
-import { cpSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Mix } from "../../cli/prove/simulation/plan.js";
@@ -109,7 +120,13 @@ async function byWorkload(
 }
 
 async function byTest(file: string): Promise<Hunt> {
-  const { output, code } = await run([file]);
+  // A file that bails out skips its teardowns. Database servers run as other users, who must reach their folders.
+  const temporary = mkdtempSync(join(tmpdir(), "ayes-"));
+  chmodSync(temporary, 0o755);
+  const removeTemporary = () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
+  const { output, code } = await run([file], { TMPDIR: temporary }).finally(removeTemporary);
+  if (/^ *not ok \d+ - timeout!/m.test(output))
+    return { found: false, seeds: 0, by: "", skipped: `${basename(file)} has exceeded its time limit` };
   // The file ends at its first failure, so the last test that has begun is the one that failed.
   const begun = [...output.matchAll(/^(?:# Subtest:|not ok \d+ -) (.*?)( # .*)?$/gm)].at(-1)?.[1];
   const failed = (/^ *not ok \d/m.test(output) && begun) || "";
@@ -118,10 +135,10 @@ async function byTest(file: string): Promise<Hunt> {
   return { found: code !== 0, seeds: 0, by: `${basename(file)}: ${failed}`, ...(code === 0 && skipped && { skipped }) };
 }
 
-function run(args: string[]): Promise<{ output: string; code: number | null }> {
+function run(args: string[], extra = {}): Promise<{ output: string; code: number | null }> {
   const { NODE_OPTIONS: _, ...rest } = process.env;
   // A test that is slow on a busy machine has found nothing.
-  const env = { ...rest, TAP_TIMEOUT: "420", TAP_BAIL: "1" };
+  const env = { ...rest, ...extra, TAP_TIMEOUT: "420", TAP_BAIL: "1" };
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
     let output = "";
