@@ -4,6 +4,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { until } from "../cli/terminal/polling.js";
+import { freePorts } from "./contract/ports.js";
 import { temporaryFolder } from "./storage/folder.js";
 import { costLines, leftOutLines, outgrownLines, SHORT_SUITE } from "./suite-costs.js";
 import { RETRIED } from "./suite-retries.js";
@@ -57,6 +59,15 @@ t.test("a file that passes in its second run is named as flaky", async (t) => {
     ["start tutorials.long.test.mjs", "end tutorials.long.test.mjs"],
     "the second run begins after all other files have ended",
   );
+});
+
+t.test("a runner that is terminated takes its files along", { skip: process.platform === "win32" }, async (t) => {
+  const [port] = await freePorts(1);
+  const server = `const { createServer } = await import("node:http");
+    createServer((_, answer) => answer.end()).listen(${port}, "127.0.0.1", () => process.kill(process.ppid));`;
+  t.equal(runFiles(t, { "a.mjs": server }).status, null, "the signal ends the runner");
+  const isClosed = () => fetch(`http://127.0.0.1:${port}`).then(({ ok }) => !ok, Boolean);
+  await until("the file has ended", isClosed);
 });
 
 t.test("a file that fails twice fails the run, and counts once", async (t) => {

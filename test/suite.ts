@@ -16,7 +16,7 @@ import { type Cost, costLines, leftOutLines, outgrownLines } from "./suite-costs
 import { isExample, runExample } from "./suite-examples.js";
 import { isRetried } from "./suite-retries.js";
 import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
-import { type Ended, runFile, type Totals } from "./test-file.js";
+import { type Ended, killPrograms, runFile, type Totals } from "./test-file.js";
 // Both make starts cheap, and most of what a test takes is starts.
 import "./library.js";
 import "../cli/build/bundle.js";
@@ -149,6 +149,12 @@ async function runConcurrently(some: readonly string[], fewest: number, most: nu
   clearInterval(looking);
 }
 
+for (const signal of ["SIGTERM", "SIGHUP"] as const) {
+  process.once(signal, () => {
+    killPrograms();
+    process.kill(process.pid, signal);
+  });
+}
 const atFirst = processorTimes();
 process.stdout.write(`TAP version 14\n1..${files.length}\n# AYES_TEST_SEED=${seed}\n`);
 if (revision === undefined) await runAll(files);

@@ -3,7 +3,7 @@
  * nobody handles, which ends the process, and by a warning of Node, whichever thread or process below it gives it.
  */
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { TAKE_ALL } from "./sample.js";
@@ -42,6 +42,7 @@ type Findings = Pick<Ended, "totals" | "skipped"> & { warning?: string | undefin
 const OWN_TIMES = "/proc/self/stat";
 const TICK_MS = 10;
 let countedMs = 0;
+const running = new Set<ChildProcess>();
 
 /** The processor time of the child that has just ended: by so much that of all ended children has grown. */
 function takeWorkedMs(): number {
@@ -67,6 +68,11 @@ export async function runFile(file: string, onFailure?: (line: string) => void):
   return endedWith(file, { ...run, output }, findings);
 }
 
+/** Kills the programs that still run. A signal that reaches only the runner would leave them behind. */
+export function killPrograms(): void {
+  for (const child of running) child.kill("SIGKILL");
+}
+
 /** Runs Node with these arguments, and kills it if it exceeds the time limit. */
 export async function runProgram(words: readonly string[], limitS: number, { cwd, onLine }: RunOptions): Promise<Run> {
   const beganAt = performance.now();
@@ -75,7 +81,9 @@ export async function runProgram(words: readonly string[], limitS: number, { cwd
   const env = { ...rest, TAP_TIMEOUT: String(limitS) };
   const child = spawn(process.execPath, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   let workedMs = 0;
+  running.add(child);
   child.once("exit", () => {
+    running.delete(child);
     workedMs = takeWorkedMs();
   });
   const said: Buffer[] = [];

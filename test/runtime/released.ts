@@ -5,15 +5,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import type * as current from "../../runtime/client.js";
+import { skipWithout } from "../requirements.js";
 
 /** `keyJobs` is the last build of 0.1.0 that stores jobs as keys. */
 const RELEASES = { keyJobs: "e813e223", "0.2.0": "6009fcd2", "0.3.0": "a497c103" } as const;
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** The other commits are descendants of this one. */
-export const NO_HISTORY =
-  spawnSync("git", ["cat-file", "-e", `${RELEASES.keyJobs}^{commit}`], { cwd: ROOT }).status !== 0 &&
-  `this clone does not have the commit ${RELEASES.keyJobs}`;
+export const NO_HISTORY = skipWithout(
+  `The history of git back to the commit ${RELEASES.keyJobs}`,
+  spawnSync("git", ["cat-file", "-e", `${RELEASES.keyJobs}^{commit}`], { cwd: ROOT }).status === 0,
+);
 
 /** Builds the released library within `dist`, where it finds the packages of this checkout. Test files run in parallel, so each has its own folder. */
 export async function released(release: keyof typeof RELEASES = "keyJobs"): Promise<typeof current> {
