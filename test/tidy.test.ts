@@ -97,6 +97,7 @@ const LOOSE = /\bt\.(?:(?:has|notHas)(?:Strict)?|(?:match|notMatch)(?:Only|Stric
 const WITHOUT_FIXTURE = [
   /^import \{[^}]*\b(?:open|connect|join)\b[^}]*\} from "[./]+\/runtime\/client\.js"/gm,
   /^import \{[^}]*\bserve\b[^}]*\} from "[./]+\/runtime\/server\/http\/server\.js"/gm,
+  /^ *const \{[^}]*\b(?:open|connect|join)\b[^}]*\} = await import\("[./]+\/runtime\/client\.js"\)/gm,
   /\bconst PATIENT\w*|\bfunction until\b/g,
 ];
 

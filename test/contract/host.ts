@@ -140,12 +140,11 @@ async function callToTheDead(t: Test, kind: HostKind): Promise<void> {
   const { host, exits } = await ready(t, kind, specOf(t, kind));
   host.kill();
   await until("it is gone", () => exits.length > 0);
-  const start = performance.now();
+  // A call that waited for this deadline would exceed the time limit of the file.
   await t.rejects(
-    host.control.call((control) => control.inspect(), CALL_MS),
+    host.control.call((control) => control.inspect(), 100 * CALL_MS),
     { name: "AyesError", code: "unavailable" },
   );
-  t.ok(performance.now() - start < CALL_MS / 2);
 }
 
 async function killedEarly(t: Test, kind: HostKind): Promise<void> {

@@ -182,7 +182,7 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
     );
     t.match(await queue.counts(), { done: 21, waiting: 10 });
     await queue.resume();
-    await queue.result("late", { deadlineMs: 20_000 });
+    await queue.result("late");
     t.strictSame([await since(), worker.health()], [undefined, { ok: true }]);
     await worker.close();
     t.strictSame(worker.health(), { ok: false, why: "the worker is closed" });

@@ -222,9 +222,8 @@ t.test("a wait for a result ends when its client leaves", async (t) => {
   await until("the server polls", async () => (await readsWithin(600)) > idle);
   leaving.abort();
   await t.rejects(waiting, { name: "AbortError" });
-  const started = performance.now();
-  await until("the server has stopped polling", async () => (await readsWithin(600)) === idle);
-  t.ok(performance.now() - started < 50_000, "the deadline did not end the wait");
+  // The limit is shorter than the deadline of the request, which would end the polling too.
+  await until("the server has stopped polling", async () => (await readsWithin(600)) === idle, 50_000);
 });
 
 t.test("mistakes and roles", async (t) => {

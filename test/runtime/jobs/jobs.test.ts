@@ -2,6 +2,7 @@
 
 import { until } from "../../../cli/terminal/polling.js";
 import type { Job, Store, Value } from "../../../runtime/client.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
@@ -102,7 +103,6 @@ everywhere(t, "a handler that takes too long loses its job", async (t, [shop, ot
 });
 
 t.test("mistakes", async (t) => {
-  const { open } = await import("../../../runtime/client.js");
   const shop = await open({ temporary: true, replicas: 1, aborts: "throw" });
   t.teardown(() => shop.close());
   const job = () => undefined;

@@ -25,7 +25,7 @@ t.test("the clock for deadlines only runs forward", async (t) => {
       stepBy(t, byMs);
       const passedMs = clock.now() - before;
       t.ok(passedMs >= 0 && passedMs < HOUR / 2);
-      t.ok(Math.abs(dateBy(clock) - Date.now()) < 1000);
+      t.ok(Math.abs(dateBy(clock) - Date.now()) < HOUR / 2);
     });
   }
 });

@@ -5,12 +5,11 @@ import { createPool } from "mysql2/promise";
 import { until } from "../../../../cli/terminal/polling.js";
 import { mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { join } from "../../../fixture.js";
+import { GENEROUS, join } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { t } from "../../../tap.js";
 
-const OPTIONS = { deadlineMs: 20_000 };
 const DAY_S = 24 * 60 * 60;
 
 t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
@@ -33,7 +32,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("commits its work together with the decision, until it is forgotten", async (t) => {
     const txn = newId();
-    const branch = await decider.begin(txn, OPTIONS);
+    const branch = await decider.begin(txn, GENEROUS);
     await branch.handle.query("insert into orders values (1)");
     t.equal(await branch.commit(["stock", "files"]), "committed");
     await branch.end();
@@ -46,7 +45,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("a question rules out what is not decided, for ever", async (t) => {
     const txn = newId();
-    const branch = await decider.begin(txn, OPTIONS);
+    const branch = await decider.begin(txn, GENEROUS);
     await branch.handle.query("insert into orders values (2)");
     t.equal(await decider.verdict(txn), "aborted");
     await t.rejects(branch.commit([]), { code: "abandoned", message: /recovery in another process aborted it/ });
@@ -75,7 +74,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
   }
 
   await t.test("refuses a transaction that is began more than a day ago by its clock", async (t) => {
-    const branch = await decider.begin(newId(), OPTIONS);
+    const branch = await decider.begin(newId(), GENEROUS);
     await branch.handle.query("insert into orders values (3)");
     await branch.handle.query(`set timestamp = unix_timestamp() + ${DAY_S}`);
     await t.rejects(branch.commit(["stock"]), { code: "abandoned", message: /began more than a day ago/ });
@@ -96,7 +95,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("knows how it ended when the answer is lost", async (t) => {
     const txn = newId();
-    const branch = await decider.begin(txn, OPTIONS);
+    const branch = await decider.begin(txn, GENEROUS);
     await branch.handle.query("insert into orders values (4)");
     const { threadId } = branch.handle;
     await pool.query(`kill ${threadId}`);
@@ -110,7 +109,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     const proxy = await FaultProxy.to(socketPath);
     const far = createPool({ ...proxy.options, user, database });
     const txn = newId();
-    const branch = await mysql(far, { decides: true }).begin(txn, OPTIONS);
+    const branch = await mysql(far, { decides: true }).begin(txn, GENEROUS);
     await branch.handle.query("insert into orders values (8)");
     const cut = proxy.mute();
     const commit = branch.commit(["stock"]);
@@ -145,7 +144,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
   await t.test("lets no statement commit what others may undo", async (t) => {
     await pool.query("create procedure hasty() begin insert into orders values (12); commit; end");
     const begin = async () => {
-      const branch = await decider.begin(newId(), OPTIONS);
+      const branch = await decider.begin(newId(), GENEROUS);
       await branch.handle.query("insert into orders values (11)");
       return branch;
     };
@@ -183,7 +182,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     await pool.query("create table stock (id int primary key, n int)");
     await pool.query("insert into stock values (1, 0), (2, 0)");
     const add = (id: number) => `update stock set n = n + 1 where id = ${id}`;
-    const [one, two] = [await decider.begin(newId(), OPTIONS), await decider.begin(newId(), OPTIONS)];
+    const [one, two] = [await decider.begin(newId(), GENEROUS), await decider.begin(newId(), GENEROUS)];
     await one.handle.query(add(1));
     await two.handle.query(add(2));
     const [first] = await Promise.allSettled([one.handle.query(add(2)), two.handle.query(add(1))]);
@@ -201,16 +200,16 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
       (await alone.query("show session variables where variable_name not like '%timestamp%'"))[0];
     const before = await settings();
     const deciding = mysql(alone, { decides: true });
-    const first = await deciding.begin(newId(), { ...OPTIONS, isolation: "serializable" });
+    const first = await deciding.begin(newId(), { ...GENEROUS, isolation: "serializable" });
     await first.commit([]);
     t.same(await settings(), before, "committed");
-    await (await deciding.begin(newId(), OPTIONS)).end();
+    await (await deciding.begin(newId(), GENEROUS)).end();
     t.same(await settings(), before, "undone");
     await alone.end();
   });
 
   await t.test("gives back a connection whose work was undone", async (t) => {
-    const branch = await decider.begin(newId(), OPTIONS);
+    const branch = await decider.begin(newId(), GENEROUS);
     await branch.handle.query("insert into orders values (5)");
     await branch.end();
     await t.rejects(async () => branch.handle.query("insert into orders values (6)"), { code: "invalid" });
@@ -247,7 +246,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
   });
 
   await t.test("says that it does not know when nobody can", async (t) => {
-    const branch = await decider.begin(newId(), OPTIONS);
+    const branch = await decider.begin(newId(), GENEROUS);
     await branch.handle.query("insert into orders values (7)");
     await server.kill();
     t.equal(await branch.commit(["stock"]), "unknown");

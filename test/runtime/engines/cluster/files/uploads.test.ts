@@ -35,7 +35,7 @@ t.test("a function whose stream was taken when a replica was away commits when t
   const source = (async function* () {
     yield randomBytes(LARGE);
   })();
-  const result = await cluster.transaction(async ({ files }) => files.write("once", source), { deadlineMs: 20_000 });
+  const result = await cluster.transaction(async ({ files }) => files.write("once", source));
   t.match(result, { outcome: "committed" });
   t.same(staged(), []);
 });
