@@ -116,7 +116,12 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "server: a first send that waits in the server is not found",
     test: SERVER,
-    patches: [{ file: FIRST_SENDS, find: "return this.#sends.has(txn)", put: "return false" }],
+    patches: [{ file: FIRST_SENDS, find: "return this.#sends.has(txn) || this.#given.has(txn)", put: "return false" }],
+  },
+  {
+    name: "server: a repeated send that waits in the server is not found",
+    test: SERVER,
+    patches: [{ file: FIRST_SENDS, find: " || this.#given.has(txn)", put: "" }],
   },
   {
     name: "joint: a part is run again while the whole is in doubt",
