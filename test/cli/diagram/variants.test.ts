@@ -96,6 +96,7 @@ t.test("after a timeout, the abort is on its way to a stalled replica before tha
 t.test("each addition of a batch has the trace of the batch", async (t) => {
   const add = () => cluster.transact([{ op: "add", key: "sum", delta: 1 }]);
   const results = await Promise.all(Array.from({ length: 5 }, add));
+  await settled(cluster);
   const diagram = await finished(results.at(-1)?.txn ?? "", 2);
   t.match(textOf(diagram), /for a batch of [2-5] transactions.*PREPARE.*YES.*COMMIT/s);
 });

@@ -144,9 +144,17 @@ export class Tracer implements Tracing {
     return this.#book.lately(LATELY);
   }
 
-  trace(txn: string): Promise<Trace> {
+  async trace(txn: string): Promise<Trace> {
     this.#catchUp();
-    return this.#book.trace(txn);
+    try {
+      return await this.#book.trace(txn);
+    } catch (error) {
+      // JOINT1. A part of a batch is answered before it has a record of its own, and the reports may have arrived only now.
+      this.#catchUp();
+      const heard = this.#book.heard(txn);
+      if (heard) return heard;
+      throw error;
+    }
   }
 
   traces(query?: TraceQuery): Promise<TraceSummary[]> {

@@ -90,3 +90,26 @@ t.test("the share falls before a burst is sent to the nodes", async (t) => {
   t.ok(share < 1, `the share is ${share}`);
   t.same(new Set((await Promise.all(puts)).map(({ outcome }) => outcome)), new Set(["committed"]));
 });
+
+t.test("a part of a batch is found if the report on the batch arrives while the logs are read", async (t) => {
+  const parts = [{ txn: "part", operations: 0, checks: 0, fingerprint: 1 }];
+  const request = { txn: "batch", attempt: 1, participants: ["n1"], operations: [], checks: [], deadlineMs: 1, parts };
+  const report = lineWith([
+    { kind: "message", source: "client", body: { kind: "prepare", protocol: "2pc", ...request } },
+  ]);
+  const records = async () => {
+    tracer.hear(report);
+    return [];
+  };
+  const heading = () => t.fail("nothing is recorded") as never;
+  const unrecorded = { whole: undefined, record: undefined, heading, listen: () => undefined };
+  const tracer: Tracer = new Tracer({ ...OPTIONS, ...unrecorded, nodes: () => ["n1"], always: true, records });
+  t.teardown(() => tracer.close());
+  tracer.begin();
+  t.match(await tracer.trace("part"), {
+    txn: "part",
+    source: "journal",
+    steps: [{ inputs: [{ body: { txn: "batch" } }] }],
+  });
+  await t.rejects(tracer.trace("other"), { code: "not-found" });
+});
