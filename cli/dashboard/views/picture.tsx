@@ -114,17 +114,19 @@ function Shown({ figure: { item, shapes }, chosen, choose }: ShownProps) {
   const drawn = shapes.map((shape, index) => <Form key={`${index}`} shape={shape} />);
   if (!item) return <g>{drawn}</g>;
   const take = () => choose(item);
+  const isChosen = isSame(item, chosen);
   const about = {
     tabIndex: 0,
     role: "img" as const,
     "aria-label": visible(saysOf(item)),
     onFocus: take,
-    onPointerEnter: take,
+    // An item that scrolls under a resting pointer must not replace the one that has the focus.
+    onPointerMove: isChosen ? undefined : take,
     onClick: take,
     ...dataOf(item),
   };
   return (
-    <g class={`item ${isSame(item, chosen) ? "chosen" : ""}`} {...about}>
+    <g class={`item ${isChosen ? "chosen" : ""}`} {...about}>
       {drawn}
     </g>
   );
