@@ -26,7 +26,7 @@ const QUICK = [
   "files: what is promised is collected",
 ];
 
-for (const name of sample(QUICK, { stride: 6, first: 1 })) {
+for (const name of sample(QUICK, { stride: 5 })) {
   t.test(`found: ${name}`, async (t) => {
     const mutant = ALL.find((candidate) => candidate.name === name);
     if (!mutant) throw new Error(`there is no mutant ${name}`);

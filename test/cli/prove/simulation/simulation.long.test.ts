@@ -55,7 +55,7 @@ t.test("no promise is broken where only those vote that are up to date", async (
 
 // The other tests keep their seeds, because they also require that certain events occur.
 t.test("no invariant is violated with the seeds of this run", async (t) => {
-  for (const seed of seeds(2, 1000)) {
+  for (const seed of seeds(3, 1000)) {
     const plans = [
       ...MIXES.map((protocol) => planOf(seed, protocol)),
       planOf(seed, "3pc", { membership: "up-set" }),
