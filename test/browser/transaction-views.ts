@@ -125,6 +125,11 @@ export async function messagesCanBeRead(t: Test, visit: Visit): Promise<void> {
   await page.locator(".picture [data-record=decided]").hover();
   await visit.see(".detail pre", '"kind": "decided"');
   await page.locator(".picture [data-kind=vote]").first().focus();
+  await visit.see(".detail pre", '"kind": "vote"');
+  // The browser sends this event when an item scrolls under a resting pointer.
+  await page.locator(".picture [data-record=decided]").dispatchEvent("pointerenter");
+  await page.evaluate("new Promise(requestAnimationFrame)");
+  t.match((await visit.texts(".detail pre"))[0], /"kind": "vote"/, "the item with the focus stays chosen");
   await visit.press("HTTP request", ".detail");
   const [request = ""] = await visit.texts(".detail pre");
   const [head = "", body = ""] = request.split("\n\n");
