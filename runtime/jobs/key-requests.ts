@@ -18,8 +18,9 @@ const INLINE_CHARACTERS = 1000;
 const SMALLER_MAY_PASS: readonly string[] = ["too-large", "conflict", "check-failed"];
 
 const CHANGED_MEANWHILE: Why = {
-  code: "conflict",
+  code: "check-failed",
   detail: "another process changed the job or its queue at the same time",
+  next: "try again",
 };
 
 /** The store, or a transaction function. */
@@ -65,7 +66,7 @@ export async function countOf(keys: Pick<KeyAccess, "snapshot" | "count">, prefi
 
 /**
  * Runs a transaction function, and rejects unless it has committed. The function has no preconditions of its own, so a failed check
- * is a conflict for which no retry was left.
+ * means that another process was faster and no retry was left.
  */
 export async function commit<T>(keys: Pick<KeyAccess, "transaction">, work: StoreFunction<T>): Promise<T> {
   const result = await keys.transaction(work);

@@ -124,7 +124,7 @@ t.test("heartbeats go by time, not by jobs, and end with the last job", async (t
 });
 
 t.test(
-  "a change of a job that loses its last attempt is a conflict, because its caller has set no precondition",
+  "a change of a job that loses its last attempt names the cause, because its caller has set no precondition",
   async (t) => {
     await using cluster = await open({ temporary: true, replicas: 1 });
     const [hasRead, isChanged] = [deferred(), deferred()];
@@ -138,6 +138,10 @@ t.test(
     await hasRead.promise;
     await cluster.put("head", "first");
     isChanged.resolve(undefined);
-    await t.rejects(committing, { code: "conflict", outcome: "aborted", message: /Nothing was written. Try again/ });
+    await t.rejects(committing, {
+      code: "check-failed",
+      outcome: "aborted",
+      message: /another process changed the job.*Nothing was written. Try again/,
+    });
   },
 );
