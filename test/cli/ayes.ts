@@ -17,7 +17,7 @@ export type Ended = { code: number | null; out: string; err: string };
 /** Where a program runs: words before it, such as those of `ip netns exec`. */
 export type Within = readonly string[];
 
-/** `words` are those of Node. */
+/** `words` are the arguments of `node`: its flags, the program, and the program's arguments. */
 function start(cwd: string, words: readonly string[], extra: Readonly<Record<string, string>>, within: Within) {
   // Neither loaders of the test runner nor settings of whoever runs the tests are for the program.
   const inherited = Object.entries(process.env).filter(

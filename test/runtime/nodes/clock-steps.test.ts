@@ -25,7 +25,8 @@ t.test("the clock for deadlines only runs forward", async (t) => {
       stepBy(t, byMs);
       const passedMs = clock.now() - before;
       t.ok(passedMs >= 0 && passedMs < HOUR / 2);
-      t.ok(Math.abs(dateBy(clock) - Date.now()) < HOUR / 2);
+      const [earliest, date, latest] = [Date.now(), dateBy(clock), Date.now()];
+      t.ok(date > earliest - 1000 && date < latest + 1000);
     });
   }
 });
