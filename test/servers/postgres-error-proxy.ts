@@ -7,6 +7,14 @@ export type Forgery = { severity: string; code: string; staysOpen?: boolean } | 
 
 const READY_FOR_QUERY = Buffer.from("Z\0\0\0\x05I", "latin1");
 
+/** Ends each new connection as `pg_terminate_backend` can: the error arrives in one read with the server's greeting. */
+export const endsAtGreeting: Rule = ({ client }) => ({
+  response: (chunk, forward) => {
+    if (!chunk.includes(READY_FOR_QUERY)) return forward(chunk);
+    client.end(Buffer.concat([chunk, errorResponse({ severity: "FATAL", code: "57P01" })]));
+  },
+});
+
 export class PostgresErrorProxy extends FaultProxy {
   /** Replaces the next response that has this command tag, and is then cleared. */
   pending: { tag: string; forgery: Forgery } | undefined;

@@ -1,6 +1,7 @@
 /** Begins transactions of Drizzle, and keeps a lost connection from harming its pool. */
 
-import { call } from "../../database/library-objects.js";
+import { call, objectAt, propertyAt } from "../../database/library-objects.js";
+import { isPgPool } from "./pg-pool-errors.js";
 
 type Client = { release(isLost?: boolean): void };
 
@@ -10,12 +11,10 @@ export async function beginDrizzle(
   work: (tx: object) => Promise<void>,
   config: object | undefined,
 ): Promise<unknown> {
-  // `withReplicas` passes transactions on to the object of the primary.
-  const db: object = Reflect.get(given, "$primary") ?? given;
+  const db = primaryOf(given);
   const session: object = Reflect.get(db, "session");
-  const pool: unknown = Reflect.get(Object(session), "client");
-  if (!isPool(pool)) return call(db, "transaction", work, config);
-  keepCalm(pool);
+  const pool = poolOfDrizzle(db);
+  if (!isPgPool(pool)) return call(db, "transaction", work, config);
   let release: Client["release"] | undefined;
   const connect = async () => {
     const client = (await call(pool, "connect")) as Client;
@@ -40,30 +39,20 @@ export function runDrizzle(at: object, sql: string, params?: string[]): unknown 
   return call(at, "execute", params ? { getSQL: () => ({ toQuery: () => ({ sql, params }) }) } : sql);
 }
 
+/** Returns the driver's object that runs the transactions. It is empty if Drizzle has none. */
+export function poolOfDrizzle(db: object): object {
+  return objectAt(primaryOf(db), "session", "client");
+}
+
+/** `withReplicas` passes transactions on to the object of the primary. */
+function primaryOf(db: object): object {
+  return propertyAt(db, "$primary") ?? db;
+}
+
 function releaseOnce(release: Client["release"] | undefined): void {
   try {
     release?.(true);
   } catch {
     // The pool throws when a version of Drizzle has already released the connection.
   }
-}
-
-function isPool(client: unknown): client is object {
-  return typeof client === "object" && client !== null && "totalCount" in client;
-}
-
-const calm = new WeakSet<object>();
-
-/**
- * Has a pool of `pg` and its clients bear the loss of a connection: where nobody else listens for that error, it would end the
- * program. The next statement tells of it.
- */
-function keepCalm(pool: object): void {
-  if (calm.has(pool)) return;
-  calm.add(pool);
-  call(pool, "on", "error", () => undefined);
-  call(pool, "on", "acquire", (client: object) => {
-    if (!calm.has(client)) call(client, "on", "error", () => undefined);
-    calm.add(client);
-  });
 }

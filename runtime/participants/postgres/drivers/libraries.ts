@@ -2,16 +2,17 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
-import { call, hasAll, objectAt, runKysely } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, propertyAt, runKysely } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
 import type { Library } from "./callback-transaction.js";
-import { beginDrizzle, runDrizzle } from "./drizzle.js";
+import { beginDrizzle, poolOfDrizzle, runDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
+import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { beginPrisma, guardPrisma, watchPrisma } from "./prisma.js";
 import { runPrisma } from "./prisma-extensions.js";
 import { sparesOf } from "./spare-connections.js";
@@ -47,7 +48,7 @@ const WAYS: Readonly<Record<string, Way>> = {
       isolation ? call(db, "transaction", isolation.toUpperCase(), work) : call(db, "transaction", work),
     run: runTypeorm,
     guard: guardTypeorm,
-    poolOf: (db) => Reflect.get(Reflect.get(db, "driver"), "master"),
+    poolOf: (db) => propertyAt(db, "driver", "master"),
   },
   drizzle: {
     // The last one is known to PostgreSQL alone.
@@ -57,7 +58,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     run: runDrizzle,
     guard: guardDrizzle,
     isShared: (db) => hasAll(db, ["rollback"]) || isOneConnection(Object(Reflect.get(db, "$client"))),
-    poolOf: (db) => Reflect.get(db, "$client"),
+    poolOf: poolOfDrizzle,
   },
   kysely: {
     shape: ["selectFrom", "transaction", "executeQuery"],
@@ -79,7 +80,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     run: runKnex,
     guard: guardKnex,
     isShared: isTransaction,
-    poolOf: (db) => Reflect.get(Reflect.get(db, "client"), "pool"),
+    poolOf: (db) => propertyAt(db, "client", "pool"),
   },
   postgresJs: {
     shape: ["begin", "unsafe", "reserve"],
@@ -112,16 +113,22 @@ export function libraryOf<Tx extends object>(db: object, pool?: object): Library
   if (way === WAYS.prisma) watchPrisma(db);
   const describesFirst =
     way === WAYS.postgresJs || (way === WAYS.drizzle && hasAll(objectAt(db, "session", "client"), ["unsafe"]));
+  const poolInUse = (): unknown => pool ?? way?.poolOf?.(db);
+  // TypeORM creates its pool in `initialize`, which can come later and more than once.
+  const use = <Result>(work: () => Promise<Result>): Promise<Result> => {
+    guardAgainstErrorEvents(poolInUse());
+    return plainly(work);
+  };
   return (
     way && {
-      transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
-      run: (tx, ...given) => plainly(async () => answerIn(await way.run(tx ?? db, ...given))),
+      transaction: (work, options, gate) => use(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
+      run: (tx, ...given) => use(async () => answerIn(await way.run(tx ?? db, ...given))),
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
       spares: () => sparesOf(pool ?? db),
       schemaTool: way.schemaTool,
       describesFirst,
       mayBeBinary: !describesFirst,
-      isExhausted: () => isWaitedFor(pool ?? way.poolOf?.(db)),
+      isExhausted: () => isWaitedFor(poolInUse()),
     }
   );
 }

@@ -5,6 +5,7 @@ import { call, objectAt, propertyAt } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { LONGEST_MS } from "../connection.js";
 import { passPieces } from "./library-guards.js";
+import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { extendLast } from "./prisma-extensions.js";
 
 /** By the factory of `@prisma/adapter-pg`. The value is undefined until Prisma connects. */
@@ -14,10 +15,12 @@ const pools = new WeakMap<object, object | undefined>();
 export function watchPrisma(db: object): void {
   const adapter = objectAt(db, "_engineConfig", "adapter");
   if (propertyAt(adapter, "adapterName") !== "@prisma/adapter-pg" || pools.has(adapter)) return;
+  guardAgainstErrorEvents(propertyAt(adapter, "externalPool"));
   const original: () => Promise<object> = Reflect.get(adapter, "connect");
   const connect = async (): Promise<object> => {
     const connected = await original.call(adapter);
     pools.set(adapter, objectAt(connected, "client"));
+    guardAgainstErrorEvents(pools.get(adapter));
     return connected;
   };
   pools.set(Object.assign(adapter, { connect }), undefined);

@@ -13,6 +13,7 @@ import type { Watchdog } from "../../database/watchdog.js";
 import { answered, LEAVE_STANDBY, type SpareConnection, type Spares } from "../connection.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { rowsIn } from "./application-transactions.js";
+import { poolOfDrizzle } from "./drizzle.js";
 import { sendAll } from "./pg-pipeline.js";
 import { closeWhenIdle, endClient, watchdogOfKnex, watchdogOfPool } from "./pg-watchdog.js";
 import { poolOfPrisma } from "./prisma.js";
@@ -35,7 +36,7 @@ export function sparesOf(db: object): Spares {
     case "postgres.js":
       return { source: fromPostgresJs(db), postgresJs: db, remedy: remedyOf(objectAt(db, "options")) };
     case "Drizzle":
-      return sparesOf(objectAt(propertyAt(db, "$primary") ?? db, "session", "client"));
+      return sparesOf(poolOfDrizzle(db));
     case "TypeORM":
       return sparesOf(objectAt(db, "driver", "master"));
     case "Knex":

@@ -8,9 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { join, postgres } from "ayes";
 import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { sample } from "../../../sample.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { endsAtGreeting } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { CASES, LATE_MS } from "./cases.js";
 import { LIBRARIES, type Library } from "./libraries.js";
@@ -151,3 +153,33 @@ describe.skipIf(NO_POSTGRES || NO_MARIADB).each(sample(ROLES))("%s", (name) => {
     PATIENCE_MS,
   );
 });
+
+const ON_POSTGRES = Object.entries(LIBRARIES).filter(([, { at }]) => at === "postgres");
+/** A background loop may take some of the doomed connections, so there are enough for the transaction too. */
+const DOOMED_CONNECTIONS = 4;
+
+// Vitest fails the run if an error event of a connection has no listener.
+test.skipIf(NO_POSTGRES || NO_MARIADB).each(ON_POSTGRES)(
+  "%s survives connections that end with their greeting",
+  async (name, library) => {
+    const proxy = await FaultProxy.to(first.socketPath);
+    const places = { postgres: { ...first.options, ...proxy.options }, mariadb: second.options };
+    const opened = await library.open(places, true);
+    const app = await join({ orders: opened.store }, { log: () => undefined });
+    onTestFinished(async () => {
+      await app.close();
+      await opened.close();
+      proxy.close();
+    });
+    let doomed = DOOMED_CONNECTIONS;
+    proxy.rule = (connection) => (doomed-- > 0 ? endsAtGreeting(connection) : {});
+    proxy.cut();
+    const id = `greeting: ${name}`;
+    const result = await app.transaction(async (t) => void (await library.write(await t.join("orders"), id)), {
+      deadlineMs: PATIENCE_MS / 2,
+    });
+    expect(result).toMatchObject({ outcome: "committed" });
+    expect(doomed).toBeLessThan(0);
+    expect((await outside.query("select from orders where id = $1", [id])).rowCount).toBe(1);
+  },
+);

@@ -20,7 +20,7 @@ import connectTo from "postgres";
 import { DataSource, EntitySchema } from "typeorm";
 
 export type Places = {
-  postgres: { host: string; user: string; database: string };
+  postgres: { host: string; port?: number; user: string; database: string };
   mariadb: { socketPath: string; user: string; database: string };
 };
 
@@ -57,7 +57,7 @@ const Order = new EntitySchema<Row>({
 });
 const PREPARED = { startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=10"] };
 
-/** A pool that bears the loss of its connections, as the manual has it for Kysely. */
+/** Kysely hides its pool. Without the option `pool`, the application must listen for the errors of lost connections. */
 function calmPool(options: Places["postgres"]): Pool {
   const pool = new Pool(options);
   pool.on("error", () => undefined);
@@ -87,8 +87,8 @@ export const LIBRARIES: Readonly<Record<string, Library<never>>> = {
   TypeORM: library({
     at: "postgres",
     open: async (places, decides) => {
-      const { host, user: username, database } = places.postgres;
-      const db = await new DataSource({ type: "postgres", host, username, database, entities: [Order] }).initialize();
+      const { user: username, ...address } = places.postgres;
+      const db = await new DataSource({ type: "postgres", ...address, username, entities: [Order] }).initialize();
       return { store: decides ? postgres(db, { decides }) : postgres(db), close: () => db.destroy() };
     },
     write: (manager, id) => manager.getRepository(Order).insert({ id, item }),
@@ -213,6 +213,16 @@ export const LIBRARIES: Readonly<Record<string, Library<never>>> = {
     },
     write: (connection, id) => kyselyOver(connection).insertInto("orders").values({ id, item }).execute(),
     run: (connection, text) => kyselySql.raw(text).execute(kyselyOver(connection)),
+  }),
+  "Kysely with the option pool": library({
+    at: "postgres",
+    open: (places, decides) => {
+      const pool = new Pool(places.postgres);
+      const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) });
+      return { store: decides ? postgres(db, { decides, pool }) : postgres(db, { pool }), close: () => db.destroy() };
+    },
+    write: (trx, id) => trx.insertInto("orders").values({ id, item }).execute(),
+    run: (trx, text) => kyselySql.raw(text).execute(trx),
   }),
 };
 

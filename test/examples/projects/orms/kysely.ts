@@ -5,7 +5,6 @@ import { Pool } from "pg";
 type Tables = { orders: { id: string; item: string } };
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
-pool.on("error", console.error).on("connect", (client) => client.on("error", console.error));
 const kysely = new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) });
 const app = await join({ db: postgres(kysely, { schema: "ayes", pool }) }, { aborts: "throw" });
 const emails = app.queue<{ orderId: string }>("emails");
