@@ -126,7 +126,7 @@ async function byTest(file: string): Promise<Hunt> {
   const removeTemporary = () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
   const { output, code } = await run([file], { TMPDIR: temporary }).finally(removeTemporary);
   if (/^ *not ok \d+ - timeout!/m.test(output))
-    return { found: false, seeds: 0, by: "", skipped: `${basename(file)} has exceeded its time limit` };
+    return { found: false, seeds: 0, by: `${basename(file)} has exceeded its time limit` };
   // The file ends at its first failure, so the last test that has begun is the one that failed.
   const begun = [...output.matchAll(/^(?:# Subtest:|not ok \d+ -) (.*?)( # .*)?$/gm)].at(-1)?.[1];
   const failed = (/^ *not ok \d/m.test(output) && begun) || "";

@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { shardOf } from "../shard.js";
 import { ALL } from "./all.js";
+import type { Hunt } from "./hunt.js";
 import { examine } from "./lab.js";
 
 const { values } = parseArgs({
@@ -20,15 +21,20 @@ const names = left.map(({ name }) => name);
 let survivors = 0;
 let untried = 0;
 
+function lineOf(name: string, { found, seeds, by, skipped }: Hunt): string {
+  if (found) return `found     ${name} | ${seeds > 0 ? `seed ${seeds} | ` : ""}${by}`;
+  if (skipped) return `not tried ${name} | ${skipped}`;
+  return `SURVIVED  ${name} | ${by || `${seeds} seeds`}`;
+}
+
 async function work(): Promise<void> {
   for (let mutant = left.shift(); mutant; mutant = left.shift()) {
-    const { found, seeds, by, skipped } = await examine(mutant, Number(values.seeds));
+    const hunt = await examine(mutant, Number(values.seeds));
+    const { found, seeds, by, skipped } = hunt;
     if (skipped) untried += 1;
     else if (!found) survivors += 1;
     if (values.json) console.log(JSON.stringify({ mutant: mutant.name, found, seeds, by, skipped }));
-    else if (found) console.log(`found     ${mutant.name} | ${seeds > 0 ? `seed ${seeds} | ` : ""}${by}`);
-    else if (skipped) console.log(`not tried ${mutant.name} | ${skipped}`);
-    else console.log(`SURVIVED  ${mutant.name} | ${seeds} seeds`);
+    else console.log(lineOf(mutant.name, hunt));
   }
 }
 
