@@ -1,6 +1,6 @@
 /** Writes to a folder: their sources and keys, what a failure leaves, and deletions that fail. It needs no server. */
 
-import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -35,6 +35,20 @@ test("a write takes every kind of source, and its file appears as a whole", asyn
   release();
   t.same(await writing, { key: keys[0], size: 11 });
   t.same(await scene.survivors(), []);
+});
+
+test("a write reads at most two chunks ahead of the disk", async (t, scene) => {
+  const chunk = Buffer.alloc(2 ** 20);
+  let lead = 0;
+  function* large() {
+    for (let read = 0; read < 8 * chunk.length; read += chunk.length) {
+      const stored = scene.files().reduce((sum, name) => sum + statSync(join(scene.folder, name)).size, 0);
+      lead = Math.max(lead, read - stored);
+      yield chunk;
+    }
+  }
+  t.equal((await scene.uploads.write(png, large())).size, 8 * chunk.length);
+  t.ok(lead <= 2 * chunk.length, `the source was ${lead} bytes ahead`);
 });
 
 test("write and keep flush the file and its folders", async (t, scene) => {

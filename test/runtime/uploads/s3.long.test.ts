@@ -48,6 +48,24 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     t.same(await server.keys(Bucket), []);
   },
 
+  async "a write reads at most two parts ahead of the server"(t, { proxy, uploads }) {
+    let [received, lead] = [0, 0];
+    proxy.rule = () => ({
+      request(chunk, forward) {
+        received += chunk.length;
+        forward(chunk);
+      },
+    });
+    function* large(): Generator<Uint8Array> {
+      for (let read = 0; read < 4 * PART; read += PART / 8) {
+        lead = Math.max(lead, read - received);
+        yield LARGE.subarray(0, PART / 8);
+      }
+    }
+    t.equal((await uploads.write(png, large())).size, 4 * PART);
+    t.ok(lead <= 2 * PART, `the source was ${lead} bytes ahead`);
+  },
+
   async "tiny chunks take little more memory than their bytes"(t, { server, Bucket, uploads }) {
     setFlagsFromString("--expose-gc");
     const [bytes, heap] = [LARGE.subarray(0, 50_000), [] as number[]];
