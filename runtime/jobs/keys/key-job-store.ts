@@ -4,6 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { Semaphore } from "../../async/semaphore.js";
 import type { Outages } from "../../diagnostics/outages.js";
+import { NOT_WRITTEN } from "../../participants/database/application-transaction.js";
 import type {
   Claim,
   ClaimedJob,
@@ -104,16 +105,11 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   sendIn(_transaction: unknown, _jobs: readonly NewJob[]): never {
-    throw new AyesError("invalid", "the option `transaction` works only with join(). The job was not sent", {
-      next: "send the job with t.send() inside transaction(), or keep the jobs in your database with join()",
-    });
+    throw needsJoin();
   }
 
   withdrawIn(): never {
-    throw new AyesError(
-      "invalid",
-      "without join(), the option `transaction` must be the `t` of a transaction function",
-    );
+    throw needsJoin();
   }
 
   async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
@@ -236,4 +232,10 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     }
     return state;
   }
+}
+
+function needsJoin(): AyesError {
+  return new AyesError("invalid", `a database's transaction can be passed only with join(). ${NOT_WRITTEN}`, {
+    next: "inside transaction(), use t.send() for a job, and { transaction: t } for an upload. Or keep the jobs in your database with join()",
+  });
 }

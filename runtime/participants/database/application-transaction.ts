@@ -86,8 +86,9 @@ const LIBRARIES = {
 } satisfies Record<string, Library>;
 
 export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
-const NOT_SENT = "The job was not sent";
-const OR_T_SEND = "Inside `app.transaction()`, use `t.send` instead";
+/** Jobs, events and uploads take the option `transaction`, so its errors name none of them. */
+export const NOT_WRITTEN = "This call has written nothing";
+const OR_T = "Inside `app.transaction()`, use `t.send` for a job, and `{ transaction: t }` for an upload";
 
 /** Throws `invalid` unless one of the `supported` libraries has made the object for this kind of database. */
 export function recognize<Name extends LibraryName>(
@@ -96,11 +97,13 @@ export function recognize<Name extends LibraryName>(
   supported: readonly Name[],
 ): Name {
   if (isOfPrisma8(given)) {
-    throw refusal(`cannot be used: ${NO_PRISMA_8}`, "write the rows and send the job in a transaction of the driver");
+    throw refusal(
+      `cannot be used: ${NO_PRISMA_8}`,
+      "write the rows in a transaction of the driver, and pass that transaction",
+    );
   }
   const name = libraryNameOf(Object(given));
-  const next = (): string =>
-    `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T_SEND}`;
+  const next = (): string => `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T}`;
   if (name === undefined) {
     // A string may be a URL with a password.
     const what = given instanceof Promise ? "a promise" : typeof given === "string" ? "a string" : undefined;
@@ -140,17 +143,17 @@ export function notATransaction(name: LibraryName): AyesError {
 
 /** In autocommit mode, the job would exist even if the application's other writes were rolled back. */
 export function notOpen(name: LibraryName, cause?: unknown): AyesError {
-  const next = `await the send before the transaction ends, and ${adviceFor(name)}`;
+  const next = `await the call before the transaction ends, and ${adviceFor(name)}`;
   const error = refusal("is not an open transaction: the transaction has not begun, or has already ended", next);
   return cause === undefined ? error : Object.assign(error, { cause });
 }
 
 function adviceFor(name: LibraryName): string {
-  return `pass ${LIBRARIES[name].wanted}. ${OR_T_SEND}`;
+  return `pass ${LIBRARIES[name].wanted}. ${OR_T}`;
 }
 
 function refusal(detail: string, next: string): AyesError {
-  return new AyesError("invalid", `the option "transaction" ${detail}. ${NOT_SENT}`, { next });
+  return new AyesError("invalid", `the option "transaction" ${detail}. ${NOT_WRITTEN}`, { next });
 }
 
 function kindOfKysely(db: object): DatabaseKind | undefined {

@@ -34,7 +34,9 @@ export function isRefusedOnce(
 ): boolean {
   const mayLackTables = keys === "first" && side === "first" && privileges !== "documented";
   const hasNoSpare = pool === "one connection" && database !== "PGlite";
-  return mayLackTables && hasNoSpare && /^threw store-away: .*needs a connection.*not sent\. Try again/s.test(answer);
+  return (
+    mayLackTables && hasNoSpare && /^threw store-away: .*needs a connection.*written nothing\. Try again/s.test(answer)
+  );
 }
 
 /** Whether a function that has joined its databases keeps all others from changing jobs. */

@@ -14,7 +14,9 @@ t.test("transaction functions", (t) => checkEngine(t, connected, embedded));
 t.test("another kind of transaction, and a claim over HTTP, are refused", async (t) => {
   const scene = new Scene(embedded);
   const key = await scene.write();
-  await t.rejects(scene.uploads.keep(key, { transaction: {} }), { code: "invalid", message: /without join/ });
+  const refusal = { code: "invalid", message: /only with join.*written nothing.*\{ transaction: t \} for an upload/s };
+  for (const call of ["keep", "delete"] as const)
+    await t.rejects(scene.uploads[call](key, { transaction: {} }), refusal);
   await t.rejects(
     connected.transaction((transaction) => scene.uploads.delete(key, { transaction })),
     { code: "invalid", message: /another client/ },

@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import { isSynchronous } from "../../../participants/database/application-transaction.js";
+import { isSynchronous, NOT_WRITTEN } from "../../../participants/database/application-transaction.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import { q, trusted } from "../../../participants/database/fragment.js";
@@ -182,7 +182,7 @@ function elsewhere(label: string, cause?: unknown): AyesError {
   const where = cause === undefined ? "another database" : "a database without the tables for jobs";
   const error = new AyesError(
     "invalid",
-    `the option "transaction" belongs to ${where}, but the jobs are stored in ${label}. The job was not sent`,
+    `the option "transaction" belongs to ${where}, but the jobs are stored in ${label}. ${NOT_WRITTEN}`,
     {
       next: `pass a transaction on ${label}${cause === undefined ? "" : ". If the tables were dropped there, or the role may not use them, run `ayes migrate`"}`,
     },
@@ -191,14 +191,14 @@ function elsewhere(label: string, cause?: unknown): AyesError {
 }
 
 function tooNew(label: string): AyesError {
-  const detail = `the tables for jobs in ${label} were created after this transaction had begun, so it cannot use them. The job was not sent`;
+  const detail = `the tables for jobs in ${label} were created after this transaction had begun, so it cannot use them. ${NOT_WRITTEN}`;
   return new AyesError("conflict", detail, {
     next: "retry the transaction. To avoid this, run `ayes migrate` before the first start",
   });
 }
 
 function notReady(label: string): AyesError {
-  const detail = `the tables for jobs in ${label} were not ready within ${OTHER_CONNECTION_MS} ms. Preparing them needs a connection besides that of the transaction. The job was not sent`;
+  const detail = `the tables for jobs in ${label} were not ready within ${OTHER_CONNECTION_MS} ms. Preparing them needs a connection besides that of the transaction. ${NOT_WRITTEN}`;
   return new AyesError("store-away", detail, {
     next: "try again, call app.queue() earlier at startup, or make the pool larger",
   });

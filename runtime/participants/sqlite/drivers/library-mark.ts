@@ -5,6 +5,7 @@
 
 import { randomInt } from "node:crypto";
 import { AyesError } from "../../../api/errors.js";
+import { NOT_WRITTEN } from "../../database/application-transaction.js";
 import type { SqliteDatabase } from "./opener.js";
 
 /** Neither query reads the file. A deferred transaction that has read could no longer wait for the write lock. */
@@ -27,7 +28,7 @@ export function markIn(answers: readonly (readonly unknown[])[]): string {
 }
 
 export function otherLibrary(): AyesError {
-  const detail = `the option "transaction" belongs to another SQLite library than the one that Ayes uses. Two libraries in one process do not see each other's locks, and can corrupt the file. The job was not sent`;
+  const detail = `the option "transaction" belongs to another SQLite library than the one that Ayes uses. Two libraries in one process do not see each other's locks, and can corrupt the file. ${NOT_WRITTEN}`;
   return new AyesError("invalid", detail, {
     next: "let Ayes open the file with your library, as in sqlite(() => new Database(path))",
   });

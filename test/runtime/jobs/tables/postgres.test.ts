@@ -163,7 +163,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await transaction.query("begin");
     await t.rejects(app.send("q", 1, { transaction }), {
       code: "store-away",
-      message: /The job was not sent.*app\.queue\(\)/s,
+      message: /This call has written nothing.*app\.queue\(\)/s,
     });
     await transaction.query("rollback");
     transaction.release();

@@ -118,7 +118,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     const [database, other] = [await server.database(), await (await startSqlServer(t, kind)).database()];
     const queue = (await appOn(t, database)).queue("q");
     await queue.send(0);
-    const refusal = { code: "invalid", message: /belongs to .*database.*The job was not sent/ };
+    const refusal = { code: "invalid", message: /belongs to .*database.*This call has written nothing/ };
     await t.rejects(queue.send(1, { transaction: await begin(t, other) }), refusal);
     if (kind === "PostgreSQL") await (await appOn(t, other)).send("q", 0);
     for (const options of [{}, { id: "a", replace: true }]) {

@@ -18,7 +18,7 @@ import { connectionsOf } from "./connections-of.js";
 const CREATE = "create table notes (note varchar(100) primary key, zero integer)";
 const TEXT = "? $1 :name";
 const WRITE = [`insert into notes values ('${TEXT}', ${GUARDED_ZERO})`, "select note from notes"];
-const NOT_OPEN = { code: "invalid", message: /not an open transaction.*not sent/ };
+const NOT_OPEN = { code: "invalid", message: /not an open transaction.*written nothing/ };
 const NOT_A_TRANSACTION = { code: "invalid", message: /is the pool or the root object/ };
 
 /** `run` sends a statement over the connection `given`. */
