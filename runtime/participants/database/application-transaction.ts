@@ -86,7 +86,7 @@ const LIBRARIES = {
 } satisfies Record<string, Library>;
 
 export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
-/** Jobs, events and uploads take the option `transaction`, so its errors name none of them. */
+/** Jobs, events and uploads take the option `transaction`, so this sentence must fit all three. */
 export const NOT_WRITTEN = "This call has written nothing";
 const OR_T = "Inside `app.transaction()`, use `t.send` for a job, and `{ transaction: t }` for an upload";
 
