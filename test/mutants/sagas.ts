@@ -6,6 +6,7 @@ type Finder = Pick<Mutant, "test" | "workload">;
 
 const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
 const SHAPES: Finder = { test: "test/runtime/jobs/sagas/shapes.long.test.js" };
+const TREES: Finder = { test: "test/runtime/jobs/sagas/trees.long.test.js" };
 
 function workload(rule: string, operations = ["saga", "reuse"]): Finder {
   return { workload: { setup: "sqlite", faults: [], operations, rules: [rule] } };
@@ -91,6 +92,8 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
   planted("a retry reopens the loser of a race", SHAPES, "attempt/dry-runs", "count === stop", "count >= stop"),
   planted("a fallback during the clean-up handles nothing", SHAPES, "attempt/dry-runs", "isFree ? later : []", "later"),
   planted("a refused step counts as reached", SHAPES, "attempt/steps", "this.#used.delete(name);", ";"),
+  planted("a cancelled child starts", TREES, "ancestors", "return !located?.lease?.isCancelled;", "return true;"),
+  planted("a grandchild misses the stop of its root", TREES, "ancestors", "above.parentHasTeardown", "false"),
   planted(
     "a child waits in the group of its ancestor",
     workload("bookkeeping"),

@@ -1,6 +1,9 @@
 /**
  * Finds out whether a child may run. A child checks its ancestors before each attempt and in each of its commits, so the one commit
  * that ends a parent stops all of its descendants, however long it takes to cancel them.
+ *
+ * A teardown cancels the next generation and then clears its `stops`, so a check on its way up can miss a stop on its way down. But
+ * the teardown lasts until the leases of the cancelled jobs have ended. A check that finds one reads the generation below it again.
  */
 
 import { setImmediate } from "node:timers/promises";
@@ -25,8 +28,12 @@ import type { Teardowns } from "./teardowns.js";
 const MAX_PARENTS = 1000;
 
 type Ancestor = JobName & { run: string; sentAt: number; group: string | undefined; isInKeys: boolean };
-/** `ancestors` are the unfinished ones, nearest first. They end before a parent that has succeeded, because its children go on alone. */
-type Lineage = { ancestors: Ancestor[]; stoppedBy?: string };
+type Lineage = {
+  /** The unfinished ancestors, nearest first. They end before a parent that has succeeded, because its children go on alone. */
+  ancestors: Ancestor[];
+  stoppedBy?: string;
+  parentHasTeardown?: boolean;
+};
 type Parts = { keys: KeyAccess; store: JobStore; teardowns: Teardowns };
 
 export class Ancestors {
@@ -45,9 +52,11 @@ export class Ancestors {
 
   /** Call this for a child before its handler starts, and before its ending is written. */
   async mayRun(job: ClaimedJob): Promise<boolean> {
-    const { ancestors, stoppedBy } = await this.#lineageOf(job);
+    const { ancestors, stoppedBy, parentHasTeardown } = await this.#lineageOf(job);
     this.#ofClaims.set(job, ancestors);
-    return stoppedBy === undefined;
+    if (stoppedBy !== undefined) return false;
+    const [located] = parentHasTeardown ? await this.#parts.store.reader.locate(job.queue, [job.id]) : [];
+    return !located?.lease?.isCancelled;
   }
 
   /** A parent that can be retried stops its children only until they are cancelled, so this finishes that work first. */
@@ -109,12 +118,24 @@ export class Ancestors {
   }
 
   async #read(step: StepName): Promise<Lineage> {
+    const first = await this.#readParent(step);
+    const [parent] = first.ancestors;
+    if (!parent) return first;
+    const above = await this.#lineageOf(parent);
+    const own = above.parentHasTeardown ? await this.#readParent(step) : first;
+    if (own.ancestors.length === 0) return own;
+    return { ...above, ...own, ancestors: [...own.ancestors, ...above.ancestors] };
+  }
+
+  /** Like `#read`, for one generation. */
+  async #readParent(step: StepName): Promise<Lineage> {
     const { keys, store, teardowns } = this.#parts;
     const { run } = step;
-    const [free, stopped] = [{ ancestors: [] }, { ancestors: [], stoppedBy: run }];
     const parent = await this.#parentOf(step);
-    if (!parent) return free;
+    if (!parent) return { ancestors: [] };
     const [storedHead, teardown] = await keys.read([headKey(parent), teardownKey(run)]);
+    const free = { ancestors: [], parentHasTeardown: teardown?.value !== undefined };
+    const stopped = { ancestors: [], stoppedBy: run };
     const head = storedHead?.value as Head | undefined;
     if ((teardown?.value as Teardown | undefined)?.stops) {
       void teardowns.request(run);
@@ -129,11 +150,10 @@ export class Ancestors {
     if (head.state === "ended") return newest?.sentAt === sentAt && newest.state === "cancelled" ? stopped : free;
     if (wasReplaced(located, sentAt)) {
       await teardowns.commit((sagas) => sagas.endReplaced(parent, sentAt));
-      return this.#read(step);
+      return this.#readParent(step);
     }
-    const above = await this.#lineageOf(parent);
     const ancestor = { ...parent, run, sentAt, group: newest?.group, isInKeys: typeof newest?.locator === "string" };
-    return { ...above, ancestors: [ancestor, ...above.ancestors] };
+    return { ...free, ancestors: [ancestor] };
   }
 
   async #parentOf(step: StepName): Promise<JobName | undefined> {

@@ -5,7 +5,7 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
 import { retry } from "../../../../runtime/jobs/inspection.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
-import { teardownKey } from "../../../../runtime/jobs/sagas/layout.js";
+import { headKey, teardownKey } from "../../../../runtime/jobs/sagas/layout.js";
 import { takeTickets } from "../../../../runtime/jobs/tickets.js";
 import { takeWarning } from "../warnings.js";
 import { type Cases, HOUR_MS, type Scene, SKIP } from "./scene.js";
@@ -29,6 +29,19 @@ function waysToEnd(s: Scene, handler: Handler): Record<string, (id: string) => P
     cancelAll: () => s.remote.cancelAll({ state: "waiting" }),
     remove: (id) => s.remote.remove(id),
     replace: (id) => s.remote.send(null, { id, replace: true, delayMs: HOUR_MS }),
+  };
+}
+
+/** Delays the first instance's next read of this key until `meanwhile` has ended. */
+function stallRead(s: Scene, key: string, meanwhile: () => Promise<unknown>): void {
+  const { keys } = jobsIn(s.app);
+  const { read } = keys;
+  keys.read = async (...args) => {
+    if (args[0].includes(key)) {
+      keys.read = read;
+      await meanwhile();
+    }
+    return read.apply(keys, args);
   };
 }
 
@@ -76,6 +89,28 @@ export const TREE_CASES: Cases = {
     await Promise.all([replace?.("a"), cancel?.("b")]);
     await until("both are cancelled", async () => (await s.parts.counts()).cancelled === 2);
     t.match(await s.get("b"), { steps: [{ state: "failed", error: /cancelled with its parent/ }] });
+  },
+
+  async "a claimed descendant does not start if the teardown of its root overtakes its check"(t, s) {
+    const middle = (job: Job) => job.child("leaf", s.leaves, null);
+    const trees = { child: middle, grandchild: (job: Job) => job.child("middle", s.parts, null) };
+    for (const [depth, children] of Object.entries(trees)) {
+      const root = stoppable(children);
+      for (const [way, end] of Object.entries(waysToEnd(s, root))) {
+        const id = `${depth} ${way}`;
+        const seen: string[] = [];
+        await s.queue.send(null, { id });
+        await s.queue.drain(root);
+        await s.parts.drain(middle);
+        stallRead(s, headKey({ queue: s.name, id }), async () => {
+          await end(id);
+          for (const app of [s.other, s.app]) await jobsIn(app).sagas.catchUp();
+          seen.push("root has ended");
+        });
+        await s.leaves.drain(() => void seen.push("leaf has started"));
+        t.same(seen, ["root has ended"], id);
+      }
+    }
   },
 
   async "any worker finishes a teardown that its process has left, and HTTP workers get no stopped child"(t, s) {
