@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { deferred } from "../../runtime/async/deferred.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
@@ -114,7 +115,13 @@ export async function writesCollide(t: Test, visit: Visit): Promise<void> {
 
 export async function cutLinkBlocks(_t: Test, visit: Visit): Promise<void> {
   await visit.page.emulateMedia({ reducedMotion: "reduce" });
+  // The page is still waiting for the server when it gets the second click.
+  const clicked = deferred();
+  await visit.page.route("**/v1/playgrounds", (route) => clicked.promise.then(() => route.continue()), { times: 1 });
+  await visit.press("Start over");
+  await visit.see(".playground[aria-busy=true]");
   await visit.press("One client");
+  clicked.resolve();
   await visit.see("[data-member=client]");
   await step(visit, "vote YES");
   await step(visit, "flushes a commit record");

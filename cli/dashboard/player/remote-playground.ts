@@ -11,10 +11,12 @@ export type Setup = { protocol: ProtocolName; race: boolean };
 
 export type RemotePlayground = {
   state: PlaygroundReply | undefined;
+  setup: Setup;
   isBusy: boolean;
   failure: string | undefined;
   act(action: Action): void;
-  startOver(setup: Setup): void;
+  /** Waits for the requests in flight, because their replies would bring the old playground back. */
+  startOver(change: Partial<Setup>): void;
 };
 
 /** The playground to return to after a visit to another view. */
@@ -24,6 +26,8 @@ export function usePlayground(): RemotePlayground {
   const [state, setState] = useState<PlaygroundReply | undefined>(undefined);
   const [pending, setPending] = useState(0);
   const [failure, setFailure] = useState<string | undefined>(undefined);
+  const [wanted, setWanted] = useState<Partial<Setup> | undefined>(undefined);
+  const setup: Setup = { protocol: state?.protocol ?? "2pc", race: state?.rival !== undefined };
   const run = (request: Promise<PlaygroundReply>) => {
     setPending((count) => count + 1);
     setFailure(undefined);
@@ -35,17 +39,23 @@ export function usePlayground(): RemotePlayground {
   };
   useEffect(() => {
     const { query } = route.value;
-    const setup: Setup = { protocol: query.get("protocol") === "3pc" ? "3pc" : "2pc", race: query.has("race") };
+    const linked: Setup = { protocol: query.get("protocol") === "3pc" ? "3pc" : "2pc", race: query.has("race") };
     // A link that names a setup invites a new experiment.
-    run(query.has("protocol") ? replace(latest, setup) : resume(query.get("id") ?? latest, setup));
+    run(query.has("protocol") ? replace(latest, linked) : resume(query.get("id") ?? latest, linked));
   }, []);
+  useEffect(() => {
+    if (!wanted || pending > 0) return;
+    setWanted(undefined);
+    run(replace(state?.id, { ...setup, ...wanted }));
+  }, [wanted, pending]);
   useEffect(() => state && refine({ id: state.id }), [state?.id]);
   return {
     state,
-    isBusy: pending > 0,
+    setup,
+    isBusy: pending > 0 || wanted !== undefined,
     failure,
     act: (action) => state && run(send(state.id, action)),
-    startOver: (setup) => run(replace(state?.id, setup)),
+    startOver: (change) => setWanted((earlier) => ({ ...earlier, ...change })),
   };
 }
 

@@ -28,15 +28,9 @@ const RACE_HINT =
 const REST_MS = 1200;
 
 export function PlaygroundView() {
-  const { state, isBusy, failure, act, startOver } = usePlayground();
-  const setup: Setup = { protocol: state?.protocol ?? "2pc", race: state?.rival !== undefined };
+  const { state, setup, isBusy, failure, act, startOver } = usePlayground();
   const choice = (label: string, change: Partial<Setup>, isPressed?: boolean) => (
-    <button
-      key={label}
-      type="button"
-      aria-pressed={isPressed}
-      onClick={() => !isBusy && startOver({ ...setup, ...change })}
-    >
+    <button key={label} type="button" aria-pressed={isPressed} onClick={() => startOver(change)}>
       {label}
     </button>
   );
