@@ -1,7 +1,7 @@
 /** Functions that lose a key run again in turn, in one program and over connections, and none starves. */
 
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
-import type { Cluster, Transaction } from "../../../../runtime/client.js";
+import type { Cluster, ReadResult, Transaction } from "../../../../runtime/client.js";
 import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
@@ -255,11 +255,14 @@ t.test("functions that change several hot keys run twice, and hardly one runs of
   t.ok(attempts.reduce((all, one) => all + one, 0) < 3 * attempts.length, `${attempts}`);
 });
 
-/** Has a function leave the present value of `count`, while another one has its turn there. Returns how that ends it. */
-async function leaveCount(cluster: Cluster): Promise<() => Promise<unknown>> {
+/**
+ * Has a function leave a value of `count`, while another one has its turn there. Returns how that ends it.
+ * A turn lasts only a second, so a test must not wait for the disk before it uses the value.
+ */
+async function leaveCount(cluster: Cluster, left: ReadResult): Promise<() => Promise<unknown>> {
   const turns = cluster.turns as TurnService;
   const [first, second] = [turns.take("count", 1000), turns.take("count", 60_000)];
-  await turns.end((await first) ?? "", await cluster.get("count"));
+  await turns.end((await first) ?? "", left);
   return async () => turns.end((await second) ?? "");
 }
 
@@ -267,7 +270,7 @@ t.test("a function goes on from what the last one in line has left, and no repli
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   await cluster.put("count", 7);
-  await leaveCount(cluster);
+  await leaveCount(cluster, await cluster.get("count"));
   const snapshot = t.capture(cluster, "snapshot", cluster.snapshot);
   const seen: (number | undefined)[] = [];
   const { outcome } = await cluster.transaction(async (t) => {
@@ -296,8 +299,9 @@ t.test("what the last one has left is never taken for true: others may have writ
   };
   for (const [name, goOn] of Object.entries(ends)) {
     await cluster.put("count", 1);
-    const end = await leaveCount(cluster);
+    const outdated = await cluster.get("count");
     await cluster.put("count", 2);
+    const end = await leaveCount(cluster, outdated);
     const seen: (number | undefined)[] = [];
     const result = await cluster.transaction(async (t) => {
       const { value = 0 } = await t.get<number>("count");
