@@ -115,12 +115,14 @@ export type Call<T> = (control: Remote<NodeControl>) => Promise<T>;
 
 /** The supervisor's end of the control plane. */
 export class RemoteControl {
+  readonly #node: NodeId;
   readonly #remote: Remote<NodeControl>;
   readonly #exited: Promise<never>;
   readonly #flushSign: Pick<FlushSignReader, "read"> | undefined;
 
   /** `exited` rejects when the node is gone: a call to a dead node would otherwise never settle. */
-  constructor(port: ControlPort, exited: Promise<never>, flushSign?: Pick<FlushSignReader, "read">) {
+  constructor(node: NodeId, port: ControlPort, exited: Promise<never>, flushSign?: Pick<FlushSignReader, "read">) {
+    this.#node = node;
     this.#remote = wrap<NodeControl>(endpoint(port));
     this.#exited = exited;
     this.#flushSign = flushSign;
@@ -142,7 +144,7 @@ export class RemoteControl {
       if (answer !== TIMED_OUT) return answer;
       const { excuse } = this;
       if (excuse === undefined || patience === 0)
-        throw new AyesError("unavailable", `the node did not respond${excuse ? `: ${excuse}` : ""}`);
+        throw new AyesError("unavailable", `${this.#node} did not respond${excuse ? `: ${excuse}` : ""}`);
     }
   }
 

@@ -44,16 +44,17 @@ async function revive(cluster: Cluster, { id, state }: NodeStatus): Promise<void
 
 /** Undefined once every node serves and no transaction or lock is left; otherwise what is. */
 export async function settle(cluster: Cluster, withinMs = PATIENCE_MS): Promise<string | undefined> {
-  let left = "";
-  const isSettled = async () => {
-    const { nodes, inDoubt } = await cluster.status();
-    const locks = await cluster.locks();
-    const away = nodes
-      .filter(({ state, details }) => state !== "up" || !details)
-      .map(({ id, state }) => `${id} ${state}`);
-    left = JSON.stringify({ away, inDoubt: inDoubt.slice(0, 3), locks: locks.slice(0, 3) });
-    return away.length + inDoubt.length + locks.length === 0;
-  };
-  if (await poll(isSettled, Boolean, withinMs).catch(() => false)) return undefined;
-  return `not settled within ${withinMs} ms: ${left}`;
+  const check = () => leftovers(cluster).catch((error: unknown) => asAyesError(error).message);
+  const left = await poll(check, (found) => found === undefined, withinMs);
+  return left && `not settled within ${withinMs} ms: ${left}`;
+}
+
+async function leftovers(cluster: Cluster): Promise<string | undefined> {
+  const { nodes, inDoubt } = await cluster.status();
+  const locks = await cluster.locks();
+  const away = nodes
+    .filter(({ state, details }) => state !== "up" || !details)
+    .map(({ id, state }) => `${id} ${state}`);
+  if (away.length + inDoubt.length + locks.length === 0) return undefined;
+  return JSON.stringify({ away, inDoubt: inDoubt.slice(0, 3), locks: locks.slice(0, 3) });
 }

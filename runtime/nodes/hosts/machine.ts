@@ -64,7 +64,7 @@ class DistantHost implements Host {
         this.#hearControl = listener;
       },
     };
-    this.control = new LineControl(port, this.#board.exited, (peer, link) => this.#ports.link(peer, link));
+    this.control = new LineControl(spec.self, port, this.#board.exited, (peer, link) => this.#ports.link(peer, link));
     void this.#dial(events);
   }
 
@@ -150,8 +150,13 @@ function partedBy(envelope: Envelope, isMeant: (body: Message) => boolean): (Env
 class LineControl extends RemoteControl {
   readonly #take: (peer: Address, port: MessagePort) => void;
 
-  constructor(port: ControlPort, exited: Promise<never>, take: (peer: Address, port: MessagePort) => void) {
-    super(port, exited);
+  constructor(
+    node: NodeId,
+    port: ControlPort,
+    exited: Promise<never>,
+    take: (peer: Address, port: MessagePort) => void,
+  ) {
+    super(node, port, exited);
     this.#take = take;
   }
 

@@ -52,6 +52,7 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   });
   const control = new RemoteControl(
+    spec.self,
     {
       post: (message) => send({ control: message }),
       listen: (listener) => {

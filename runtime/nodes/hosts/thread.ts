@@ -38,6 +38,7 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
   // A worker forgets its id when it exits.
   const { threadId } = worker;
   const control = new RemoteControl(
+    spec.self,
     {
       post: (message, transferred) => near.postMessage(message, transferred ?? []),
       listen: (listener) => near.on("message", listener),

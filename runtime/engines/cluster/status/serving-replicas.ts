@@ -15,15 +15,14 @@ import type { Examiner } from "../examiner/examiner.js";
 
 /** Finds the `nodes` that have all data, in their order. */
 export async function servingOf(nodes: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
-  const lives = await Promise.all(nodes.map((node) => servingLife(supervisor.child(node))));
-  return nodes.filter((_, index) => lives[index] !== undefined);
+  return (await survey(nodes, supervisor)).serving;
 }
 
 /** Finds the `replicas` that have all data. Rejects with `unavailable`, and what each lacks, when there is none. */
 export async function requireServing(replicas: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
-  const serving = await servingOf(replicas, supervisor);
+  const { serving, lacks } = await survey(replicas, supervisor);
   if (serving.length > 0) return serving;
-  throw new AyesError("unavailable", `no running replica has all the data: ${await lacksOf(replicas, supervisor)}`);
+  throw new AyesError("unavailable", `no running replica has all the data: ${lacks}`);
 }
 
 /**
@@ -36,9 +35,9 @@ export async function requireOthers(
   supervisor: Supervisor,
 ): Promise<NodeId[]> {
   const others = replicas.filter((other) => other !== node);
-  const serving = await servingOf(others, supervisor);
+  const { serving, lacks } = await survey(others, supervisor);
   if (serving.length > 0) return serving;
-  const why = others.length === 0 ? "" : ` (${await lacksOf(others, supervisor)})`;
+  const why = others.length === 0 ? "" : ` (${lacks})`;
   const detail = `no running replica other than ${node} has all the data${why}. Nothing was changed`;
   throw new AyesError("unavailable", detail, { node });
 }
@@ -87,8 +86,10 @@ async function servingLife(child: Child): Promise<number | undefined> {
   return isServing(await reportOf(child)) ? epoch : undefined;
 }
 
-async function lacksOf(nodes: readonly NodeId[], supervisor: Supervisor): Promise<string> {
-  return (await Promise.all(nodes.map((node) => lackOf(node, supervisor)))).filter(Boolean).join("; ");
+/** Asks each node once, because a node that has stalled could answer a second request, and would be missing from `lacks`. */
+async function survey(nodes: readonly NodeId[], supervisor: Supervisor): Promise<{ serving: NodeId[]; lacks: string }> {
+  const lacks = await Promise.all(nodes.map((node) => lackOf(node, supervisor)));
+  return { serving: nodes.filter((_, index) => !lacks[index]), lacks: lacks.filter(Boolean).join("; ") };
 }
 
 function reportOf(child: Child): Promise<NodeReport | undefined> {

@@ -47,7 +47,7 @@ function shortLived(starts: number[], exit: Exit) {
     starts.push(performance.now());
     setImmediate(() => events.exit(exit));
     const never = new Promise<never>(() => undefined);
-    const control = new RemoteControl({ post: () => undefined, listen: () => undefined }, never);
+    const control = new RemoteControl("n1", { post: () => undefined, listen: () => undefined }, never);
     return { kind: "thread", pid: undefined, control, kill: () => undefined };
   };
 }
@@ -193,6 +193,7 @@ t.test("a node that becomes ready after it was asked to stop is asked again", as
   const asked: string[] = [];
   let events: HostEvents | undefined;
   const control = new RemoteControl(
+    "n1",
     {
       post: (message) => {
         asked.push(JSON.stringify(message));
