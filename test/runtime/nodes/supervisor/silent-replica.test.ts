@@ -16,11 +16,11 @@ t.test("errors name the replica that has stalled", async (t) => {
   await cluster.resume("n1");
 });
 
-t.test("the torture run waits for a replica that has stalled", async (t) => {
+t.test("a wait for a settled cluster outlasts a replica that has stalled", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true });
   await cluster.pause("n1");
   const settling = settle(cluster);
-  // These calls outlast the first check of `settle`, which makes only the first two.
+  // The first check of `settle` calls `status` and `locks` once each, so it has failed before these three calls end.
   await cluster.status();
   for (let calls = 0; calls < 2; calls += 1) await t.rejects(cluster.locks(), { code: "unavailable" });
   await cluster.resume("n1");

@@ -256,7 +256,7 @@ t.test("functions that change several hot keys run twice, and hardly one runs of
 });
 
 /**
- * Has a function leave a value of `count`, while another one has its turn there. Returns how that ends it.
+ * Ends a turn at the key `count` with the value `left`, and begins a second turn. Returns a function that ends the second turn.
  * A turn lasts only a second, so a test must not wait for the disk before it uses the value.
  */
 async function leaveCount(cluster: Cluster, left: ReadResult): Promise<() => Promise<unknown>> {
