@@ -93,7 +93,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
   planted("a fallback during the clean-up handles nothing", SHAPES, "attempt/dry-runs", "isFree ? later : []", "later"),
   planted("a refused step counts as reached", SHAPES, "attempt/steps", "this.#used.delete(name);", ";"),
   planted("a cancelled child starts", TREES, "ancestors", "return !located?.lease?.isCancelled;", "return true;"),
-  planted("a grandchild misses the stop of its root", TREES, "ancestors", "above.parentHasTeardown", "false"),
+  planted("a grandchild misses the stop of its root", TREES, "ancestors", "above.mayBeCancelled", "false"),
   planted(
     "a child waits in the group of its ancestor",
     workload("bookkeeping"),

@@ -2,8 +2,8 @@
  * Finds out whether a child may run. A child checks its ancestors before each attempt and in each of its commits, so the one commit
  * that ends a parent stops all of its descendants, however long it takes to cancel them.
  *
- * A teardown cancels the next generation and then clears its `stops`, so a check on its way up can miss a stop on its way down. But
- * the teardown lasts until the leases of the cancelled jobs have ended. A check that finds one reads the generation below it again.
+ * A teardown cancels the next generation and then clears its `stops`, so a check on its way up can miss a stop on its way down.
+ * A check that finds a teardown, or a saga that has ended, therefore reads the generation below again, down to the lease of the child.
  */
 
 import { setImmediate } from "node:timers/promises";
@@ -32,7 +32,8 @@ type Lineage = {
   /** The unfinished ancestors, nearest first. They end before a parent that has succeeded, because its children go on alone. */
   ancestors: Ancestor[];
   stoppedBy?: string;
-  parentHasTeardown?: boolean;
+  /** Whether a teardown of the parent may have cancelled the job and cleared its `stops` already. */
+  mayBeCancelled?: boolean;
 };
 type Parts = { keys: KeyAccess; store: JobStore; teardowns: Teardowns };
 
@@ -52,10 +53,10 @@ export class Ancestors {
 
   /** Call this for a child before its handler starts, and before its ending is written. */
   async mayRun(job: ClaimedJob): Promise<boolean> {
-    const { ancestors, stoppedBy, parentHasTeardown } = await this.#lineageOf(job);
+    const { ancestors, stoppedBy, mayBeCancelled } = await this.#lineageOf(job);
     this.#ofClaims.set(job, ancestors);
     if (stoppedBy !== undefined) return false;
-    const [located] = parentHasTeardown ? await this.#parts.store.reader.locate(job.queue, [job.id]) : [];
+    const [located] = mayBeCancelled ? await this.#parts.store.reader.locate(job.queue, [job.id]) : [];
     return !located?.lease?.isCancelled;
   }
 
@@ -122,7 +123,7 @@ export class Ancestors {
     const [parent] = first.ancestors;
     if (!parent) return first;
     const above = await this.#lineageOf(parent);
-    const own = above.parentHasTeardown ? await this.#readParent(step) : first;
+    const own = above.mayBeCancelled ? await this.#readParent(step) : first;
     if (own.ancestors.length === 0) return own;
     return { ...above, ...own, ancestors: [...own.ancestors, ...above.ancestors] };
   }
@@ -131,11 +132,11 @@ export class Ancestors {
   async #readParent(step: StepName): Promise<Lineage> {
     const { keys, store, teardowns } = this.#parts;
     const { run } = step;
-    const parent = await this.#parentOf(step);
-    if (!parent) return { ancestors: [] };
-    const [storedHead, teardown] = await keys.read([headKey(parent), teardownKey(run)]);
-    const free = { ancestors: [], parentHasTeardown: teardown?.value !== undefined };
+    const free = { ancestors: [], mayBeCancelled: true };
     const stopped = { ancestors: [], stoppedBy: run };
+    const parent = await this.#parentOf(step);
+    if (!parent) return free;
+    const [storedHead, teardown] = await keys.read([headKey(parent), teardownKey(run)]);
     const head = storedHead?.value as Head | undefined;
     if ((teardown?.value as Teardown | undefined)?.stops) {
       void teardowns.request(run);
@@ -152,8 +153,11 @@ export class Ancestors {
       await teardowns.commit((sagas) => sagas.endReplaced(parent, sentAt));
       return this.#readParent(step);
     }
+    // The removal of a replacement hides that the parent was replaced, but the same commit changes the head.
+    if (!newest && (await keys.read([headKey(parent)]))[0]?.version !== storedHead?.version)
+      return this.#readParent(step);
     const ancestor = { ...parent, run, sentAt, group: newest?.group, isInKeys: typeof newest?.locator === "string" };
-    return { ...free, ancestors: [ancestor] };
+    return { ancestors: [ancestor], mayBeCancelled: teardown?.value !== undefined };
   }
 
   async #parentOf(step: StepName): Promise<JobName | undefined> {

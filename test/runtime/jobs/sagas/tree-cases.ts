@@ -32,16 +32,16 @@ function waysToEnd(s: Scene, handler: Handler): Record<string, (id: string) => P
   };
 }
 
-/** Delays the first instance's next read of this key until `meanwhile` has ended. */
-function stallRead(s: Scene, key: string, meanwhile: () => Promise<unknown>): void {
-  const { keys } = jobsIn(s.app);
-  const { read } = keys;
-  keys.read = async (...args) => {
-    if (args[0].includes(key)) {
-      keys.read = read;
+/** Delays the next call of a method that has `argument` among its arguments, until `meanwhile` has ended. */
+function stall(owner: object, name: string, argument: string, meanwhile: () => Promise<unknown>): void {
+  const methods = owner as Record<string, (...args: unknown[]) => unknown>;
+  const method = methods[name] as (...args: unknown[]) => unknown;
+  methods[name] = async (...args) => {
+    if (args.flat().includes(argument)) {
+      methods[name] = method;
       await meanwhile();
     }
-    return read.apply(keys, args);
+    return method.apply(owner, args);
   };
 }
 
@@ -96,19 +96,35 @@ export const TREE_CASES: Cases = {
     const trees = { child: middle, grandchild: (job: Job) => job.child("middle", s.parts, null) };
     for (const [depth, children] of Object.entries(trees)) {
       const root = stoppable(children);
-      for (const [way, end] of Object.entries(waysToEnd(s, root))) {
+      const ways = waysToEnd(s, root);
+      const laterWays: typeof ways = {
+        async "fail, and succeed in a retry"(id) {
+          await ways.fail?.(id);
+          await s.queue.retry(id);
+          await s.queue.drain(() => undefined);
+        },
+        async "replace and remove"(id) {
+          await ways.replace?.(id);
+          await ways.remove?.(id);
+        },
+      };
+      for (const [way, end] of Object.entries({ ...ways, ...laterWays })) {
         const id = `${depth} ${way}`;
-        const seen: string[] = [];
+        let hasEnded = false;
         await s.queue.send(null, { id });
         await s.queue.drain(root);
         await s.parts.drain(middle);
-        stallRead(s, headKey({ queue: s.name, id }), async () => {
+        const overtake = async () => {
           await end(id);
           for (const app of [s.other, s.app]) await jobsIn(app).sagas.catchUp();
-          seen.push("root has ended");
-        });
-        await s.leaves.drain(() => void seen.push("leaf has started"));
-        t.same(seen, ["root has ended"], id);
+          hasEnded = true;
+        };
+        // A replacement leaves the head as it is, so only the root's job shows that end.
+        if (way === "replace and remove") stall(jobsIn(s.app).store.reader, "locate", id, overtake);
+        else stall(jobsIn(s.app).keys, "read", headKey({ queue: s.name, id }), overtake);
+        // A worker in this process may hear of the cancellation in time, but an HTTP worker depends on the check alone.
+        const tickets = await takeTickets(s.app, { queue: s.leaves.name }, new AbortController().signal);
+        t.same([hasEnded, tickets], [true, []], id);
       }
     }
   },
