@@ -23,7 +23,7 @@ import type { Measured } from "./instrumentation/node-meter.js";
 import type { HeldAtNode } from "./instrumentation/stepper.js";
 import type { TraceFilter } from "./instrumentation/trace-filter.js";
 import type { ContentStatus, LackPage } from "./state/node-contents.js";
-import { excuseOf, type FlushSignReader } from "./state/slow-disks.js";
+import { excuseOf, type FlushSignReader, isHung } from "./state/slow-disks.js";
 import type { LinkFaults } from "./transport/transport.js";
 
 /** How long a node may take to answer, and how often as long again while its disk is slow. */
@@ -131,6 +131,10 @@ export class RemoteControl {
   /** Why the node does not answer, if its disk is the reason. */
   get excuse(): string | undefined {
     return this.#flushSign && excuseOf(this.#flushSign.read(), Date.now());
+  }
+
+  get isHungInFlush(): boolean {
+    return this.#flushSign !== undefined && isHung(this.#flushSign.read(), Date.now());
   }
 
   /**

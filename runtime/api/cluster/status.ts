@@ -18,7 +18,7 @@ import type { Life } from "./tracing.js";
  * - `up`: it is serving.
  * - `starting`, `down`, `stopped`: it is not serving yet, has crashed, or was shut down.
  * - `catching-up`: it is running, but serves no requests until it is up to date.
- * - `silent`: it is running, but does not respond, for example after SIGSTOP.
+ * - `silent`: it is running, but does not respond, for example after SIGSTOP or while its disk hangs.
  * - `held`: it was crashed on request, and stays down until `restart()`.
  * - `gave-up`: Ayes no longer restarts it, because its data is damaged or it crashed too often.
  */

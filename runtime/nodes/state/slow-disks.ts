@@ -138,6 +138,13 @@ export function excuseOf({ beganAt, endedAt }: LastFlush, now: Millis): string |
   return isFlushing ? `it has been flushing to disk for ${seconds} s` : `its last flush to disk took ${seconds} s`;
 }
 
+/** A flush that outlasts the default deadline of a write may never end: the disk hangs, or the process was stopped in it. */
+const HUNG_MS = 5000;
+
+export function isHung({ beganAt, endedAt }: LastFlush, now: Millis): boolean {
+  return beganAt > endedAt && now - beganAt > HUNG_MS;
+}
+
 /**
  * Flushes between a promise and its outcome: the own one, that of the slowest other node and that of the coordinator,
  * each behind one that was under way. A round of acknowledgements takes less.

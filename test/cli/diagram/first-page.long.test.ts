@@ -178,6 +178,17 @@ for (const [number, situation] of situations().entries()) {
 }
 t.ok(races > 0, `${races} writes have lost a race`);
 
+t.test("a replica that waits for its disk is not called idle", async (t) => {
+  const now = await cluster.status();
+  const reason = "it has been flushing to disk for 2.0 s";
+  const status = { ...now, nodes: now.nodes.map(({ details: _, ...node }) => ({ ...node, reason })) };
+  const { cards } = await pageAfter(status, status, (txn) => cluster.tracing.trace(txn));
+  t.match(
+    cards.find(({ lane }) => lane === "n2"),
+    { state: "up", says: "waits for its disk" },
+  );
+});
+
 t.test("a replica that catches up is not said to replay its log", async (t) => {
   const now = await cluster.status();
   const nodes = now.nodes.map((node) => ({ ...node, state: node.id === "n2" ? "catching-up" : "up" }) as const);

@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
-import { defaultDeadlines, settled } from "../../fixture.js";
+import { defaultDeadlines, GENEROUS, settled } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
@@ -18,6 +18,8 @@ const SLOW_MS = 800;
 const LATE_MS = 1500;
 /** Longer than a node may take for an answer. */
 const STUCK_MS = 3000;
+/** Longer than any test waits. */
+const HUNG_MS = 600_000;
 const NODES = ["c1", "n1", "n2", "n3"];
 /** The timers under test are those of a coordinator and its participants. */
 const LED = { protocol: "2pc" } as const;
@@ -83,6 +85,21 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
     t.match(seen, { state: "up", reason: /(has been flushing to disk for|last flush to disk took) \d+\.\d s/ });
     for (const node of NODES) afflict(data, node, "none");
     t.match(await writing, { outcome: "committed" });
+  });
+
+  await t.test("a node whose flush does not end is silent, and the status says why", async (t) => {
+    await settled(cluster);
+    afflict(data, "n2", HUNG_MS);
+    const writing = cluster.put("hung", 1, { ...LED, ...GENEROUS });
+    const seen = await poll(
+      async () => nodeOf(await cluster.status(), "n2"),
+      ({ state }) => state !== "up",
+    );
+    t.match(seen, { state: "silent", reason: /has been flushing to disk for \d+\.\d s/ });
+    afflict(data, "n2", "none");
+    await cluster.crash("n2");
+    await writing;
+    await settled(cluster);
   });
 
   await t.test("a cluster that is closed lets what is under way come to its end", async (t) => {

@@ -82,7 +82,9 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   const rates = traffic?.nodes.get(id);
   const phase = traffic ? undefined : (doubts[0]?.phases[id] as Member["phase"]);
   const wait = traffic ? undefined : waitText(id, status);
-  const calm = linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || "idle";
+  // A node that is up has a reason only if a slow flush has kept it from answering.
+  const rest = node.reason === undefined ? "idle" : "waits for its disk";
+  const calm = linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || rest;
   const busy = rates ? `${rateText(rates.messages, "msg")}, ${rateText(rates.flushes, "flushes")}` : calm;
   return {
     lane: id,

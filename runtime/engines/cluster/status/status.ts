@@ -72,10 +72,10 @@ function nodeStatus(child: Child, report: NodeReport | undefined, shape: Shape):
   };
 }
 
-/** The state of a node. A replica that catches up names those it waits for; a slow disk is no silence. */
+/** The state of a node. A replica that catches up names those it waits for; a slow disk is no silence, but a hung one is. */
 function stateOf({ state, reason, host }: Child, report: NodeReport | undefined): Pick<NodeStatus, "state" | "reason"> {
   const excuse = state === "up" && !report ? host?.control.excuse : undefined;
-  if (excuse !== undefined) return { state, reason: excuse };
+  if (excuse !== undefined) return { state: host?.control.isHungInFlush ? "silent" : state, reason: excuse };
   const membership = report?.membership;
   if (state === "up" && membership?.serves === false) return { state: "catching-up", reason: waitText(membership) };
   return { state: state === "up" && !report ? "silent" : state, ...(reason !== undefined && { reason }) };
