@@ -48,12 +48,17 @@ export class FunctionDeadline {
     this.#settle();
     this.#isRunning = true;
     let timer: NodeJS.Timeout | undefined;
+    let immediate: NodeJS.Immediate | undefined;
     let look = () => {};
+    // After a stall, the earlier timeouts of the function's own calls must come first, because they name what it waited for.
+    const lookLast = (): void => {
+      immediate = setImmediate(look);
+    };
     const first = new Promise<Value | Late>((resolve, reject) => {
       running.then(resolve, reject);
       look = () => {
         if (this.leftMs <= 0) resolve(late);
-        else timer = setTimeout(look, this.restMs);
+        else timer = setTimeout(lookLast, this.restMs);
       };
       look();
     });
@@ -62,6 +67,7 @@ export class FunctionDeadline {
       return await first;
     } finally {
       clearTimeout(timer);
+      clearImmediate(immediate);
       this.#signal?.removeEventListener("abort", look);
       this.#settle();
       this.#isRunning = false;

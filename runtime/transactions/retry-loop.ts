@@ -217,7 +217,7 @@ class Run {
       if (why) return { why };
       throw error;
     }
-    if (value === TIMED_OUT) return { why: this.#enlisted.branches?.shortage ?? lateAfter(this.#shared.settings) };
+    if (value === TIMED_OUT) return { why: lateAfter(this.#shared.settings, this.#enlisted.branches?.shortage) };
     return attempt.flaw ? { why: attempt.flaw } : { value };
   }
 
@@ -263,8 +263,9 @@ class Run {
   }
 }
 
-function lateAfter({ deadlineMs: ms, signal }: Settings): Why {
+function lateAfter({ deadlineMs: ms, signal }: Settings, shortage: Why | undefined): Why {
   if (signal?.aborted) return CANCELLED;
+  if (shortage) return shortage;
   return {
     code: "abandoned",
     detail: `the transaction function did not finish within ${ms} ms (deadlineMs)`,

@@ -137,6 +137,16 @@ t.test("a store says no, or does not answer: nothing is written", async (t) => {
   t.equal(stock.committed.size, 1);
 });
 
+t.test("a participant that hangs is named, also if the process stalls across the deadline", async (t) => {
+  const { shop, stock } = await embedded(t);
+  stock.trouble.set("begin", () => {
+    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, HANGING_MS));
+    return new Promise(() => undefined);
+  });
+  const joining = shop.transaction(async (tx) => void (await tx.join("stock")), { deadlineMs: HANGING_MS });
+  await t.rejects(joining, { code: "store-away", message: /"stock" did not respond/ });
+});
+
 t.test("a program that was busy until its deadline was over is named, not its store", async (t) => {
   const { shop, orders } = await embedded(t);
   const busy = shop.transaction(

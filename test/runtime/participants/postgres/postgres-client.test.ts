@@ -7,7 +7,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { type Branch, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
-import { defaultDeadlines } from "../../../fixture.js";
+import { defaultDeadlines, join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -170,6 +170,23 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       { deadlineMs: 500 },
     );
     t.match(await work, { outcome: "aborted", why: { detail: /pool of database "orders" has no free connection/ } });
+  });
+
+  await t.test("a function that is cancelled while its pool has no free connection has not timed out", async (t) => {
+    const { pool } = storeOf(t, { max: 1 });
+    const group = await join({ orders: postgres(pool, { decides: true }) });
+    t.teardown(() => group.close());
+    const cancel = new AbortController();
+    const work = group.transaction(
+      async (t) => {
+        await t.join("orders");
+        const waiting = pool.query("select 1");
+        cancel.abort();
+        await waiting;
+      },
+      { signal: cancel.signal },
+    );
+    t.match(await work, { outcome: "aborted", why: { code: "cancelled" } });
   });
 
   await t.test("a server that stops does not end a program that has no listener for it", async (t) => {
