@@ -107,8 +107,9 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
 
   async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
     if (this.#known() === this.#keys) return this.#keys.mayWithdraw(t, withdrawal);
-    if (await this.#table.mayWithdraw(t, withdrawal)) return true;
-    return this.#keys.mayWithdraw(t, withdrawal);
+    // The table comes first because it usually has the jobs. It also comes last, because they may have moved there meanwhile.
+    for (const store of [this.#table, this.#keys, this.#table]) if (await store.mayWithdraw(t, withdrawal)) return true;
+    return false;
   }
 
   withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
