@@ -20,7 +20,8 @@ export type Moment = { name: unknown; outcome?: { row: StepRow | undefined } | {
 type Handled = Parameters<Task["handler"]>[0];
 type Moments = readonly Moment[];
 type Choice = (reached: readonly number[]) => number;
-type Gate = { isReached: boolean; reached: Deferred<void>; outcome: Deferred<unknown> };
+/** `hasWaited`: the handler has got there only after a timer or I/O. */
+type Gate = { isReached: boolean; hasWaited?: boolean; reached: Deferred<void>; outcome: Deferred<unknown> };
 
 const END: Moment = { name: Symbol("the end of the handler") };
 /** The dry runs of one attempt may take this multiple of the patience. The next retry continues with the remaining failures. */
@@ -91,15 +92,21 @@ export class DryRuns {
   async #play(moments: Moments, held: readonly unknown[], limitsMs?: readonly number[]): Promise<number[]> {
     if (this.#host.signal.aborted) return [];
     await this.#journal.readValues(this.#journal.known.filter(({ state }) => state === "done"));
-    const gateOf = this.#start();
+    let isWaiting = false;
+    const gateOf = this.#start(() => isWaiting);
     const waitsMs: number[] = [];
     for (const [index, { name, outcome }] of moments.entries()) {
       const gate = gateOf(name);
       if (outcome && !held.includes(name)) {
+        isWaiting = false;
         if ("error" in outcome) gate.outcome.reject(outcome.error);
         else gate.outcome.resolve(outcome.row && this.#journal.copyOfValue(outcome.row));
       }
-      if (outcome || !gate.isReached) await setImmediate();
+      if (outcome || !gate.isReached) {
+        // This tick follows all promises that can settle at once.
+        process.nextTick(() => (isWaiting = true));
+        await setImmediate();
+      }
       const waitMs = outcome ? 0 : await waitFor(gate, limitsMs?.[index] ?? this.#journal.order.patienceMs);
       if (waitMs === undefined) break;
       waitsMs.push(waitMs);
@@ -108,7 +115,7 @@ export class DryRuns {
   }
 
   /** Like a suspended handler, the handler of a dry run is left to the garbage collector. */
-  #start(): (name: unknown) => Gate {
+  #start(isWaiting: () => boolean): (name: unknown) => Gate {
     const gates = new Map<unknown, Gate>();
     const gateOf = (name: unknown): Gate => {
       const gate = gates.get(name) ?? { isReached: false, reached: deferred(), outcome: deferred<unknown>() };
@@ -117,7 +124,7 @@ export class DryRuns {
       return gate;
     };
     const reach = (name: unknown): Promise<never> => {
-      Object.assign(gateOf(name), { isReached: true }).reached.resolve();
+      Object.assign(gateOf(name), { isReached: true, hasWaited: isWaiting() }).reached.resolve();
       return gateOf(name).outcome.promise as Promise<never>;
     };
     const end = (): void => void reach(END.name);
@@ -152,8 +159,8 @@ export async function runAgain({ handler, schema }: Task, claimed: ClaimedJob, j
 }
 
 /** Resolves with the time that the handler has needed to get there, or with undefined. */
-async function waitFor({ isReached, reached }: Gate, limitMs: number): Promise<number | undefined> {
-  if (isReached) return 0;
+async function waitFor({ isReached, hasWaited, reached }: Gate, limitMs: number): Promise<number | undefined> {
+  if (isReached) return hasWaited ? 1 : 0;
   const startedAt = performance.now();
   if (limitMs === 0 || (await within(limitMs, reached.promise)) === TIMED_OUT) return undefined;
   return 1 + performance.now() - startedAt;

@@ -157,7 +157,7 @@ t.test("so does the loser of a race, if the handler is slower in a dry run", asy
   let ends = 0;
   const s = await failed(async ({ job, part }) => {
     await Promise.any([part("a!"), part("b")]);
-    await part("c!").catch(() => setTimeout(++ends > 2 ? 800 : 5).then(() => job.fail("not shipped")));
+    await part("c!").catch(() => (++ends > 2 ? setTimeout(800) : setImmediate()).then(() => job.fail("not shipped")));
   });
   await s.queue.retry("a");
   await s.settle();
