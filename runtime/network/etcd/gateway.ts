@@ -112,6 +112,8 @@ export class EtcdGateway {
       this.#leave(place);
       const isRound = failures.length % this.#address.members.length === 0;
       if (isRound) await sleep(Math.min(backoffMs(BACKOFF, round), restMs));
+      // A stall has used up the time that the next try needs.
+      if (isRound && until - performance.now() < LEAST_MS / 2) throw errorOf(failures, isRead);
     }
   }
 

@@ -2,6 +2,7 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { etcdAddress } from "../../../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
 import { newAuthority, serverCertificate } from "../../../contract/certificates.js";
@@ -32,7 +33,7 @@ t.test("the first writer of an entry wins, also when members are down", { skip: 
   const others = server.members.filter((member) => member.isRunning);
   for (const member of others.slice(1)) await member.kill();
   await t.rejects(
-    async () => clients[0]?.claim("b", "x", { withinMs: 300 }),
+    async () => clients[0]?.claim("b", "x", { withinMs: 2000 }),
     { code: "gateway-lost", definite: false },
     "without a quorum nobody knows",
   );
@@ -58,6 +59,21 @@ t.test("errors say whether a request took effect", async (t) => {
     code: "unavailable",
     definite: true,
   });
+});
+
+t.test("a refusal stays definite if the process stalls in the backoff until the deadline", async (t) => {
+  const busy = createServer((_, response) => {
+    response.writeHead(429).end(JSON.stringify({ message: "etcdserver: too many requests", code: 8 }));
+  });
+  await new Promise<void>((resolve) => busy.listen(0, "127.0.0.1", resolve));
+  const client = new EtcdClient(`etcd://127.0.0.1:${(busy.address() as AddressInfo).port}/test`);
+  t.teardown(() => busy.close());
+  t.teardown(() => client.close());
+  const writing = client.transact({ do: [{ put: "a", value: "1" }] }, { isRepeatable: false, withinMs: 2000 });
+  while (client.gateway.breaks === 0) await setImmediate();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+  await t.rejects(writing, { code: "overloaded", definite: true });
+  t.equal(client.gateway.breaks, 1, "it has not tried again");
 });
 
 t.test("limits and transactions", { skip: NO_ETCD }, async (t) => {
