@@ -13,6 +13,7 @@ import { coordinatorDies, type Death } from "../../prove/comparison/death.js";
 import type { Command } from "../../terminal/command.js";
 import { open } from "../../terminal/engine.js";
 import { count, output } from "../../terminal/options.js";
+import { PATIENCE_MS } from "../../terminal/polling.js";
 import { showTask } from "../../terminal/progress.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View, viewOf } from "../../terminal/view.js";
@@ -65,7 +66,9 @@ export async function compareProtocols(flags: CompareFlags): Promise<number> {
 async function measure(protocol: Protocol, flags: CompareFlags, task: { done: number }): Promise<Comparison> {
   const { replicas, transactions, hosts } = flags;
   const options = { temporary: true, replicas, protocol } as const;
-  const counted = await open({ ...options, trace: true });
+  // On a busy machine, repeated decisions and inquiries would add to the count.
+  const settings = { resendAfterMs: PATIENCE_MS, inquireAfterMs: PATIENCE_MS };
+  const counted = await open({ ...options, trace: true, settings });
   const costs = await measureCosts(counted, protocol).finally(() => counted.close());
   const timed = await open({ ...options, hosts, chaos: true });
   try {

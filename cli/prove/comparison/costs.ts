@@ -3,9 +3,11 @@
 import { createHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import { type Formula, formulaOf, type Rounds } from "../../diagram/account.js";
 import { diagramOf } from "../../diagram/diagram.js";
 import { percentileMs, recordMs } from "../../terminal/measurements.js";
+import { poll } from "../../terminal/polling.js";
 import { spent } from "../bench/report.js";
 
 export type Protocol = "2pc" | "3pc";
@@ -20,17 +22,24 @@ export function theoryOf(protocol: Protocol, n: number): Costs & Formula {
   return { ...formulaOf(protocol, n), rounds: ROUNDS[protocol] };
 }
 
-/** Acknowledgements may still come this long after the answer of a transaction. */
-const QUIET_MS = 200;
+/** Nodes report the steps of a trace a little after they have taken them. */
+const REPORT_MS = 200;
+
+/** A transaction's reply comes before its last messages. */
+function settledStatus(cluster: Cluster): Promise<Status> {
+  return poll(
+    () => cluster.status(),
+    ({ nodes, inDoubt }) => inDoubt.length === 0 && nodes.every(({ details }) => details?.locks === 0),
+  );
+}
 
 /** Counts messages, forced writes and rounds of one transaction. One that names the protocol gets all of it. */
 export async function measureCosts(cluster: Cluster, protocol: Protocol): Promise<Costs> {
   await cluster.put("first", 0);
-  await sleep(QUIET_MS);
-  const before = await cluster.status();
+  const before = await settledStatus(cluster);
   const { txn } = await cluster.put("counted", 1, { protocol });
-  await sleep(QUIET_MS);
-  const after = await cluster.status();
+  const after = await settledStatus(cluster);
+  await sleep(REPORT_MS);
   return {
     messages: spent("messages", before, after),
     forcedWrites: spent("forcedWrites", before, after),
