@@ -2,6 +2,7 @@
 
 import type { Message } from "../../../actors/message.js";
 import type { Held, HeldList, StepPlan } from "../../../runtime/api/cluster/stepping.js";
+import { DEFAULT_DEADLINE_MS } from "../../../runtime/api/limits.js";
 import { TIMED_OUT, within } from "../../../runtime/async/deadline.js";
 import { ROUTER } from "../../../runtime/nodes/node-spec.js";
 import { CLIENT } from "../../diagram/causality.js";
@@ -46,6 +47,7 @@ export const STEPPING = {
   handlers: {
     stepping: async ({ plan }, session) => {
       const list = await (await session.cluster()).step(plan);
+      if (plan === "off") await session.postponed?.finish();
       const answers = await answersOf(session.postponed);
       session.postponed = plan === "off" ? undefined : (session.postponed ?? new Postponed());
       return { kind: "held", list, answers };
@@ -105,6 +107,11 @@ export class Postponed {
     });
     const text = "waiting for held steps. Type `step` to release the next one. The result follows the last step";
     return { kind: "note", text, facts: { waits: true } };
+  }
+
+  /** When stepping ends, no later step can print a reply. */
+  async finish(): Promise<void> {
+    await within(DEFAULT_DEADLINE_MS, Promise.all(this.#open));
   }
 
   /** Replies that have come since the last call. */

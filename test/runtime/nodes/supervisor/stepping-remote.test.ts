@@ -7,6 +7,7 @@ import { type Request, Session } from "../../../../cli/statements/session.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../cli/terminal/view.js";
+import { settled } from "../../../fixture.js";
 import { startsWith, t } from "../../../tap.js";
 import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { linked } from "../../engines/remote/link-session.js";
@@ -79,11 +80,12 @@ t.test("at the prompt: what waits for steps does not block it, and is answered b
   const run = async (text: string) => session.run(parse(text)[0] as Request);
   const plain = viewOf({ isTTY: false }, {}, "");
   const answers: Reply[] = [];
+  await settled(cluster);
   t.match(await run("step on"), { kind: "held", list: { stepping: {} } });
   t.match(await run("put p 1"), { kind: "note", facts: { waits: true } });
+  await oneIsHeld();
   const listed = await run("step list");
-  // Acknowledgements of the last transaction may come later than its answer.
-  const lines = /^id\tnode\tfrom\twhat\t\n(\d+\tc1\tn\d\tack h\t\n)*\d+\tc1\tgateway\tbegin \w+\t$/;
+  const lines = /^id\tnode\tfrom\twhat\t\n\d+\tc1\tgateway\tbegin \w+\t$/;
   t.match(textOf(plain, listed).result, lines);
   t.match(jsonLines(listed), [{ stepping: {}, held: startsWith([{ kind: "message" }]) }]);
   for (;;) {
@@ -93,10 +95,12 @@ t.test("at the prompt: what waits for steps does not block it, and is answered b
     if (!reply.released) break;
   }
   t.match(answers, [{ kind: "result", result: COMMITTED }], "once, with the step that ended it or the next");
+  await cluster.delay("c1", "n1", 400);
   await run("put q 1");
   const off = await run("step off");
   t.match(off, { kind: "held", list: { stepping: undefined }, answers: [{ kind: "result" }] });
-  t.match(textOf(plain, off).result, /^committed /);
+  t.match(textOf(plain, off).result, /^committed /, "`step off` waits for a slow write");
+  await cluster.delay("c1", "n1", 0);
   t.equal(exitCode({ kind: "released", released: undefined, answers: [{ kind: "failed", error: failure() }] }), 1);
   t.match(await run("put q 2"), { kind: "result", result: COMMITTED }, "and what follows is answered at once");
   t.match(await run("step 999"), { kind: "failed", error: { code: "not-waiting" } });
