@@ -170,7 +170,8 @@ async function deletePage(cluster: Cluster, query: ScanQuery) {
 }
 
 async function isConfirmed(cluster: Cluster, prefix: Key, confirm: Confirm): Promise<boolean> {
-  const found = (await cluster.keys(prefix, LIMITS.lightOperations + 1)).length;
+  // Only a query waits for every undecided write, as the deletion itself does.
+  const found = (await cluster.keys({ prefix, limit: LIMITS.lightOperations + 1 })).keys.length;
   if (found === 0) return true;
   const count = found > LIMITS.lightOperations ? `more than ${LIMITS.lightOperations} keys` : plural(found, "key");
   return confirm(`Delete ${count} with the prefix ${JSON.stringify(prefix)}?`);

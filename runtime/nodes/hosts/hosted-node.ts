@@ -17,7 +17,9 @@ import type { CrashPlan, CrashPoint, Moment } from "../../api/cluster/crash-poin
 import type { NodeDetails } from "../../api/cluster/status.js";
 import type { StepPlan } from "../../api/cluster/stepping.js";
 import { asAyesError } from "../../api/errors.js";
+import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { LogEntry } from "../../api/log.js";
+import { poll } from "../../async/polling.js";
 import { positionText } from "../../encoding/positions.js";
 import { PausableClock, SystemClock } from "../clock.js";
 import type { NodeControl, NodeDoubts, NodeReport } from "../control.js";
@@ -312,8 +314,8 @@ export class HostedNode implements NodeControl {
   }
 }
 
-/** How often `keys` looks for locked keys, a millisecond apart. */
-const LISTING_TRIES = 20;
+/** How long `keys` waits for a decision. An old transaction is probably blocked, and a blocked cluster must still list its keys. */
+const LISTING_WAIT_MS = { recent: 1000, old: 20 };
 const NOTHING_YET = { turns: 0, messages: 0, forcedWrites: 0, flushes: 0 };
 
 export function newestOf(storage: Storage, limit: number): LogRecord[] {
@@ -332,11 +334,14 @@ export function keysIn(storage: Storage, prefix: string, limit: number, date: Mi
   return new LiveData(stored, date).scan(range, limit).map(({ key }) => key);
 }
 
-/** Waits until no key is locked, for some milliseconds at most. */
-export async function unlocked(core: Node, catchUp: () => void): Promise<void> {
-  catchUp();
-  for (let tries = 0; tries < LISTING_TRIES && core.sizes().locks > 0; tries += 1) {
-    await new Promise((resolve) => setTimeout(resolve, 1));
+/** Waits for the transactions that hold locks now, but not for later ones. */
+async function unlocked(core: Node, catchUp: () => void): Promise<void> {
+  const holders = (): TxnId[] => {
     catchUp();
-  }
+    return core.locks().map(({ txn }) => txn);
+  };
+  const earlier = new Set(holders());
+  if (earlier.size === 0) return;
+  const isRecent = core.inDoubt().some(({ at }) => Date.now() - at < DEFAULT_DEADLINE_MS);
+  await poll(holders, (txns) => !txns.some((txn) => earlier.has(txn)), LISTING_WAIT_MS[isRecent ? "recent" : "old"]);
 }

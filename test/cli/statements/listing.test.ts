@@ -1,0 +1,27 @@
+/** A commit is acknowledged before its decision reaches the replicas. Statements that list keys must still see it. */
+
+import { embedded } from "../../../cli/statements/link.js";
+import { parse } from "../../../cli/statements/parsing/parse.js";
+import { type Request, Session } from "../../../cli/statements/session.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { open } from "../../fixture.js";
+import { t } from "../../tap.js";
+
+const TEXTBOOK = { protocol: "2pc" } as const;
+
+const cluster = await open({ temporary: true, replicas: 1, chaos: true });
+t.teardown(() => cluster.close());
+const session = new Session(embedded(cluster), fileReader(undefined), undefined, async () => false);
+const run = (text: string) => session.run(parse(text)[0] as Request);
+
+t.test("keys waits for a decision that is on its way", async (t) => {
+  await cluster.delay("c1", "n1", 150);
+  await cluster.put("new/1", 1, TEXTBOOK);
+  t.match(await run("keys new/"), { keys: ["new/1"] });
+});
+
+t.test("del --prefix asks first, also if the decision takes longer than keys would wait", async (t) => {
+  await cluster.delay("c1", "n1", 1300);
+  await cluster.put("old/1", 1, TEXTBOOK);
+  t.match(await run("del old/ --prefix"), { kind: "note", text: "nothing was deleted" });
+});
