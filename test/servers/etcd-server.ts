@@ -1,10 +1,10 @@
 /** An etcd cluster of its own for a test, of one member or several, if this computer has the package. */
 
 import { existsSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { etcdAddress } from "../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../runtime/network/etcd/client.js";
+import { freePorts } from "../contract/ports.js";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
@@ -109,13 +109,4 @@ function partsOf(
     ready: /ready to serve client requests/,
     stillThere: /address already in use/,
   };
-}
-
-/** Ports that nobody has now. They are held until all are found, so that none is found twice. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

@@ -12,8 +12,8 @@ import {
   type S3ClientConfig,
 } from "@aws-sdk/client-s3";
 import { until } from "../../cli/terminal/polling.js";
+import { freePorts } from "../contract/ports.js";
 import { skipWithout } from "../requirements.js";
-import { freePorts } from "./etcd-server.js";
 import { ServerProcess } from "./server-process.js";
 
 const BIN = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "ayes", "s3", "bin");

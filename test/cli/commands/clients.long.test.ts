@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { deal } from "../../../cli/statements/client.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import type { Summary } from "../../../cli/statements/tally.js";
+import { silentUrl } from "../../contract/ports.js";
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, t } from "../../tap.js";
@@ -155,9 +156,7 @@ t.test("a mistake in any file: all are named, and nothing runs", async (t) => {
   t.match(await ayesRun(["--clients", "2", good, "nowhere"]), { code: 2, err: /nowhere.*no such file/ });
   t.match(await ayesRun(["--summary", good]), { code: 2, err: /requires --clients/ });
   t.match(await ayesRun(["--clients", "0", good]), { code: 2, err: /1 to 1000/ });
-  const gone = await serve(cluster);
-  await gone.close();
-  t.match(await ayesRun(["--clients", "2", good], { url: gone.url }), { code: 3, out: "" });
+  t.match(await ayesRun(["--clients", "2", good], { url: await silentUrl() }), { code: 3, out: "" });
 });
 
 t.test("for people: one line each, and a summary", async (t) => {

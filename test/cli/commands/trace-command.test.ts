@@ -11,6 +11,7 @@ import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Session } from "../../../cli/statements/session.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
+import { silentUrl } from "../../contract/ports.js";
 import { open, serve } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
@@ -76,9 +77,7 @@ t.test("on a cluster", async (t) => {
   t.match(await run(txn, { limit: 3 }), { code: 2, err: /Remove the filter or the transaction id/ });
   t.match(await run(undefined, { svg: file }), { code: 2, err: /--svg requires a transaction id/ });
   t.match(await run(txn, { svg: "/no/such/folder/x.svg" }), { code: 2, err: /cannot write/ });
-  const gone = await serve(cluster);
-  await gone.close();
-  t.match(await run(txn, { url: gone.url }), { code: 3 });
+  t.match(await run(txn, { url: await silentUrl() }), { code: 3 });
   const session = new Session(embedded(cluster), fileReader(undefined));
   t.match(await session.run({ kind: "trace", txn }), { kind: "trace", trace: { txn } });
   t.match(await session.run({ kind: "trace", txn: undefined }), { traces: [{ outcome: "aborted" }, { txn }] });

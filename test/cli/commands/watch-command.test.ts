@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/client.js";
+import { freePorts } from "../../contract/ports.js";
 import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
@@ -16,8 +17,9 @@ async function opened(): Promise<Cluster> {
 
 t.test("it says that it waits, goes on, and ends when it would wait for ever", async (t) => {
   const [own, other] = [await opened(), await opened()];
-  const first = await serve(own);
-  const { port, url } = first;
+  const [port = 0] = await freePorts(1);
+  const first = await serve(own, { port });
+  const { url } = first;
   const shell = spawn(process.execPath, [MAIN, "watch", "--json", "--url", url, "--since", "begin"]);
   t.teardown(() => shell.kill());
   let [out, err] = ["", ""];

@@ -3,12 +3,13 @@
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createConnection, createServer } from "node:net";
+import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { join as joinDatabases, postgres } from "ayes";
 import { Client, Pool } from "pg";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { freePorts } from "../../contract/ports.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
 
 export const TIMEOUT_MS = 120_000;
@@ -130,10 +131,7 @@ export function temporaryFolder(prefix = join(tmpdir(), "ayes-recipe-")): string
 
 /** Starts a web server on a free port, and waits until it accepts connections. */
 export async function startServer(command: string[], env = {}, cwd?: string) {
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), "close");
+  const [port = 0] = await freePorts(1);
   const running = start(command, { ...env, PORT: String(port) }, { cwd });
   const origin = `http://127.0.0.1:${port}`;
   const headers = { "content-type": "application/json" };

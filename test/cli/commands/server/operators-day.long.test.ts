@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/client.js";
+import { freePorts } from "../../../contract/ports.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -51,7 +52,7 @@ function surprises(): object[] {
 }
 
 t.test("every answer is right, and the log tells what was done, and nothing else", async (t) => {
-  let { server, url } = await start("0");
+  let { server, url } = await start(String((await freePorts(1))[0]));
   const operator = await defaultDeadlines.connect(url);
   const reader = await defaultDeadlines.connect(url);
   const heard: string[] = [];
