@@ -29,6 +29,7 @@ t.test("a call outlasts the default deadline, unless the test opts out or names 
 });
 
 t.test("a call without options, and one with invalid options, reach the product unchanged", async (t) => {
+  await settled(cluster);
   t.same(await cluster.keys("a"), ["a"]);
   await t.rejects(cluster.get("a", "fast" as never), { code: "invalid" });
 });

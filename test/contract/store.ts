@@ -155,9 +155,12 @@ rule("a key with a time to live goes", async (t, [shop, other]) => {
   const keys = ["short/1", "short/2"];
   // Both look for keys that are late, and only one can delete them.
   await Promise.all([shop, other].map((store, index) => store.put(`short/${index + 1}`, 1, { ttlMs: 500 })));
-  const seen: unknown[] = [];
+  const seen: { key: unknown; value?: unknown }[] = [];
   while (seen.length < 4) seen.push(...((await watch.next()).value?.changes ?? []));
-  t.match(seen, [{ value: 1 }, { value: 1 }, { value: undefined }, { value: undefined }]);
+  for (const key of keys) {
+    const ofKey = seen.filter((change) => change.key === key);
+    t.match(ofKey, [{ value: 1 }, { value: undefined }]);
+  }
   t.same(
     (await other.read(keys)).map(({ value }) => value),
     [undefined, undefined],

@@ -61,10 +61,12 @@ t.test(`replaced ${REPLACED} times, whoever lists and reads meanwhile sees a who
     while (!published) seen.push(generationOf(await look()));
   };
   const target = join(folder, "copy");
-  const copy = async () => {
-    await downloadFolder(cluster, "site/", target, { transfer: new Transfer(), mirror: true });
-    return contentsOf(target);
-  };
+  const copy = (): Promise<Contents> =>
+    downloadFolder(cluster, "site/", target, { transfer: new Transfer(), mirror: true }).then(
+      () => contentsOf(target),
+      // A copy gives up if a commit overtakes each of its attempts.
+      (error: Error) => (/kept changing during the copy/.test(error.message) ? copy() : Promise.reject(error)),
+    );
   const readers = [reader(readWhole), reader(copy)];
   for (let number = 1; number <= REPLACED; number += 1) await publish(number);
   published = true;
@@ -82,9 +84,10 @@ t.test("killed in mid-copy: the folder is the old one, or the new one, and nothi
   });
   const staged = () => readdirSync(join(folder, "served", "nodes", "n1", "staged"));
   const child = shell.start("cp", "-r", "--delete", source, "ayes:kill/");
+  const exited = once(child, "exit");
   while (staged().length === 0 && child.exitCode === null) await sleep(1);
   child.kill("SIGKILL");
-  await once(child, "exit");
+  await exited;
   while (staged().length > 0) await sleep(10);
   const sizes = (await list(cluster, "kill/")).map(([path, size]) => `${path} ${size}`).join();
   const [old, fresh] = ["a 3,e 3", "a 6000000,b 6000000,c 6000000,d 6000000,e 3"];

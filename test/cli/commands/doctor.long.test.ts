@@ -120,7 +120,7 @@ t.test("flushes: memory that passes for a disk, a library that leaves them out, 
   }
   for (const [body, found] of [
     ["return 0;", /^finding\tflushes\t.*too fast for a real disk.*ignores flushes/],
-    ["usleep(150000); return fsync(file);", /^finding\tflushes\ta flush to disk takes at least 1\d\d\./],
+    ["usleep(150000); return 0;", /^finding\tflushes\ta flush to disk takes at least 1\d\d\./],
   ] as const) {
     const source = join(folder, "flush.c");
     const library = join(folder, "flush.so");

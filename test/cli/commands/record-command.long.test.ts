@@ -26,6 +26,13 @@ async function kill(): Promise<void> {
   });
 }
 
+async function putAndAwaitRecord(shell: Shell, key: string, value: string, recording: string): Promise<void> {
+  const { out } = await shell.run(["put", key, value]);
+  const [, txn] = /^committed (\w+)$/m.exec(out.toString()) ?? [];
+  const replicas = () => readFileSync(recording, "utf8").split(`{"kind":"concluded","txn":"${txn}"`).length - 1;
+  await until("the recording has the commit record of each replica", () => replicas() === 3);
+}
+
 t.test("a run from its start, killed, and one from its middle", async (t) => {
   const shell = new Shell(t, folder);
   const first = await shell.up("--record", file("start"), "--chaos");
@@ -33,7 +40,7 @@ t.test("a run from its start, killed, and one from its middle", async (t) => {
   await shell.run(["crash", "n2"]);
   // Waits until it serves: on a busy machine that takes longer than a put waits.
   await shell.run(["restart", "n2"]);
-  t.match(await shell.run(["put", "a", "2"]), { code: 0 });
+  await putAndAwaitRecord(shell, "a", "2", file("start"));
   t.match(await shell.run(["record", file("other"), first]), { code: 2, err: /a recording is already in progress/ });
   await kill();
   appendFileSync(file("start"), '{"kind":"turn","line":{"no');
@@ -58,10 +65,7 @@ t.test("a run from its start, killed, and one from its middle", async (t) => {
     recorded += chunk;
   });
   await until("it records", () => statSync(file("middle"), { throwIfNoEntry: false }) !== undefined);
-  const { out: told } = await shell.run(["put", "secret", "12345"]);
-  const [, txn] = /^committed (\w+)$/m.exec(told.toString()) ?? [];
-  const replicas = () => readFileSync(file("middle"), "utf8").split(`{"kind":"concluded","txn":"${txn}"`).length - 1;
-  await until("each replica has heard how it ended, and that is recorded", () => replicas() === 3);
+  await putAndAwaitRecord(shell, "secret", "12345", file("middle"));
   recorder.kill("SIGINT");
   await once(recorder, "close");
   t.match(recorded, /^recorded \d+ turns in .*middle \(/);

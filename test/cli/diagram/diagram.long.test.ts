@@ -6,7 +6,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
 import type { Cluster } from "../../../runtime/client.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { defaultDeadlines, NO_RESENDS } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const;
@@ -21,6 +21,7 @@ for (const protocol of PROTOCOLS) {
     const cluster = await defaultDeadlines.open({
       temporary: true,
       protocol,
+      settings: NO_RESENDS,
       trace: true,
       journal: (line) => lines.push(line),
     });

@@ -64,7 +64,11 @@ t.test("after a no, the coordinator logs the abort", async (t) => {
   await cluster.validate("n1", { rule: "no-next" });
   const { txn, outcome } = await link.put("b", 1);
   t.equal(outcome, "aborted");
-  const diagram = await finished(txn, 2);
+  // n1 writes no record, so `finished` does not wait for its report.
+  const diagram = await poll(
+    () => finished(txn, 2),
+    ({ arrows }) => arrows.some(({ source }) => source === "n1"),
+  );
   t.match(diagram, { coordinator: "c1", end: { outcome: "aborted", sentence: "Aborted: n1 voted no." } });
   t.match(captionsOf(diagram).join("\n"), /n1 .*votes NO.*Coordinator c1 .*flushes an abort record/s);
   t.notMatch(captionsOf(diagram).join("\n"), contains("commit point"));

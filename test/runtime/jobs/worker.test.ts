@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { postgres } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
@@ -38,11 +38,12 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       running.now -= 1;
     };
     const draining = queue.drain(handler, { concurrency: 4 });
-    await until(
-      "only the slow jobs are claimed",
-      async () => attempts.length === 1504 && (await queue.counts()).running === 4,
+    await until("the slow jobs have started", () => attempts.length === 1504);
+    const counts = await poll(
+      () => queue.counts(),
+      ({ running }) => running === 4,
     );
-    t.match(await queue.counts(), { done: 1500, ready: 496 });
+    t.match(counts, { running: 4, done: 1500, ready: 496 });
     gate.resolve();
     t.same(await draining, { done: 2000, failed: 0 });
     t.same([attempts.length, new Set(attempts).size, running.most], [2000, 1, 4]);

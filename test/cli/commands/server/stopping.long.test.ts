@@ -25,8 +25,11 @@ for (const hosts of sample(["threads", "processes"] as const)) {
         const crowd = new Crowd(server.ready.replace("ready ", "").trim());
         await crowd.begin();
         await until("there is load", () => crowd.committed > ENOUGH);
+        // A running server could finish draining before the second signal is sent.
+        process.kill(server.pid, "SIGSTOP");
         const stopped = server.stop();
         if (way === "asked twice") void server.interrupt();
+        process.kill(server.pid, "SIGCONT");
         // Of two signals that wait either may be heard first; the code is that of the second.
         t.ok((way === "asked once" ? [0] : [130, 143]).includes((await stopped) ?? -1), way);
         await crowd.end();

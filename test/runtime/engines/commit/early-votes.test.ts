@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/client.js";
-import { connect, open, serve } from "../../../fixture.js";
+import { connect, NO_RESENDS, open, serve, settled } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
@@ -114,7 +114,7 @@ for (const [how, begin] of sample(Object.entries({ embedded, connected }), { fir
 
 t.test("a program that counts the votes asks for them when the store has promised: they are the commit", async (t) => {
   const orders = new PlainStore();
-  const shop = await open({ temporary: true, replicas: HOLDERS, stores: { orders } });
+  const shop = await open({ temporary: true, replicas: HOLDERS, stores: { orders }, settings: NO_RESENDS });
   t.teardown(() => shop.close());
   const locked: number[] = [];
   const messages = async () =>
@@ -129,7 +129,10 @@ t.test("a program that counts the votes asks for them when the store has promise
     locked.push((await shop.locks()).length);
   });
   const before = await messages();
-  for (const id of ["1", "2"]) t.match(await sell(id), { outcome: "committed" });
+  for (const id of ["1", "2"]) {
+    t.match(await sell(id), { outcome: "committed" });
+    await settled(shop);
+  }
   t.equal(await messages(), before, "no coordinator has a part in it");
   t.same(locked, [0, 0]);
   t.same([...orders.committed.keys()], ["1", "2"]);

@@ -196,7 +196,8 @@ t.test("a promise that comes after its transaction was given up is ended before 
   await t.rejects(sale, { code: "store-away" });
   const closing = shop.close();
   answer();
-  await until("it has promised", () => stock.promises.size > 0);
+  await promising;
+  t.equal(stock.promises.size, 1, "it is prepared");
   await closing;
   t.same([stock.promises.size, orders.promises.size, orders.committed.size], [0, 0, 0]);
 });

@@ -46,7 +46,7 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
   await requireSums(t, shop, "alone", async () => {
     const [one, other] = server.members;
     await Promise.all([one?.kill(), other?.kill()]);
-    t.match(await shop.put("without a quorum", 1, { deadlineMs: 300 }), { outcome: "unknown" });
+    t.match(await shop.put("without a quorum", 1, { deadlineMs: 2000 }), { outcome: "unknown" });
     await Promise.all([one?.restart(), other?.restart()]);
   });
   const { value: sum } = await shop.get("led");

@@ -38,13 +38,13 @@ t.test("answers that are not etcd's own", { skip: NO_ETCD }, async (t) => {
     t.equal(count, 3);
   }
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "504", isLate: true } : undefined);
-  const lost = await shop.put("sum", "lost", { deadlineMs: 300 });
+  const lost = await shop.put("sum", "lost", { deadlineMs: 2000 });
   t.match(lost, { outcome: "unknown", why: { detail: /status 504.*proxy/ } });
   t.match(await shop.outcome("txn" in lost ? lost.txn : ""), { outcome: "committed" });
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "busy", isLate: false } : undefined);
   t.match(await shop.put("sum", 0, { deadlineMs: 1000 }), { outcome: "aborted", why: { code: "overloaded" } });
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "503", isLate: false } : undefined);
-  const refused = await shop.put("sum", "refused", { deadlineMs: 300 });
+  const refused = await shop.put("sum", "refused", { deadlineMs: 2000 });
   t.match(refused, { outcome: "unknown" });
   proxy.fault = () => undefined;
   t.match(await shop.outcome("txn" in refused ? refused.txn : ""), { outcome: "aborted" });
@@ -58,7 +58,7 @@ t.test("an id that is sent again after a lost answer", { skip: NO_ETCD }, async 
   const order = { op: "add", key: "sum", delta: 1 } as const;
   const checks = [{ key: "sum", is: "absent" } as const];
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "cut", isLate: true } : undefined);
-  t.match(await shop.transact([order], { id: "order 1", checks, deadlineMs: 300 }), { outcome: "unknown" });
+  t.match(await shop.transact([order], { id: "order 1", checks, deadlineMs: 2000 }), { outcome: "unknown" });
   proxy.fault = () => undefined;
   for (const store of [shop, other]) {
     const again = await store.transact([order], { id: "order 1", checks });

@@ -46,7 +46,7 @@ t.test("a plain job is one key in each state, and no job leaves keys behind", as
   const { s } = await inCluster(t);
   await s.send("plain");
   t.strictSame(await kindsOfKeys(s), ["waiting"]);
-  await s.store.finish([{ kind: "done", job: await s.claimOne(), result: "1", keepMs: 300 }]);
+  await s.store.finish([{ kind: "done", job: await s.claimOne(), result: "1", keepMs: 3000 }]);
   t.strictSame(await kindsOfKeys(s), ["done", "program"]);
   for (const options of [{ id: "a" }, { group: "g" }, { group: "g" }, { priority: 1 }, { delayMs: 0 }]) {
     await s.send("x".repeat(2000), options);

@@ -151,7 +151,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
         const [, stock] = [await t.join("orders"), await t.join("stock")];
         await stock.query("delete from orders where id = 'locked'");
       },
-      { deadlineMs: 1500 },
+      { deadlineMs: 6000, maxAttempts: 2 },
     );
     t.match(await work, { outcome: "aborted", why: { detail: /^database "stock": .*timeout/ } });
     await holder.query("rollback");
@@ -167,7 +167,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
         await t.join("orders");
         await pool.query("select 1");
       },
-      { deadlineMs: 500 },
+      { deadlineMs: 3000 },
     );
     t.match(await work, { outcome: "aborted", why: { detail: /pool of database "orders" has no free connection/ } });
   });

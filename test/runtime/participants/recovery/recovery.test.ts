@@ -41,7 +41,8 @@ t.test("while a cluster is open", async (t) => {
     await sleep(LOOKS_MS);
     orders.trouble.clear();
     answer();
-    await until("it has promised", () => orders.promises.size === 1);
+    await promising;
+    t.equal(orders.promises.size, 1, "it is prepared");
     await until("it is undone", () => orders.promises.size === 0);
     t.equal(orders.committed.size, 0);
   });

@@ -109,11 +109,14 @@ t.test("it dies when all have voted: who has merely voted knows nothing", async 
       /all participants wait for c1 \(cara\)/.test(learned.at(-1) ?? "")
     );
   });
+  // Otherwise n2 could learn the outcome first and report it to n1, which replaces its earlier answer.
+  await cluster.cut("n1", "n2");
   await cluster.restart("c1");
   t.match(await ann.sees("committed"), {
     sentence: "Global commit: all voted commit.",
     learned: startsWith([/c1/, /n1/, merely]),
   });
+  await cluster.cut("n1", "n2", false);
   t.match(await cluster.outcome(txn), { outcome: "committed" });
 });
 

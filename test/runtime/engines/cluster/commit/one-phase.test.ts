@@ -2,12 +2,12 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { NodeStatus, TraceSummary } from "../../../../../runtime/client.js";
-import { open } from "../../../../fixture.js";
+import { NO_RESENDS, open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
 t.test("one message there, one flush, one message back", async (t) => {
-  await using cluster = await open({ temporary: true, replicas: 1, trace: true, chaos: true });
+  await using cluster = await open({ temporary: true, replicas: 1, trace: true, chaos: true, settings: NO_RESENDS });
   const costs = async (what: string, txn: string, wanted: { messages: number; forcedWrites: number }) => {
     const isIt = ({ messages, forcedWrites, ...trace }: TraceSummary) =>
       trace.txn === txn && messages === wanted.messages && forcedWrites === wanted.forcedWrites;

@@ -14,7 +14,10 @@ const NODES = ["c1", "n1", "n2"];
 async function copied(data: string, target: string, nodes: readonly string[], between: () => Promise<unknown>) {
   mkdirSync(join(target, "nodes"), { recursive: true });
   for (const [index, node] of nodes.entries()) {
+    // A mark from after a flush would make a journal from before that flush look damaged.
+    const mark = readFileSync(join(data, "nodes", node, "mark"));
     cpSync(join(data, "nodes", node), join(target, "nodes", node), { recursive: true });
+    writeFileSync(join(target, "nodes", node, "mark"), mark);
     if (index === 0) await between();
   }
   for (const file of ["cluster.json", "epochs.json"]) cpSync(join(data, file), join(target, file));

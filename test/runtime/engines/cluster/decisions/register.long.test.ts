@@ -105,7 +105,7 @@ t.test("a cluster is opened with its own register only", { skip: NO_ETCD }, asyn
   const lost = await defaultDeadlines.open({ data, register: etcd?.url("other") });
   t.match(await lost.get("a"), { value: undefined }, "without its decisions it reads");
   t.match(
-    await lost.put("a", 0, { deadlineMs: 500 }),
+    await lost.put("a", 0, { deadlineMs: 2000 }),
     { outcome: "unknown" },
     "and an empty one is never made its own",
   );

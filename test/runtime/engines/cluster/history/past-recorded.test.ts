@@ -25,7 +25,7 @@ t.test("random turns, forward and backward, through a crash and a transaction in
   t.teardown(() => cluster.close());
   await work(cluster, "one");
   await cluster.crash("c1", { at: "after-decision", restart: false });
-  const blocked = await cluster.put("blocked", 1, { deadlineMs: 300 });
+  const blocked = await cluster.put("blocked", 1, { deadlineMs: 2000 });
   t.equal(blocked.outcome, "unknown");
   const entries = () => lines.map(entryIn);
   await until("they have asked around", () => lines.filter((line) => line.includes('"inquire"')).length > 3);

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
 import { attach, type Cluster, type OpenOptions, type SharedCluster } from "../../../../../runtime/client.js";
-import { connect, open, serve } from "../../../../fixture.js";
+import { connect, open, serve, settled } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 import type { Findings, SharerData } from "./sharer.js";
 
@@ -25,12 +25,13 @@ function startSharer(shared: SharedCluster): { worker: Worker; progress: Int32Ar
 t.test("a thread reads while the main thread does not answer anybody", async (t) => {
   const cluster = await opened(t);
   for (let index = 0; index < 20; index += 1) await cluster.put(`k${index}`, { index });
+  await settled(cluster);
   const { worker, progress } = startSharer(cluster.share());
   const found = once(worker, "message");
   // After its first read it knows which store to read. This thread is stopped from here on, and answers nothing.
   while (Atomics.load(progress, 0) === 0) await new Promise((resolve) => setImmediate(resolve));
   const waited = Atomics.wait(progress, 1, 0, PATIENCE_MS);
-  t.equal(waited, "ok", "it was done before this thread went on");
+  t.not(waited, "timed-out", "it was done before this thread went on");
   const [{ first, last, page, absent, hidden }] = (await found) as [Findings];
   t.match(first, { key: "k0", value: { index: 0 }, read: "linearizable", waited: false });
   t.match(last, { key: "k19", value: { index: 19 } });

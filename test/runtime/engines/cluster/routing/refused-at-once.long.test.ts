@@ -15,7 +15,7 @@ t.test("a transaction while its coordinator is down, a read of a replica that is
   const cluster = await opened(t);
   await cluster.crash("c1");
   t.ok(await repeatWithoutPause(async () => (await cluster.put("a", 1)).outcome === "committed"), "committed");
-  const { txn } = await cluster.put("a", 2);
+  const { txn } = await cluster.put("a", 2, { protocol: "2pc" });
   await cluster.crash("n1");
   const read = () => cluster.get("a", { replica: "n1" });
   t.ok(

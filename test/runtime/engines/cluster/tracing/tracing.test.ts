@@ -22,7 +22,8 @@ t.test("the latest transactions, filtered, over a link and HTTP too; bad questio
   t.equal(second.outcome, "aborted");
   await until("all is told", async () => {
     const told = await link.tracing.traces();
-    return told.length === 2 && told.every(({ tookMs }) => tookMs !== undefined);
+    // Only the prepare record of a replica names the coordinator, and that report can arrive after the abort.
+    return told.length === 2 && told.every(({ tookMs }) => tookMs !== undefined) && told[0]?.coordinator !== undefined;
   });
   const ids = async (query: object) => (await link.tracing.traces(query)).map(({ txn }) => txn);
   t.same(await ids({}), [second.txn, first.txn], "newest first");

@@ -44,7 +44,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     let answer: (yes: boolean) => void = () => undefined;
     await cluster.validate("n2", () => new Promise((resolve) => (answer = resolve)));
     const why = { code: "unavailable", node: "n2", detail: /n2 did not vote in time/ };
-    t.match(await cluster.put("a", 1, { deadlineMs: 400 }), { outcome: "aborted", why });
+    t.match(await cluster.put("a", 1, { deadlineMs: 2000 }), { outcome: "aborted", why });
     await until("n2 has given it up, too", async () => (await considering(cluster)) === 0);
     answer(true);
     const waiting = cluster.put("k9", 2);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Rule } from "../../../../../runtime/api/operations.js";
-import { open } from "../../../../fixture.js";
+import { open, settled } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
@@ -55,6 +55,7 @@ t.test("a veto for once: as a rule it waits over restarts, as a fault it does no
   await again.restart("n1");
   t.match(await again.put("k3", 2), COMMITTED, "it is over, also after a restart");
   t.match(await again.put("old/a", 1), vetoed("n1", { key: "old/a" }), "and what ruled before rules again");
+  await settled(again);
   await again.crash("n2", { at: "vote-no" });
   t.match(await again.put("k4", 3), vetoed("n2", { detail: "no-next" }));
   t.match(await again.put("k5", 3), COMMITTED);
