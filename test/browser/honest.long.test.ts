@@ -1,6 +1,8 @@
 /** What the page says is so: also when a node or the whole server is away. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/terminal/polling.js";
+import { deferred } from "../../runtime/async/deferred.js";
 import { contains, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { Stage } from "./stage.js";
@@ -151,6 +153,30 @@ if (browser) {
     await visit.see(".caption", "The client sends the transaction");
     await page.emulateMedia({ reducedMotion: "no-preference" });
     await page.setViewportSize({ width: 1280, height: 800 });
+  });
+
+  t.test("the list shows a commit that is announced while its request is in flight", async (t) => {
+    await visit.open("transactions");
+    await page.mouse.move(1, 1);
+    await stage.run("put opened 1");
+    await visit.see(".row", "opened");
+    // The requests of the opening view shall be over.
+    await sleep(1000);
+    const [isFetched, mayAnswer] = [deferred(), deferred()];
+    await page.route("**/v1/traces?*", async (route) => {
+      const response = await route.fetch();
+      isFetched.resolve();
+      await mayAnswer.promise;
+      await route.fulfill({ response });
+    });
+    await stage.run("put earlier 1");
+    await isFetched.promise;
+    await stage.run("put overtaking 1");
+    // The last event of the commit shall arrive before the old list.
+    await sleep(1000);
+    mayAnswer.resolve();
+    await t.resolves(visit.see(".row", "overtaking"));
+    await page.unrouteAll({ behavior: "wait" });
   });
 
   t.test("the list stands still while it is pointed at", async (t) => {

@@ -41,6 +41,8 @@ class Follower {
   #list: readonly TraceSummary[] = [];
   #allAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Whether an event has arrived since the last request was sent. */
+  #isStale = false;
   #closed = false;
 
   constructor(filter: Filter, tell: (change: Partial<TransactionList>) => void) {
@@ -84,10 +86,12 @@ class Follower {
   }
 
   #soon(): void {
+    this.#isStale = true;
     this.#timer ??= setTimeout(() => void this.#look(), PAUSE_MS);
   }
 
   async #look(): Promise<void> {
+    this.#isStale = false;
     const all = Date.now() - this.#allAt > ALL_EVERY_MS;
     try {
       // A search by id also finds an internal transaction.
@@ -100,7 +104,9 @@ class Follower {
     } catch (error) {
       if (!this.#closed) this.#tell({ problem: error as Refusal });
     } finally {
+      clearTimeout(this.#timer);
       this.#timer = undefined;
+      if (this.#isStale && !this.#closed) this.#soon();
     }
   }
 }
