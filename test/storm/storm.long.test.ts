@@ -10,8 +10,8 @@ import { storm } from "./storm.js";
 const unless = platform() === "linux" ? {} : { skip: "it counts in /proc" };
 
 for (const [hosts, restarts] of [
-  ["threads", rounds(6, 20)],
-  ["processes", rounds(3, 10)],
+  ["threads", rounds(9, 20)],
+  ["processes", rounds(7, 10)],
 ] as const) {
   t.test(`${restarts} restarts of nodes in ${hosts} under load leave nothing behind`, unless, async (t) => {
     const passed = await storm({ hosts, restarts, folder: temporaryFolder(t) });

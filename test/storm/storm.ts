@@ -30,8 +30,10 @@ export async function storm({ hosts, restarts, folder, progress }: StormOptions)
   const load = new Load(await reopen());
   let early: Holdings | undefined;
   let done = 0;
+  // A short storm must also reopen the cluster before its end, or there would be nothing to compare with.
+  const crashesBetween = Math.min(CRASHES_BETWEEN, Math.floor(restarts / 3));
   for (let crashes = 0; done < restarts; progress?.(done)) {
-    if (crashes < CRASHES_BETWEEN) {
+    if (crashes < crashesBetween) {
       const node = NODES[done % NODES.length] ?? "";
       await load.cluster.crash(node, { restart: false });
       await load.cluster.restart(node);
@@ -50,7 +52,8 @@ export async function storm({ hosts, restarts, folder, progress }: StormOptions)
   load.cluster = await reopen();
   const late = await holdings(folder);
   const committed = await load.end();
-  return { restarts: done, committed, early: early ?? late, late };
+  if (!early) throw new Error(`${restarts} restarts are too few to find a leak`);
+  return { restarts: done, committed, early, late };
 }
 
 /** Writes all the time, whatever becomes of it. */
