@@ -28,7 +28,7 @@ async function crashed(data: string): Promise<{ entries: RecordingEntry[]; block
   await cluster.put("a", 3);
   await until("all is over", async () => (await cluster.status()).inDoubt.length === 0);
   await cluster.crash("c1", { at: "after-decision", restart: false });
-  const { txn, outcome } = await cluster.put("blocked", 4, { deadlineMs: 200 });
+  const { txn, outcome } = await cluster.put("blocked", 4, { deadlineMs: 2000 });
   if (outcome !== "unknown") throw new Error(`it is ${outcome}, though its coordinator has told nobody`);
   await cluster.close();
   return { entries, blocked: txn };

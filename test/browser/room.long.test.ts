@@ -2,6 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../cli/terminal/polling.js";
 import { sample } from "../sample.js";
 import { type Test, t } from "../tap.js";
 import { browserFor, type Look, Visit } from "./browser.js";
@@ -96,6 +97,10 @@ if (browser) {
   see("the coordinator's node dies", async (t) => {
     await propose("a garden");
     await ann.press("Commit");
+    await until("n1 has voted yes", async () => {
+      const { locks } = await stage.ask<{ locks: { node: string }[] }>("v1/locks");
+      return locks.some(({ node }) => node === "n1");
+    });
     await cara.page.getByText("Kill your node").click();
     await cara.press("now");
     await ann.see(".outcome", /Global abort: c1 went down/);

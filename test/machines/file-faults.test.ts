@@ -106,14 +106,20 @@ t.test("a file that only a participant has that is away is not called lost", asy
 t.test("a line that is dialled while a participant stops ends with it", async (t) => {
   const greeting = { cluster: (await cluster.status()).cluster, source: "c1", target: "C", contents: true };
   const dialled = { at: places.C ?? "", greeting, certificates: undefined };
-  const closing = running.get("C")?.close();
-  running.delete("C");
-  const over = new AbortController();
-  void closing?.then(() => over.abort());
   const ends: Promise<unknown>[] = [];
-  while (!over.signal.aborted) {
-    const line = await dialPatiently(dialled, { signal: over.signal, failed: () => undefined }).catch(() => undefined);
-    if (line) ends.push(new Promise((resolve) => line.open({ hear: () => undefined, end: resolve })));
+  // The participant may have stopped before the first connection is open.
+  for (let tries = 0; tries < 10 && ends.length === 0; tries += 1) {
+    if (!running.has("C")) await start("C");
+    const closing = running.get("C")?.close();
+    running.delete("C");
+    const over = new AbortController();
+    void closing?.then(() => over.abort());
+    while (!over.signal.aborted) {
+      const line = await dialPatiently(dialled, { signal: over.signal, failed: () => undefined }).catch(
+        () => undefined,
+      );
+      if (line) ends.push(new Promise((resolve) => line.open({ hear: () => undefined, end: resolve })));
+    }
   }
   await Promise.all(ends);
   t.ok(ends.length > 0, `${ends.length} lines`);

@@ -23,7 +23,7 @@ t.test("rates, latencies, aborts by reason, costs and who is in doubt, from two 
   await cluster.validate("n2", { rule: "no-next" });
   t.match(await cluster.put("k0", 2), { outcome: "aborted" });
   await cluster.crash("c1", { at: "after-decision", restart: false });
-  t.match(await cluster.put("k1", 2, { deadlineMs: 300 }), { outcome: "unknown" });
+  t.match(await cluster.put("k1", 2, { deadlineMs: 2000 }), { outcome: "unknown" });
   const after = await look(3000);
   const second = between(before, after);
   t.match(second, { committed: 5, aborted: { "check-failed": 0.5, vetoed: 0.5 }, unknown: 0.5, inDoubt: 1 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import type { OpenOptions } from "../../../runtime/client.js";
+import type { OpenOptions, Status } from "../../../runtime/client.js";
 import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { defaultDeadlines } from "../../fixture.js";
@@ -38,7 +38,7 @@ export async function* backupRounds(rounds: number, options: OpenOptions): Async
 
 async function backedUp(place: string, cluster: Cluster, load: BackupLoad): Promise<Round> {
   const { acknowledged } = load;
-  const killer = new Killer(cluster);
+  const killer = new Killer(cluster, await cluster.status());
   try {
     await writeBackup(cluster.keeping.backup(), `${place}.ayes`);
   } finally {
@@ -62,8 +62,8 @@ class Killer {
   #goesOn = true;
   readonly #done: Promise<void>;
 
-  constructor(cluster: Cluster) {
-    this.#done = this.#kill(cluster);
+  constructor(cluster: Cluster, status: Status) {
+    this.#done = this.#kill(cluster, status);
   }
 
   end(): Promise<void> {
@@ -71,8 +71,7 @@ class Killer {
     return this.#done;
   }
 
-  async #kill(cluster: Cluster): Promise<void> {
-    const { nodes } = await cluster.status();
+  async #kill(cluster: Cluster, { nodes }: Status): Promise<void> {
     while (this.#goesOn && this.kills < KILLS_MOST) {
       const node = nodes[this.kills % nodes.length]?.id ?? "";
       // It may be down still.

@@ -28,7 +28,7 @@ t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
   })();
   const acknowledged = new Set<string>();
   const begin = (name: string) => {
-    const copy: Copy = { name, options: server.options };
+    const copy: Copy = { name, options: { ...server.options, application_name: "copy" } };
     return new Child<string>(PROGRAM, [JSON.stringify(copy)], { onLine: (order) => acknowledged.add(order) });
   };
   const lasting = begin("lasting");
@@ -41,6 +41,9 @@ t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
     await Promise.all(dying.map((copy) => copy.kill()));
   }
   await lasting.kill();
+  // A session can still be committing after its client has died.
+  const sessions = "select from pg_stat_activity where application_name = 'copy'";
+  await until("the sessions of the instances have ended", async () => (await pool.query(sessions)).rowCount === 0);
   const { rows } = await pool.query<{ id: string }>("select id from orders");
   const ids = new Set(rows.map(({ id }) => id));
   const sold = [];

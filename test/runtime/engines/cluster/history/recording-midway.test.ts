@@ -11,7 +11,7 @@ t.test("from any moment of its life on, in the middle of transactions", async (t
   t.teardown(() => cluster.close());
   await work(cluster, "before");
   await cluster.crash("c1", { at: "after-decision", restart: false });
-  t.match(await cluster.put("blocked", 1, { deadlineMs: 300 }), { outcome: "unknown" });
+  t.match(await cluster.put("blocked", 1, { deadlineMs: 2000 }), { outcome: "unknown" });
   const running = Promise.all(
     Array.from({ length: 20 }, (_, number) => cluster.put(`k${number}`, 1, { protocol: "3pc" })),
   );
