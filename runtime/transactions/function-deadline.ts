@@ -50,12 +50,14 @@ export class FunctionDeadline {
     let timer: NodeJS.Timeout | undefined;
     let immediate: NodeJS.Immediate | undefined;
     let look = () => {};
+    let isLate = false;
     // After a stall, the earlier timeouts of the function's own calls must come first, because they name what it waited for.
     const lookLast = (): void => {
+      isLate = this.leftMs <= 0;
       immediate = setImmediate(look);
     };
     const first = new Promise<Value | Late>((resolve, reject) => {
-      running.then(resolve, reject);
+      running.then((value) => resolve(isLate ? late : value), reject);
       look = () => {
         if (this.leftMs <= 0) resolve(late);
         else timer = setTimeout(lookLast, this.restMs);

@@ -1,5 +1,6 @@
 /** Transactions over a cluster and stores of the program, embedded and over a connection. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -15,6 +16,10 @@ type Scene = { shop: Shop; orders: PlainStore; stock: PlainStore };
 
 /** Long enough for all else that a function does, also on a busy machine. */
 const HANGING_MS = 1500;
+
+function stall(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
 
 async function embedded(t: Test): Promise<Scene> {
   const stores = { orders: new PlainStore(), stock: new PlainStore() };
@@ -140,11 +145,25 @@ t.test("a store says no, or does not answer: nothing is written", async (t) => {
 t.test("a participant that hangs is named, also if the process stalls across the deadline", async (t) => {
   const { shop, stock } = await embedded(t);
   stock.trouble.set("begin", () => {
-    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, HANGING_MS));
+    setImmediate(() => stall(HANGING_MS));
     return new Promise(() => undefined);
   });
   const joining = shop.transaction(async (tx) => void (await tx.join("stock")), { deadlineMs: HANGING_MS });
   await t.rejects(joining, { code: "store-away", message: /"stock" did not respond/ });
+});
+
+t.test("a function that returns after a stall across its deadline does not commit", async (t) => {
+  const { shop } = await embedded(t);
+  const late = shop.transaction(
+    async (tx) => {
+      tx.put("sold", "tea");
+      setImmediate(() => stall(HANGING_MS + 300));
+      await sleep(HANGING_MS + 200);
+    },
+    { deadlineMs: HANGING_MS },
+  );
+  await t.rejects(late, { code: "abandoned", message: /did not finish within/ });
+  t.equal((await shop.get("sold")).value, undefined);
 });
 
 t.test("a program that was busy until its deadline was over is named, not its store", async (t) => {
