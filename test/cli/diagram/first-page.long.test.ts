@@ -4,7 +4,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Result, Status } from "../../../runtime/client.js";
-import { open, settled } from "../../fixture.js";
+import { answeredStatus, open, settled } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { type Test, t } from "../../tap.js";
 import { type Page, pageAfter } from "./first-page.js";
@@ -187,6 +187,14 @@ t.test("a replica that waits for its disk is not called idle", async (t) => {
     cards.find(({ lane }) => lane === "n2"),
     { state: "up", says: "waits for its disk" },
   );
+});
+
+t.test("a replica with other data is not said to wait for its disk", async (t) => {
+  const now = await answeredStatus(cluster);
+  const reason = "it has data that differs from the other replicas";
+  const status = { ...now, nodes: now.nodes.map((node) => ({ ...node, reason })) };
+  const { cards } = await pageAfter(status, status, (txn) => cluster.tracing.trace(txn));
+  t.equal(cards.find(({ lane }) => lane === "n2")?.says, "idle");
 });
 
 t.test("a replica that catches up is not said to replay its log", async (t) => {

@@ -82,8 +82,8 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   const rates = traffic?.nodes.get(id);
   const phase = traffic ? undefined : (doubts[0]?.phases[id] as Member["phase"]);
   const wait = traffic ? undefined : waitText(id, status);
-  // A node that is up has a reason only if a slow flush has kept it from answering.
-  const rest = node.reason === undefined ? "idle" : "waits for its disk";
+  // A node that has not answered counts as up only if a slow flush is the reason.
+  const rest = details || node.reason === undefined ? "idle" : "waits for its disk";
   const calm = linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || rest;
   const busy = rates ? `${rateText(rates.messages, "msg")}, ${rateText(rates.flushes, "flushes")}` : calm;
   return {
