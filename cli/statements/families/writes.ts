@@ -5,7 +5,7 @@ import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
-import type { ScanQuery } from "../../../runtime/api/reads.js";
+import type { KeyPage, ScanQuery } from "../../../runtime/api/reads.js";
 import { plural } from "../../../runtime/support/text.js";
 import { textbookOn } from "../../../runtime/transactions/textbook.js";
 import type { Confirm } from "../../terminal/confirm.js";
@@ -171,7 +171,13 @@ async function deletePage(cluster: Cluster, query: ScanQuery) {
 
 async function isConfirmed(cluster: Cluster, prefix: Key, confirm: Confirm): Promise<boolean> {
   // Only a query waits for every undecided write, as the deletion itself does.
-  const found = (await cluster.keys({ prefix, limit: LIMITS.lightOperations + 1 })).keys.length;
+  let query: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations + 1 };
+  let found = 0;
+  while (query && found <= LIMITS.lightOperations) {
+    const page: KeyPage = await cluster.keys(query);
+    found += page.keys.length;
+    query = page.next;
+  }
   if (found === 0) return true;
   const count = found > LIMITS.lightOperations ? `more than ${LIMITS.lightOperations} keys` : plural(found, "key");
   return confirm(`Delete ${count} with the prefix ${JSON.stringify(prefix)}?`);

@@ -190,7 +190,7 @@ export class HostedNode implements NodeControl {
 
   /** A commit may still be on its way here. Until then its keys are locked, so this waits for them a little. */
   async keys(prefix: string, limit: number, date: Millis = 0): Promise<Key[]> {
-    await unlocked(this.#core, () => this.#catchUp());
+    await unlocked(this.#core, this.#gate.closed, () => this.#catchUp());
     return keysIn(this.#storage, prefix, limit, Math.max(date, this.#core.expiredUpTo));
   }
 
@@ -314,8 +314,8 @@ export class HostedNode implements NodeControl {
   }
 }
 
-/** How long `keys` waits for a decision. An old transaction is probably blocked, and a blocked cluster must still list its keys. */
-const LISTING_WAIT_MS = { recent: 1000, old: 20 };
+/** How long `keys` waits for a decision. An old or stepped transaction counts as blocked, and a blocked cluster must still list its keys. */
+const LISTING_WAIT_MS = { usual: 1000, blocked: 20 };
 const NOTHING_YET = { turns: 0, messages: 0, forcedWrites: 0, flushes: 0 };
 
 export function newestOf(storage: Storage, limit: number): LogRecord[] {
@@ -335,13 +335,17 @@ export function keysIn(storage: Storage, prefix: string, limit: number, date: Mi
 }
 
 /** Waits for the transactions that hold locks now, but not for later ones. */
-async function unlocked(core: Node, catchUp: () => void): Promise<void> {
+async function unlocked(core: Node, isStepping: boolean, catchUp: () => void): Promise<void> {
   const holders = (): TxnId[] => {
     catchUp();
     return core.locks().map(({ txn }) => txn);
   };
   const earlier = new Set(holders());
   if (earlier.size === 0) return;
-  const isRecent = core.inDoubt().some(({ at }) => Date.now() - at < DEFAULT_DEADLINE_MS);
-  await poll(holders, (txns) => !txns.some((txn) => earlier.has(txn)), LISTING_WAIT_MS[isRecent ? "recent" : "old"]);
+  const isBlocked = isStepping || core.inDoubt().every(({ at }) => Date.now() - at > DEFAULT_DEADLINE_MS);
+  await poll(
+    holders,
+    (txns) => !txns.some((txn) => earlier.has(txn)),
+    LISTING_WAIT_MS[isBlocked ? "blocked" : "usual"],
+  );
 }
