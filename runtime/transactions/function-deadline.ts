@@ -33,6 +33,11 @@ export class FunctionDeadline {
     return this.#leftMs - (isSpared ? Math.max(0, sinceMs - FLOW_WITHIN_MS) : sinceMs);
   }
 
+  /** Whether the time is up for another reason than a cancellation. */
+  get hasExpired(): boolean {
+    return this.leftMs <= 0 && !this.#signal?.aborted;
+  }
+
   /** The deadline for a call, in whole milliseconds. */
   get restMs(): number {
     return Math.max(1, Math.ceil(this.leftMs));

@@ -61,24 +61,24 @@ export async function runFunction<T>(
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
   let branches: Branches | undefined;
   let expected = NOTHING;
-  let last: { run: Run; result: FunctionResult<T> } | undefined;
+  let last: { run: Run; result: FunctionResult<T> };
   try {
     if (key !== undefined) await turns.expect(key, patienceMs(turns.serviceMs));
-    for (let attempts = 1; !last; attempts += 1) {
+    for (let attempts = 1; ; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.folders.isCrowdedOut;
-      const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
-      if (isLast) last = { run, result: { ...ended, attempts } };
-      else if ("why" in ended) {
-        expected = run.reads;
-        stagings.endAttempt();
-        const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs));
-        await unlessAborted(signal, waiting, () => undefined);
-      }
+      last = { run, result: { ...ended, attempts } };
+      if (attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate || !("why" in ended)) break;
+      expected = run.reads;
+      stagings.endAttempt();
+      const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs));
+      await unlessAborted(signal, waiting, () => undefined);
+      // After a stall, another attempt would only time out and hide the real reason.
+      if (deadline.hasExpired) break;
     }
   } finally {
     turns.leave();

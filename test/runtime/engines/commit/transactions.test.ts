@@ -152,6 +152,17 @@ t.test("a participant that hangs is named, also if the process stalls across the
   await t.rejects(joining, { code: "store-away", message: /"stock" did not respond/ });
 });
 
+t.test("a backoff that a stall extends beyond the deadline keeps the reason of the last attempt", async (t) => {
+  const { shop, stock } = await embedded(t);
+  stock.trouble.set("begin", async () => {
+    stock.trouble.set("begin", () => new Promise(() => undefined));
+    setImmediate(() => stall(HANGING_MS));
+    throw new Error("connection refused");
+  });
+  const joining = shop.transaction(async (tx) => void (await tx.join("stock")), { deadlineMs: HANGING_MS });
+  await t.rejects(joining, { code: "store-away", message: /connection refused/ });
+});
+
 t.test("a function that returns after a stall across its deadline does not commit", async (t) => {
   const { shop } = await embedded(t);
   const late = shop.transaction(
