@@ -174,8 +174,8 @@ t.test("a crash in the middle of transactions, a replica that is behind, damage,
   await until("it is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
   await cluster.restart("n3");
   await settled(cluster);
-  await cluster.crash("n3", { at: "before-ack", restart: false });
-  const last = await cluster.put("last", 3);
+  await cluster.crash("n3", { at: "before-ack", txn: "last", restart: false });
+  const last = await cluster.put("last", 3, { id: "last" });
   await cluster.crash("c1", { at: "after-decision", restart: false });
   const blocked = await cluster.transact([{ op: "put", key: ["a", 1], value: 4 }], { deadlineMs: 300 });
   await until("it is down", async () =>

@@ -76,6 +76,8 @@ t.test("what was committed last is right, also where most replicas hold somethin
   await cluster.restart("c1");
   t.match(await answer, { outcome: "committed" });
   await until("all know", async () => (await cluster.doubt.list())[0]?.state === "mismatch");
+  // This read also makes n3 write the commit to its disk, where `verify` reads it.
+  t.match(await cluster.get("key-001", { replica: "n3" }), { value: "newer" });
   const wrong = (node: string) => ({
     node,
     whole: false,
