@@ -74,10 +74,10 @@ export class Rerun {
     }
   }
 
-  /** The results, unless a node ended otherwise than in the recording. */
+  /** Returns the results. A node's last turn may have sent less, because a recording can end before it reports the crash. */
   finish(): Difference | NodeReport[] {
     for (const played of this.#nodes.values()) {
-      const difference = this.#settled(played) ?? played.cutShort;
+      const difference = this.#settled(played);
       if (difference) return difference;
     }
     return [...this.#nodes].flatMap(([node, played]) => (played.life ? [reportOf(node, played, played.life)] : []));

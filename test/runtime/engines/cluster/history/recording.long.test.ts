@@ -60,11 +60,9 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   await reopened.close();
   t.equal(reportsOf(again.lines).length, 4, "from what was there");
 
-  t.match(
-    rerun(lines.slice(0, lines.length / 2)),
-    startsWith([{ node: "c1" }]),
-    "a part of it is good as far as it goes",
-  );
+  // The second part ends with the turn in which c1 has crashed, before the recording says so.
+  for (const end of [lines.length / 2, lines.findIndex((line) => /^{"kind":"life".*"state":"down"/.test(line))])
+    t.match(rerun(lines.slice(0, end)), startsWith([{ node: "c1" }]), "a part of it is good as far as it goes");
   const turns = lines.filter((line) => line.includes('{"record":{"kind":"prepared"'));
   const altered = (turn: string, change: (text: string) => string) =>
     rerun(lines.map((line) => (line === turn ? change(line) : line)));
