@@ -35,7 +35,8 @@ export async function failFlushes(processes: readonly number[]): Promise<() => v
       if (attached === processes.length) resolve();
     });
   });
-  return () => void tracer.kill("SIGINT");
+  // After SIGINT, strace can wait forever to detach from a server that is crashing. After SIGKILL, the kernel detaches it.
+  return () => void tracer.kill("SIGKILL");
 }
 
 /** Leaves no room on the disk of a folder. Returns how to free it. */
