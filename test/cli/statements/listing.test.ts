@@ -23,7 +23,10 @@ t.test("del --prefix counts the keys under all prefixes of a token", async (t) =
   t.teardown(() => serving.close());
   await using client = await connect(serving.url, { token });
   const asked: string[] = [];
-  const refuse = async (question: string) => asked.push(question) === 0;
+  const refuse = async (question: string) => {
+    asked.push(question);
+    return false;
+  };
   await new Session(embedded(client), fileReader(undefined), undefined, refuse).run(
     parse('del "" --prefix')[0] as Request,
   );
