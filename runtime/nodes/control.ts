@@ -19,6 +19,8 @@ import type { NodeDetails } from "../api/cluster/status.js";
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
+import { deferred } from "../async/deferred.js";
+import { Waiters } from "../async/wake-up.js";
 import type { Measured } from "./instrumentation/node-meter.js";
 import type { HeldAtNode } from "./instrumentation/stepper.js";
 import type { TraceFilter } from "./instrumentation/trace-filter.js";
@@ -29,6 +31,24 @@ import type { LinkFaults } from "./transport/transport.js";
 /** How long a node may take to answer, and how often as long again while its disk is slow. */
 export const ANSWER_MS = 2000;
 const PATIENCE = 5;
+
+/** After this many timeouts in a row, queries are held back. Each call that is sent to a hung node stays in memory until it answers. */
+const MAX_TIMEOUTS = 100;
+/** The calls that change nothing. All other calls are always sent, because a node that resumes must not have missed them. */
+const QUERIES: ReadonlySet<keyof NodeControl> = new Set([
+  "inspect",
+  "measured",
+  "locks",
+  "log",
+  "keys",
+  "lacking",
+  "contentStatus",
+  "restsWithout",
+  "held",
+  "doubts",
+  "evidenceOf",
+  "records",
+] as const);
 
 /** Calls that a node answers. No protocol rests on them. */
 export interface NodeControl {
@@ -117,14 +137,22 @@ export type Call<T> = (control: Remote<NodeControl>) => Promise<T>;
 export class RemoteControl {
   readonly #node: NodeId;
   readonly #remote: Remote<NodeControl>;
-  readonly #exited: Promise<never>;
+  /** Rejects each call in progress. A race with `exited` would keep every answer in memory for as long as the node runs. */
+  readonly #pending = new Set<(error: unknown) => void>();
+  #exit: { error: unknown } | undefined;
+  #timeouts = 0;
+  #heldQueries = 0;
+  readonly #nextAnswer = new Waiters();
   readonly #flushSign: Pick<FlushSignReader, "read"> | undefined;
 
   /** `exited` rejects when the node is gone: a call to a dead node would otherwise never settle. */
   constructor(node: NodeId, port: ControlPort, exited: Promise<never>, flushSign?: Pick<FlushSignReader, "read">) {
     this.#node = node;
-    this.#remote = wrap<NodeControl>(endpoint(port));
-    this.#exited = exited;
+    this.#remote = wrap<NodeControl>(endpoint(port, () => this.#noteAnswer()));
+    exited.catch((error: unknown) => {
+      this.#exit = { error };
+      for (const reject of this.#pending) reject(error);
+    });
     this.#flushSign = flushSign;
   }
 
@@ -142,14 +170,48 @@ export class RemoteControl {
    * slow disk gets more time.
    */
   async call<T>(work: Call<T>, deadlineMs?: number): Promise<T> {
-    const answering = Promise.race([work(this.#remote), this.#exited]);
+    if (this.#exit) throw this.#exit.error;
+    const { promise, resolve, reject } = deferred<T>();
+    work(this.#timeouts < MAX_TIMEOUTS ? this.#remote : this.#holdingQueries()).then(resolve, reject);
+    this.#pending.add(reject);
+    try {
+      return await this.#await(promise, deadlineMs);
+    } finally {
+      this.#pending.delete(reject);
+    }
+  }
+
+  async #await<T>(answering: Promise<T>, deadlineMs: number | undefined): Promise<T> {
     for (let patience = deadlineMs === undefined ? PATIENCE : 0; ; patience -= 1) {
       const answer = await within(deadlineMs ?? ANSWER_MS, answering);
       if (answer !== TIMED_OUT) return answer;
-      const { excuse } = this;
-      if (excuse === undefined || patience === 0)
-        throw new AyesError("unavailable", `${this.#node} did not respond${excuse ? `: ${excuse}` : ""}`);
+      this.#timeouts += 1;
+      if (this.excuse === undefined || patience === 0) throw this.#noResponse();
     }
+  }
+
+  #noResponse(): AyesError {
+    const { excuse } = this;
+    return new AyesError("unavailable", `${this.#node} did not respond${excuse ? `: ${excuse}` : ""}`);
+  }
+
+  #noteAnswer(): void {
+    this.#timeouts = this.#heldQueries = 0;
+    this.#nextAnswer.wakeAll();
+  }
+
+  #holdingQueries(): Remote<NodeControl> {
+    const hold = async (name: keyof NodeControl, ...args: unknown[]): Promise<unknown> => {
+      // A congested connection may have dropped the earlier calls, so the 1st, 2nd, 4th, 8th ... query is sent as a probe.
+      if (!Number.isInteger(Math.log2(++this.#heldQueries))) {
+        await this.#nextAnswer.wait(ANSWER_MS);
+        if (this.#timeouts >= MAX_TIMEOUTS) throw this.#noResponse();
+      }
+      return Reflect.apply(this.#remote[name], undefined, args);
+    };
+    return new Proxy(this.#remote, {
+      get: (remote, name: keyof NodeControl) => (QUERIES.has(name) ? hold.bind(undefined, name) : remote[name]),
+    });
   }
 
   /** Passes a port on to the node; here it cannot be used any more. */
@@ -159,11 +221,14 @@ export class RemoteControl {
 }
 
 /** Adapts a channel to what comlink expects: the events of a browser. */
-function endpoint(port: ControlPort): Endpoint {
+function endpoint(port: ControlPort, onMessage?: () => void): Endpoint {
   return {
     postMessage: (message: unknown, transferred?: unknown) => port.post(message, transferred as MessagePort[]),
     addEventListener: (_type: string, listener: unknown) => {
-      port.listen((data) => (listener as (event: { data: unknown }) => void)({ data }));
+      port.listen((data) => {
+        onMessage?.();
+        (listener as (event: { data: unknown }) => void)({ data });
+      });
     },
     removeEventListener: () => {
       // The channel ends with the node.
