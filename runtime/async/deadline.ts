@@ -3,22 +3,43 @@
 export const TIMED_OUT = Symbol("timed out");
 
 /**
+ * The callers that wait for a promise on which an earlier wait has timed out. A reaction cannot be removed from a promise, so a promise
+ * that hangs for days would otherwise keep every wait in memory.
+ */
+const overdue = new WeakMap<Promise<unknown>, Set<() => void>>();
+
+/**
  * Resolves like `work`, or with `TIMED_OUT` after `ms`. A response that arrived while the event loop was blocked still counts.
  * With `ref: false`, the wait does not keep the process alive.
  */
 export function within<T>(ms: number, work: Promise<T>, options?: { ref: boolean }): Promise<T | typeof TIMED_OUT> {
   // A race of promises takes four times as long, and each commit waits for several things.
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => setImmediate(resolve, TIMED_OUT), Math.max(0, ms));
+    const timer = setTimeout(
+      () => {
+        if (!overdue.has(work)) overdue.set(work, new Set());
+        setImmediate(() => {
+          overdue.get(work)?.delete(listen);
+          resolve(TIMED_OUT);
+        });
+      },
+      Math.max(0, ms),
+    );
     if (options?.ref === false) timer.unref();
     const end = (settle: () => void) => {
       clearTimeout(timer);
       settle();
+      const waiting = overdue.get(work);
+      if (!waiting) return;
+      overdue.delete(work);
+      for (const other of waiting) other();
     };
-    work.then(
-      (value) => end(() => resolve(value)),
-      (error: unknown) => end(() => reject(error)),
-    );
+    const listen = (): void =>
+      void work.then(
+        (value) => end(() => resolve(value)),
+        (error: unknown) => end(() => reject(error)),
+      );
+    if (!overdue.get(work)?.add(listen)) listen();
   });
 }
 

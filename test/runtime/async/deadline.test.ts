@@ -58,3 +58,16 @@ t.test("one slow request does not change the service time, and two do", async (t
   };
   t.same([5, 5, 3000, 5, 200, 300].map(after), [0, 5, 5, 5, 5, 200]);
 });
+
+t.test("repeated waits add one reaction to a promise that hangs, and the last waits get its result", async (t) => {
+  for (const end of ["resolve", "reject"] as const) {
+    const work = deferred<string>();
+    const reactions = t.capture(work.promise, "then", work.promise.then);
+    for (let round = 0; round < 20; round += 1) await within(0, work.promise);
+    t.equal(reactions().length, 1);
+    const wait = (): Promise<unknown> => within(HOUR_MS, work.promise).catch((error: unknown) => error);
+    const waits = [wait(), wait()];
+    work[end](end);
+    t.same([...(await Promise.all(waits)), await wait()], [end, end, end]);
+  }
+});
