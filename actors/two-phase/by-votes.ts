@@ -111,7 +111,7 @@ type CoordinatorId = Pick<CoordinatorState, "txn" | "isFresh">;
 
 /** VOTE3, VOTE6. Whether only the replicas can tell, also if this coordinator has been asked to run the id again. */
 function isInDoubt({ phase }: CoordinatorState, { attempt }: Promised): boolean {
-  return (phase === "blank" || phase === "working") && attempt === COUNTED;
+  return (phase === "blank" || phase === "working" || phase === "asking") && attempt === COUNTED;
 }
 
 /** VOTE6. This replica has made another promise than the one in question, and it makes only one: neither can commit. */

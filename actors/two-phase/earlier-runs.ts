@@ -39,7 +39,8 @@ function onPrepare(state: ParticipantState, coordinator: NodeId, prepare: Prepar
 function onClaim(state: ParticipantState, coordinator: NodeId, claim: Claim, env: Env): Step {
   const { txn, attempt, why, position: promised } = claim;
   if (isAtStore(state)) return still(state);
-  if (state.phase === "prepared" && onlyReplica(env) === undefined) return still(state, promiseOf(state, coordinator));
+  const isCounted = state.way === "counted" || onlyReplica(env) === undefined;
+  if (state.phase === "prepared" && isCounted) return still(state, promiseOf(state, coordinator));
   if (state.phase !== "working") return tellStanding(state, coordinator);
   if (state.memory !== "unseen") {
     const found = promised === undefined ? undefined : positionIn(env, txn, promised);

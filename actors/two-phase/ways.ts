@@ -23,6 +23,7 @@ import { Participant } from "./participant.js";
 import type { ParticipantState } from "./participant-state.js";
 import * as participating from "./participant-state.js";
 import { ClaimingCoordinator, ClaimingParticipant } from "./register.js";
+import { COUNTED } from "./vote-count.js";
 
 const LEADING = { many: new SettlingCoordinator(), one: new CoordinatorOfOne(), register: new ClaimingCoordinator() };
 
@@ -38,7 +39,7 @@ export const coordinator: Role<CoordinatorState, CoordinatorRecord> = {
   blank: coordinating.blank,
   stage: coordinating.stage,
   apply: coordinating.apply,
-  step: (state, event, env) => coordinatorOf(state, env).step(state, event, env),
+  step: (state, event, env) => coordinatorOf(state, event, env).step(state, event, env),
   deadline: ({ alarmAt }) => alarmAt,
 };
 
@@ -57,10 +58,17 @@ export function inquiries(state: ParticipantState, env: Env): Outgoing[] {
   return PARTICIPANTS[state.way].inquiries(state, env);
 }
 
-/** The members may have become fewer since it began to ask them. */
-function coordinatorOf({ phase }: CoordinatorState, env: Env): Coordinator {
+/** MEM1. The members may have become fewer since a client counted their votes, or since the coordinator began to ask them. */
+function coordinatorOf({ phase }: CoordinatorState, event: Event, env: Env): Coordinator {
   if (env.register !== undefined) return LEADING.register;
-  return phase === "gathering" || onlyReplica(env) === undefined ? LEADING.many : LEADING.one;
+  return phase === "gathering" || onlyReplica(env) === undefined || isCountedDoubt(event) ? LEADING.many : LEADING.one;
+}
+
+/** Whether a replica reports that it has prepared a transaction for a client that counts the votes. */
+function isCountedDoubt(event: Event): boolean {
+  if (event.kind !== "message") return false;
+  const { body } = event;
+  return (body.kind === "inquire" || body.kind === "vote") && body.attempt === COUNTED;
 }
 
 /** The way of a transaction: as its promise says, or a message that names it. */

@@ -40,7 +40,6 @@ type Counting = {
   until: Millis;
   then: Then;
   isAtStore: boolean;
-  isJoint: boolean;
   isGivenUp?: true;
 };
 /** One that was aborted before all had voted: each late promise is told so, else it would hold its keys until it asks. */
@@ -91,16 +90,10 @@ export class VoteCounter {
     this.#giveUp(this.#begin(request, settler, then as Then, []), why, true);
   }
 
-  #begin(
-    { txn, deadlineMs, decider, parts }: Counted,
-    settler: NodeId,
-    then: Then,
-    silent: readonly NodeId[],
-  ): Counting {
+  #begin({ txn, deadlineMs, decider }: Counted, settler: NodeId, then: Then, silent: readonly NodeId[]): Counting {
     const at = this.#options.clock.now();
     const count = { txn, silent, yes: [], position: 0 };
-    const [isAtStore, isJoint] = [decider !== undefined, parts !== undefined];
-    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore, isJoint };
+    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore: decider !== undefined };
     this.#open.set(txn, counting);
     return counting;
   }
@@ -171,11 +164,11 @@ export class VoteCounter {
     const { txn } = counting.count;
     counting.isGivenUp = true;
     this.#measure(counting, false);
-    // STORE1. Without a commit in the store there is none. JOINT2. Nobody can send a joint one again, or ask for it.
-    if (counting.isAtStore || (counting.isJoint && isRefused)) {
+    // STORE1. Without a commit in the store there is none.
+    if (counting.isAtStore) {
       this.#open.delete(txn);
       this.#abort(counting, why);
-      return counting.then({ standing: { state: "aborted", why }, ...(unfit && { unfit: [...unfit] }) });
+      return counting.then({ standing: { state: "aborted", why } });
     }
     // It cannot commit any more, so the keys are freed at once. The program hears of it when the abort is on disk.
     if (isRefused) this.#abort(counting, why);
@@ -186,7 +179,8 @@ export class VoteCounter {
         // A replica that has stalled must find the abort before the next prepare, which would otherwise conflict with this one.
         this.#tell(counting.count.silent, decisionOf(counting.count, why));
       }
-      counting.then(ended(end, why, isRefused));
+      const result = ended(end, why, isRefused);
+      counting.then(result && unfit ? { ...result, unfit: [...unfit] } : result);
     });
   }
 

@@ -8,7 +8,7 @@ import { t } from "../../../../tap.js";
 const CONFLICT: Why = { code: "conflict", node: "n2", key: "a" };
 
 /** A counter for two replicas. `given`: what the coordinator answers when it gives up. */
-function begun(given?: (why: Why) => End) {
+function begun(given?: (why: Why) => End, more = {}) {
   const sent: [string, Message][] = [];
   const ends: (End | "read")[] = [];
   const gaveUp: Why[] = [];
@@ -23,7 +23,7 @@ function begun(given?: (why: Why) => End) {
       answer = () => then(given ? given(why) : { standing: { state: "aborted", why } });
     },
   });
-  const asked = { txn: "t1", operations: [], checks: [], deadlineMs: 1000 };
+  const asked = { txn: "t1", operations: [], checks: [], deadlineMs: 1000, ...more };
   counter.run(asked, "c1", (end) => ends.push(end));
   sent.length = 0;
   const vote = (node: string, ballot: Partial<VoteReport> = {}) =>
@@ -56,6 +56,21 @@ t.test("a no: the coordinator records it first, then those that have promised ar
   vote("n1");
   t.match(sent, [["n1", { kind: "decide", outcome: "aborted", why: CONFLICT }]]);
 });
+
+t.test(
+  "a refused batch ends only when its abort is recorded, because the replica that refused may be removed",
+  async (t) => {
+    const { vote, ends, gaveUp, answer } = begun(undefined, {
+      parts: [{ txn: "p1", operations: 0, checks: 0, fingerprint: 1 }],
+    });
+    const unfit = [{ txn: "p1", why: CONFLICT }];
+    vote("n1");
+    vote("n2", { vote: "no", why: CONFLICT, unfit });
+    t.same([gaveUp, ends], [[CONFLICT], []]);
+    answer();
+    t.same(ends, [{ standing: { state: "aborted", why: CONFLICT }, unfit }]);
+  },
+);
 
 t.test("a silence and a replica that goes down", async (t) => {
   const late = begun();
