@@ -47,7 +47,7 @@ export const UNBEGUN: Omit<Progress, keyof Identity> = { epoch: 0, commits: 0, r
 
 type IdentityFile = Identity & { format: number };
 
-const IDENTITY_FILE = "node.json";
+export const IDENTITY_FILE = "node.json";
 export const MARK_FILE = "mark";
 const MARK_BYTES = 160;
 

@@ -72,6 +72,9 @@ export class Line {
   /** How far the clock of the other machine is behind ours. */
   behindMs: Millis = 0;
   #reason: string | undefined;
+  /** The callers of `roundTrip`, by the number of their tick. */
+  readonly #probes = new Map<number, (isAnswered: boolean) => void>();
+  #lastProbe = 0;
   #refused: Refusal["refused"] | undefined;
 
   constructor(socket: Duplex, head: Buffer, now: () => Millis = Date.now) {
@@ -95,6 +98,15 @@ export class Line {
 
   send(frame: unknown): void {
     if (this.#socket.writable && this.#socket.writableLength < BACKLOG_BYTES) this.#socket.write(encodeFrame(frame));
+  }
+
+  /** Resolves with true if the other end still had the connection open after this call, and with false if it is lost. */
+  roundTrip(): Promise<boolean> {
+    if (!this.#socket.writable) return Promise.resolve(false);
+    // The other end returns the number of a tick, and a negative number is no time.
+    const tick = --this.#lastProbe;
+    this.send({ tick });
+    return new Promise((resolve) => this.#probes.set(tick, resolve));
   }
 
   /** Tells the other end why it is not wanted, and ends the line. */
@@ -136,6 +148,8 @@ export class Line {
   }
 
   #compare({ tock, here }: Tock): void {
+    this.#probes.get(tock)?.(true);
+    if (this.#probes.delete(tock)) return;
     const now = this.#now();
     if (now - tock > this.#awayMs) return;
     this.#awayMs = now - tock;
@@ -144,6 +158,8 @@ export class Line {
 
   #close(): void {
     clearInterval(this.#ticker);
+    for (const resolve of this.#probes.values()) resolve(false);
+    this.#probes.clear();
     const events = this.#events;
     this.#events = undefined;
     events?.end(this.#refused?.message ?? this.#reason ?? "the other machine closed the connection", this.#refused);

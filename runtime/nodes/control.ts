@@ -109,6 +109,8 @@ export interface NodeControl {
 export type NodeReport = {
   /** The time on the node's own clock, which stands still during stepping. Nodes up to 0.3.0 report none. */
   now?: number;
+  /** The bytes that new transactions may still take on its disk. Nodes up to 0.4.0 report none. */
+  room?: number;
   details?: NodeDetails;
   validator: Validator;
   inDoubt: InDoubt[];

@@ -14,6 +14,7 @@ import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
 import { requireRoomForUpgrade } from "../engines/cluster/data-folder/room-for-upgrade.js";
 import { ContentPost } from "../engines/cluster/files/content-post.js";
 import { readEnrolment } from "../engines/cluster/machines/enrolment.js";
+import { isMember, UNCONFIRMED } from "../engines/cluster/machines/membership-proof.js";
 import { Post } from "../engines/cluster/machines/replica-host.js";
 import { fetchCopy, offerCopy } from "../engines/cluster/maintenance/copy-transfer.js";
 import { recordsOf } from "../engines/cluster/reads/inspection.js";
@@ -75,9 +76,9 @@ async function serve(options: Checked): Promise<RunningParticipant> {
   // Lines that are lost have events of their own.
   const operator = log && new OperatorLog(log, async () => ({ ...(await (view as Cluster).status()), nodes: [] }));
   const lives: Life[] = [];
-  const traces = new TraceBook({
+  const traces: TraceBook = new TraceBook({
     folder,
-    nodes: () => [...(spec?.coordinators ?? []), ...(spec?.replicas ?? [])],
+    nodes: () => [...(spec?.coordinators ?? []), ...post.replicas],
     records: async (node, txn) => (node === id ? recordsOf(post.supervisor, id, txn) : []),
   });
   const contents = new ContentPost(id, join(folder, "nodes", id));
@@ -101,7 +102,9 @@ async function serve(options: Checked): Promise<RunningParticipant> {
   const reason = () => `participant ${id} is waiting for its coordinator to connect`;
   const place = { ...endpointOf(listen), ...tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
-  const entrance = await listenFirst({ ...place, onLine }, folder, reason);
+  const obstacle = async (): Promise<string | undefined> =>
+    (await isMember(post.witnesses)) ? undefined : `participant ${id} serves no linearizable reads: ${UNCONFIRMED}`;
+  const entrance = await listenFirst({ ...place, onLine, obstacle }, folder, reason);
   post.begin();
   const close = async () => {
     operator?.close();

@@ -30,3 +30,8 @@ export function inUnits(bytes: number): string {
   if (bytes >= 1024 ** 3) return `${bytes / 1024 ** 3} GiB`;
   return bytes >= 1024 ** 2 ? `${bytes / 1024 ** 2} MiB` : `${bytes / 1024} KiB`;
 }
+
+/** Appends advice to a reason as a second sentence. */
+export function withAdvice(reason: string, next: string | undefined): string {
+  return next === undefined ? reason : `${reason}. ${next.charAt(0).toUpperCase()}${next.slice(1)}`;
+}

@@ -217,8 +217,13 @@ export function isFull(folder: string): boolean {
 
 /** A folder that is still to be made will be beside this one. */
 function sharesDisk(folder: string, other: string): boolean {
-  const place = statSync(other, { throwIfNoEntry: false }) ?? statSync(dirname(other), { throwIfNoEntry: false });
-  return place === undefined || place.dev === statSync(folder).dev;
+  try {
+    const place = statSync(other, { throwIfNoEntry: false }) ?? statSync(dirname(other), { throwIfNoEntry: false });
+    return place === undefined || place.dev === statSync(folder).dev;
+  } catch {
+    // The failed disk of another node must not stop this node.
+    return false;
+  }
 }
 
 /** Counts the bytes that are promised in the log, and still to be written among the changes and the data. */

@@ -71,5 +71,12 @@ export async function startAyes(
     child.kill(signal);
     return ended;
   };
-  return { ready, pid: child.pid ?? 0, stop: end("SIGTERM"), interrupt: end("SIGINT"), kill: end("SIGKILL") };
+  return {
+    ready,
+    pid: child.pid ?? 0,
+    log: () => said,
+    stop: end("SIGTERM"),
+    interrupt: end("SIGINT"),
+    kill: end("SIGKILL"),
+  };
 }

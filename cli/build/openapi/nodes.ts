@@ -34,13 +34,16 @@ export const nodeOperations: Operations = {
     summary: "Add a replica",
     description: "Copies the data from another replica, and responds when the new replica votes on transactions.",
     request: {
-      body: json(z.object({ id: Name }).partial(), "The name of the new replica. Default: the first free name."),
+      body: json(
+        z.object({ id: Name, at: At }).partial(),
+        "The name of the new replica. Default: the first free name. A cluster on several machines needs the name and the address.",
+      ),
     },
     responses: { 200: json(Added, "The replica was added and now votes."), ...REFUSED },
   },
   removeNode: {
     summary: "Remove a replica",
-    description: "The replica may be up or down.",
+    description: "The replica may be up, down or hung.",
     request,
     responses: { 200: json(Removed, "The replica was removed."), ...REFUSED },
   },

@@ -2,17 +2,22 @@
 
 import {
   closeSync,
+  existsSync,
   fdatasyncSync,
   linkSync,
   mkdtempSync,
   openSync,
   rmSync,
   statfsSync,
+  statSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { SHAPE_FILE } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { networkFlaw } from "../../../runtime/engines/cluster/data-folder/folder-warnings.js";
+import { storedSpecsOf } from "../../../runtime/engines/cluster/data-folder/specs.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { fileSystemOf } from "../../../storage/file-system.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult, Deployment } from "./check.js";
@@ -95,24 +100,34 @@ function fastestFlush(ground: string): number {
 
 export const space: Check = {
   name: "space",
-  look: ({ ground }: Deployment) => {
-    const { bavail, bsize, files, ffree } = statfsSync(ground);
-    const free = bavail * bsize;
-    const says = `${bytesText(free)} of disk space is free in ${ground}`;
-    if (free < FREE_LEAST) {
-      const fix =
-        "free some space, or use a data folder on another disk. With a full disk, a cluster accepts only reads " +
-        "and deletes";
-      return [{ says: `${says}, less than ${bytesText(FREE_LEAST)}`, fix }];
-    }
-    // `files` is 0 on file systems without a table of files that could be full.
-    if (files > 0 && ffree < 1000)
-      return [
-        {
-          says: `only ${ffree} more files (inodes) can be created in ${ground}`,
-          fix: "delete files that you do not need",
-        },
-      ];
-    return [{ says }];
-  },
+  look: ({ folder, ground }: Deployment) => [ground, ...nodesOnOtherDisks(folder)].flatMap(spaceIn),
 };
+
+/** Other checks report a folder that cannot be read. */
+function nodesOnOtherDisks(folder: string): string[] {
+  const nodes = tryOr([], () => (existsSync(join(folder, SHAPE_FILE)) ? storedSpecsOf(folder) : []));
+  return nodes
+    .map((spec) => spec.folder)
+    .filter((path) => tryOr(false, () => statSync(path).dev !== statSync(folder).dev));
+}
+
+function spaceIn(ground: string): CheckResult[] {
+  const { bavail, bsize, files, ffree } = statfsSync(ground);
+  const free = bavail * bsize;
+  const says = `${bytesText(free)} of disk space is free in ${ground}`;
+  if (free < FREE_LEAST) {
+    const fix =
+      "free some space, or use a data folder on another disk. With a full disk, a cluster accepts only reads " +
+      "and deletes";
+    return [{ says: `${says}, less than ${bytesText(FREE_LEAST)}`, fix }];
+  }
+  // `files` is 0 on file systems without a table of files that could be full.
+  if (files > 0 && ffree < 1000)
+    return [
+      {
+        says: `only ${ffree} more files (inodes) can be created in ${ground}`,
+        fix: "delete files that you do not need",
+      },
+    ];
+  return [{ says }];
+}

@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from "node:f
 import { join } from "node:path";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { holderText } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
+import { readFailures } from "../../../runtime/engines/cluster/status/failure-file.js";
 import type { Check, CheckResult } from "./check.js";
 
 /** Files come and go while a cluster runs. */
@@ -93,7 +94,7 @@ export const stores: Check = {
     checkShapeOptions(shape);
     if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
     else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
-    if (owner) return [{ says: "not checked while the cluster is running. Use `ayes verify` instead" }];
+    if (owner) return failingNodes(folder);
     const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
@@ -102,3 +103,10 @@ export const stores: Check = {
     return broken.length > 0 ? broken : [{ says: `the storage of all ${found.length} nodes can be opened` }];
   },
 };
+
+async function failingNodes(folder: string): Promise<CheckResult[]> {
+  const found = (await readFailures(folder)).map(({ id, reason, next }) => ({ says: `${id}: ${reason}`, fix: next }));
+  return found.length > 0
+    ? found
+    : [{ says: "the running cluster has reported no failing node. `ayes verify` checks its data" }];
+}

@@ -2,6 +2,7 @@
 
 import { resolve } from "node:path";
 import { InvalidArgumentError } from "commander";
+import type { Shape } from "../../../runtime/api/cluster/shape.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { endpointOf } from "../../../runtime/validation/machine-addresses.js";
@@ -31,7 +32,10 @@ export async function resolveParticipants(
   listed: readonly ListedParticipant[],
   coordinator: Coordinator,
 ): Promise<Record<string, string>> {
-  const known = Object.entries((await storedParticipants(coordinator.folder)) ?? {});
+  const { machines = {}, left = {} } = (await storedShape(coordinator.folder)) ?? {};
+  // The machine of a removed or replaced participant may never answer again.
+  const former = Object.entries(left).flatMap(([name, addresses]) => addresses.map((at) => [name, at] as const));
+  const known = [...Object.entries(machines), ...former];
   const named = listed.map(({ name, address }) => ({
     name: name ?? known.find(([, stored]) => stored === address)?.[0],
     address,
@@ -47,9 +51,13 @@ export async function resolveParticipants(
 
 /** The participants that a coordinator's data folder has recorded. */
 export async function storedParticipants(folder: string): Promise<Readonly<Record<string, string>> | undefined> {
+  return (await storedShape(folder))?.machines;
+}
+
+async function storedShape(folder: string): Promise<Shape | undefined> {
   const { isFile } = await import("../../../storage/guard.js");
   const { readShape, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
-  return isFile(resolve(folder, SHAPE_FILE)) ? readShape(folder, {}).machines : undefined;
+  return isFile(resolve(folder, SHAPE_FILE)) ? readShape(folder, {}) : undefined;
 }
 
 /** The command that is running, with other values for some of its options. */

@@ -2,7 +2,7 @@
 
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
-import { shortened } from "../../../runtime/support/text.js";
+import { shortened, withAdvice } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
 import {
   awayText,
@@ -43,9 +43,16 @@ export function silentFor(ms: number): Headline {
 /** Returns the problems, the worst first. `ofJobs` is what is wrong with the jobs, or not known yet. */
 export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headline[] {
   const blocking = blocked(status);
-  // The headline of a blocked transaction already names the node that it waits for.
-  const nodes = status.nodes.filter(({ id }) => id !== blocking?.restart);
-  const ofNodes = [blocking, lateVote(status), wrong(status), away({ ...status, nodes }), cutLinks(status)];
+  // The headline of a blocked transaction already names the node that it waits for, but not why that node has failed.
+  const nodes = status.nodes.filter(({ id, state, next }) => id !== blocking?.restart || (next && state !== "held"));
+  const ofNodes = [
+    blocking,
+    lateVote(status),
+    wrong(status),
+    away({ ...status, nodes }),
+    failing(status),
+    cutLinks(status),
+  ];
   return problemsOr([...ofNodes, ...ofJobs], well(status));
 }
 
@@ -106,7 +113,7 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
   const missing = nodes.filter(({ state }) => state !== "up");
   const [first] = missing;
   if (!first) return undefined;
-  const { id, state, next } = first;
+  const { id, state } = first;
   if (state === "starting" || state === "catching-up") {
     const so =
       state === "starting" ? "It is replaying its write-ahead log." : "It is copying the commits that it missed.";
@@ -119,8 +126,23 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
     state !== "silent" && missing.every(({ role }) => (role === "coordinator" ? hasDeputy : membership !== "all"));
   const reads = nodes.some((other) => other.role !== "coordinator" && other.state === "up") ? " Reads work." : "";
   const effect = isSpare ? "The others go on without it." : writesWithout(first) + reads;
-  const so = state === "silent" ? effect : (next ?? effect);
+  // A node that was crashed or paused on request has its button.
+  const failed = missing.filter((node) => node.next && node.state !== "held" && awayText(node.id, nodes) !== "paused");
+  const so = [effect, ...failed.map(diagnosisOf)].join(" ");
   return { tone: "bad", says, so, ...(state !== "silent" && { restart: id }) };
+}
+
+/** A node that is up can still fail writes, for example with a full disk. */
+function failing({ nodes }: Status): Headline | undefined {
+  const found = nodes.filter(({ state, next }) => state === "up" && next !== undefined);
+  const [first] = found;
+  if (!first) return undefined;
+  const says = `${found.map(({ id }) => id).join(", ")} ${found.length === 1 ? "needs" : "need"} attention.`;
+  return { tone: "bad", says, so: diagnosisOf(first) };
+}
+
+function diagnosisOf({ id, reason = "it is not up", next }: NodeStatus): string {
+  return `${id}: ${withAdvice(reason, next)}.`;
 }
 
 function cutLinks({ links = [] }: Status): Headline | undefined {

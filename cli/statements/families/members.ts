@@ -10,7 +10,7 @@ import type { Family } from "../statement-family.js";
 const ACTIONS = ["add", "remove", "replace"] as const;
 
 export type MemberStatement =
-  | { kind: "node"; action: "add"; node: string | undefined }
+  | { kind: "node"; action: "add"; node: string | undefined; at?: string }
   | { kind: "node"; action: "remove"; node: string }
   | { kind: "node"; action: "replace"; node: string; at?: string }
   | { kind: "repair"; node: string; force: boolean };
@@ -18,26 +18,27 @@ export type MemberStatement =
 export const MEMBERS = {
   commands: {
     node: {
-      usage: "node add [NODE] | node remove NODE | node replace NODE [--at HOST:PORT]",
+      usage: "node add [NODE] [--at HOST:PORT] | node remove NODE | node replace NODE [--at HOST:PORT]",
       says: "add, remove or replace a replica while the cluster runs",
       details: [
         "add       add a replica by copying a running one. NODE defaults to a free name",
-        "remove    remove a replica, which does not have to be running. Its data folder is kept",
+        "remove    remove a replica, also one that is down or hangs. Its data folder is kept",
         "replace   give a replica whose disk was lost new storage under the same name. Any old data is kept",
         "",
         "If replicas run on separate machines, start `ayes participant` on an empty folder first and give its address with --at.",
-        "Transactions pause briefly, and none is lost.",
+        "Transactions pause briefly, and none is lost. On separate machines, they pause for the whole copy.",
         "`status` shows the progress of the copy.",
         "Coordinators cannot be added, removed or replaced, because each has the only copy of its log.",
       ],
-      examples: ["node add", "node add n4", "node remove n2", "node replace n3", "node replace C --at 10.0.0.4:8001"],
+      examples: ["node add", "node add n4", "node remove n2", "node replace n3", "node add D --at 10.0.0.4:8001"],
       options: { "--at": "HOST:PORT" },
       choices: ACTIONS,
       parse: (input) => {
         const action = input.choice("the action", ACTIONS);
         const at = input.optional("at", "--at", textOf);
-        if (action !== "replace" && at.at !== undefined) throw new Problem("--at can only be used with `node replace`");
-        if (action === "add") return { kind: "node", action, node: input.takeAny()?.text };
+        if (action === "remove" && at.at !== undefined)
+          throw new Problem("--at can only be used with `node add` and `node replace`");
+        if (action === "add") return { kind: "node", action, node: input.takeAny()?.text, ...at };
         const node = input.text("the node");
         return action === "remove" ? { kind: "node", action, node } : { kind: "node", action, node, ...at };
       },
@@ -66,7 +67,7 @@ export const MEMBERS = {
         return { kind: "done", text: removedText(removed), facts: removed };
       }
       const added = await (statement.action === "add"
-        ? nodes.add(statement.node)
+        ? nodes.add(statement.node, { at: statement.at })
         : nodes.replace(statement.node, { at: statement.at }));
       return { kind: "done", text: addedText(added), facts: added };
     },

@@ -3,6 +3,7 @@
 import { validatorText } from "../../../actors/validator.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus, Key } from "../../../runtime/api/operations.js";
+import { withAdvice } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 import { harmlessTable, table } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
@@ -64,12 +65,18 @@ const DOUBT_HEADER = ["in doubt", "age", "keys", "waiting for", "phases"];
 
 /** A line about the cluster, a table of nodes, and one of transactions in doubt if there are any. */
 function statusText(view: View, status: Status): string {
-  // A column only where there is something to say. It is the last one, for the sake of scripts.
-  const ruled = status.nodes.some(({ validator }) => validator !== undefined);
+  // These columns appear only where there is something to say. They come last and keep their places, for the sake of scripts.
+  const isExplained = !view.terminal && status.nodes.some(({ reason }) => reason !== undefined);
+  const ruled = isExplained || status.nodes.some(({ validator }) => validator !== undefined);
+  const header = [...NODE_HEADER, ...(ruled ? ["validator"] : []), ...(isExplained ? ["reason", "next"] : [])];
+  const explanationOf = ({ reason = "-", next = "-" }: NodeStatus): string[] =>
+    [reason, next].map((text) => harmless(text.replaceAll(/\s+/g, " ")));
   const nodes = table(
     view,
-    ruled ? [...NODE_HEADER, "validator"] : NODE_HEADER,
-    status.nodes.map((node) => [...nodeRow(view, node), ...(ruled ? [validatorOf(node)] : [])]),
+    header,
+    status.nodes.map((node) =>
+      [...nodeRow(view, node), validatorOf(node), ...explanationOf(node)].slice(0, header.length),
+    ),
     "host",
   );
   const parts = [nodes, ...reasons(view, status.nodes)];
@@ -123,7 +130,7 @@ export function reasons(view: View, nodes: readonly NodeStatus[]): string[] {
 
 /** The reason why a node is not up, and what to do. */
 export function whyAway({ reason = "it is not up", next }: NodeStatus): string {
-  return next === undefined ? reason : `${reason}. ${next.charAt(0).toUpperCase()}${next.slice(1)}`;
+  return withAdvice(reason, next);
 }
 
 function doubtRow({ txn, ageMs, keys, files = [], waitingFor, phases }: InDoubtStatus): string[] {

@@ -10,10 +10,13 @@ export interface Nodes {
    *
    * Rejects with `invalid` for a name that is taken or malformed, with `unavailable` if there is no replica to copy
    * from, or with `disk-full`, `in-doubt` or `changing`. In these cases the cluster is unchanged.
+   *
+   * In a multi-machine cluster, first start `ayes participant` on an empty folder, and pass its name and `options.at`.
+   * Transactions then pause for the whole copy.
    */
-  add(node?: string): Promise<Added>;
+  add(node?: string, options?: AddOptions): Promise<Added>;
   /**
-   * Removes a replica, whether it is up or down, and keeps its folder. Rejects with `invalid` for a coordinator and for
+   * Removes a replica, whether it is up, down or hung, and keeps its folder. Rejects with `invalid` for a coordinator and for
    * the last replica that is up, and otherwise like `add()`.
    */
   remove(node: string): Promise<Removed>;
@@ -26,6 +29,12 @@ export interface Nodes {
    */
   replace(node: string, options?: ReplaceOptions): Promise<Added>;
 }
+
+/** Options of `nodes.add()`. */
+export type AddOptions = {
+  /** The address of the new machine, as `HOST:PORT`. Required in a multi-machine cluster, and refused in any other. */
+  at?: string | undefined;
+};
 
 /** Options of `nodes.replace()`. */
 export type ReplaceOptions = {
@@ -57,7 +66,7 @@ export type Added = {
 export type Removed = {
   /** The name of the removed replica. */
   node: string;
-  /** The replica's folder, which you can now delete. */
+  /** The replica's folder, which you can now delete. Absent if it is on another machine. */
   kept?: string;
   /** How long transactions were paused, in milliseconds. */
   waitedMs: number;

@@ -21,6 +21,11 @@ export type Shape = {
   machines?: Record<NodeId, MachineAddress>;
   /** Where replicas were that are elsewhere since. Their data there are old, so options that still say so are corrected. */
   left?: Record<NodeId, MachineAddress[]>;
+  /**
+   * How often a replica on another machine was added, removed or given new storage. Storage of an earlier generation is never
+   * accepted again, so the names of removed replicas stay. A missing name has generation 0.
+   */
+  generations?: Record<NodeId, number>;
   /** Whether a register keeps its decisions. Then no node decides without it. */
   register?: true;
   /** Whether replicas were added or removed later: then the option for their number is refused. */

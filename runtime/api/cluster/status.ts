@@ -40,7 +40,7 @@ export type NodeStatus = {
   restarts: number;
   /** Whether the node is serving. See `NodeState`. */
   state: NodeState;
-  /** Why the node is not up. For `catching-up`, it names the nodes that this node is waiting for. */
+  /** Why the node is not up, or what is wrong with it, such as a full disk. For `catching-up`, it names the nodes that this node is waiting for. */
   reason?: string;
   /** What to do about a node that will not recover by itself. */
   next?: string;

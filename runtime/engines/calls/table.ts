@@ -166,7 +166,7 @@ export const CALLS = {
   subscribeJobs: { ...CLIENT, part: "jobs", name: "subscribe", takes: ["any"] },
   pollJobs: { ...CLIENT, part: "jobs", name: "poll", takes: [] },
 
-  addNode: { ...RULE, part: "nodes", name: "add", takes: ["node?"], deadlineMs: STORE_MS },
+  addNode: { ...RULE, part: "nodes", name: "add", takes: ["node?", "replaceOptions"], deadlineMs: STORE_MS },
   removeNode: { ...RULE, part: "nodes", name: "remove", takes: ["node"], deadlineMs: STORE_MS },
   replaceNode: { ...RULE, part: "nodes", name: "replace", takes: ["node", "replaceOptions"], deadlineMs: STORE_MS },
 } as const satisfies Table;

@@ -23,7 +23,8 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
   return {
     tracing,
     decisions,
-    ...(parts.distance ? distantParts(parts.distance, assembly) : { folders, keeping, nodes }),
+    ...(parts.distance ? distantParts(parts.distance, assembly) : { folders, keeping }),
+    nodes,
     status,
     async metrics() {
       const text = await opened().metrics.text(await status());
@@ -63,6 +64,7 @@ async function describeCluster({ folder, shape, options, distance }: Parts, asse
   const { supervisor, faults, repairs, files, tally, tracing } = assembly;
   const { hosts = "threads", chaos = false } = options;
   const seen = await statusOf(supervisor.children(), shape, (host) => faults.isPaused(host));
+  assembly.monitor.failures.note(seen.nodes);
   const tasks = [...repairs.tasks, ...files.mender.tasks];
   const { cluster, protocol, membership, register } = shape;
   const delayMs = pausesMs("2pc", distance);

@@ -56,10 +56,10 @@ import { Reads } from "./routing/reads.js";
 import { Router } from "./routing/router.js";
 import { type Runnable, Runner } from "./runner.js";
 import { drain } from "./status/drain.js";
+import { Monitor } from "./status/monitor.js";
 import { waitUntilServing } from "./status/serving-replicas.js";
 import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
-import { OperatorLog } from "./tracing/operator-log.js";
 import { headingOf } from "./tracing/recording-format.js";
 import { Tracer } from "./tracing/tracer.js";
 import { Constraints } from "./validators/constraints.js";
@@ -109,7 +109,7 @@ export class Assembly {
   readonly faults: FaultInjector;
   readonly tally = new Tally();
   readonly metrics: Metrics;
-  readonly #operatorLog: OperatorLog | undefined;
+  readonly monitor: Monitor;
   readonly #spans = new Spans();
   readonly validators: Validators;
   readonly constraints: Constraints;
@@ -127,7 +127,7 @@ export class Assembly {
     this.#parts = parts;
     this.#whole = whole;
     const { folder, shape, distance, options } = parts;
-    this.#operatorLog = options.log && new OperatorLog(options.log, () => this.#look());
+    this.monitor = new Monitor(folder, options.log, this.tally, () => this.#look());
     this.#transport = this.#transportOf(parts);
     this.router = this.#routerOf(parts);
     const tell = this.router.tell.bind(this.router);
@@ -188,7 +188,7 @@ export class Assembly {
       replicas: shape.replicas,
       log: this.#parts.options.log,
       snapshot: async (query, how) => this.sharing.snapshot(query, how),
-      host: (node) => this.supervisor.host(node),
+      host: (node) => (shape.replicas.includes(node) ? this.supervisor.host(node) : undefined),
     });
   }
 
@@ -268,7 +268,7 @@ export class Assembly {
     return new Supervisor({
       life: (life) => {
         this.tracing.live(life);
-        this.#operatorLog?.life(life);
+        this.monitor.life(life);
       },
       report: (report, node) => {
         if (report.notice === "journal") this.tracing.hear(report.line);
@@ -349,7 +349,7 @@ export class Assembly {
     const isNews = !shape.complete || shape.version !== VERSION;
     if (isNews) writeNews(folder, { ...shape, version: VERSION, complete: true });
     await this.folders.begin();
-    this.#operatorLog?.begin();
+    this.monitor.begin();
     this.#scrubTimer = scheduleScrub(this.supervisor, this.#examiners);
     await this.#expirer.begin();
   }
@@ -369,11 +369,11 @@ export class Assembly {
     this.router.close();
     this.sharing.close();
     this.metrics.close();
-    this.#operatorLog?.close();
+    const monitored = this.monitor.close();
     this.faults.close();
     await this.supervisor.stop();
     this.tracing.close();
-    await done;
+    await Promise.all([done, monitored]);
     this.#transport.close();
     for (const work of this.#parts.cleanUp) work();
   }

@@ -24,6 +24,7 @@ import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
 import { ExpiryClock } from "./expiry/clock.js";
 import { FolderKeeper } from "./files/keeper.js";
 import { OpenFiles } from "./files/open-files.js";
+import { UNCONFIRMED } from "./machines/membership-proof.js";
 import type { Post } from "./machines/replica-host.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { type Store, verify } from "./maintenance/verify.js";
@@ -49,8 +50,13 @@ class View {
     this.#post = post;
     this.#enrolment = enrolment;
     this.#about = about;
-    const { cluster, coordinators, replicas } = enrolment.spec;
-    this.#shape = { format: 1, cluster, coordinators, replicas, protocol: "2pc", membership: "all", complete: true };
+    const { cluster, coordinators } = enrolment.spec;
+    this.#shape = {
+      ...{ format: 1, cluster, coordinators, protocol: "2pc", membership: "all", complete: true },
+      get replicas() {
+        return [...post.replicas];
+      },
+    };
   }
 
   get cluster(): ClusterEngine {
@@ -92,7 +98,10 @@ class View {
       traces: (query?: TraceQuery) => traces.traces(query),
       locks: () => inspection.locks(),
       log: (node: string, limit?: number) => inspection.log(node, limit),
-      keys: (prefix?: string, limit?: number) => inspection.keys(prefix, limit),
+      keys: async (prefix?: string, limit?: number) => {
+        await reads?.requireMember();
+        return inspection.keys(prefix, limit);
+      },
     };
     return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
   }
@@ -128,6 +137,8 @@ class View {
     const { self } = this.#enrolment.spec;
     const { cluster, coordinators, replicas } = this.#shape;
     const { nodes, ...seen } = await statusOf(this.#post.supervisor.children(), this.#shape, () => false);
+    const unconfirmed = this.#post.witnesses().length === 0 && { reason: UNCONFIRMED };
+    const own = nodes.map((node) => ({ ...unconfirmed, ...node }));
     const others = [...coordinators, ...replicas].filter((node) => node !== self);
     return {
       cluster,
@@ -136,7 +147,7 @@ class View {
       protocol: "2pc",
       membership: "all",
       chaos: this.#about.chaos,
-      nodes: [...nodes, ...others.map((node) => this.#otherStatus(node, coordinators.includes(node)))],
+      nodes: [...own, ...others.map((node) => this.#otherStatus(node, coordinators.includes(node)))],
       ...seen,
       traffic: new Tally().traffic,
       lives: this.#about.lives,

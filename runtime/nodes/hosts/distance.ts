@@ -6,6 +6,8 @@ import type { Certificates } from "../../network/certificates.js";
 
 export type Distance = {
   machines: Readonly<Record<NodeId, MachineAddress>>;
+  /** See `Shape`. */
+  generations: Readonly<Record<NodeId, number>>;
   /** The node of this machine. */
   self: NodeId;
   certificates: Certificates | undefined;

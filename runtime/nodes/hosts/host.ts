@@ -1,8 +1,10 @@
 /** Hosts: a thread or a process in which a node runs, and what it reports. */
 
+import type { NodeId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 import type { StandpointEntry } from "../../api/cluster/recording.js";
 import type { ErrorCode } from "../../api/error-codes.js";
+import { AyesError } from "../../api/errors.js";
 import type { LogEntry } from "../../api/log.js";
 import { deferred } from "../../async/deferred.js";
 import { handled } from "../../async/handled-promises.js";
@@ -42,10 +44,17 @@ export interface Host {
   readonly control: RemoteControl;
   /** Ends the node at once: by SIGKILL, or by ending its thread. One on another machine is only let go. */
   kill(): void;
+  /**
+   * Reports the exit of a killed node that is stuck in a call to its disk. The node takes no further turn, but that call may
+   * still write. Resolves when the thread or process has really ended.
+   */
+  abandon?(): Promise<unknown>;
 }
 
 /** Starts a node. `events.exit` is called exactly once, also when the node never became ready. */
 export type StartHost = (spec: NodeSpec, events: HostEvents) => Host;
+
+export const STUCK = "it was killed, but is still waiting for its disk";
 
 /** Memory for new objects: most live for one transaction and should die before the garbage collector looks at them. */
 export const YOUNG_MB = 96;
@@ -60,12 +69,14 @@ export class NoticeBoard {
   #failure: Exit | undefined;
   #ready = false;
   #over = false;
+  #isAbandoned = false;
 
   constructor(events: HostEvents) {
     this.#events = events;
   }
 
   take(notice: Notice): void {
+    if (this.#isAbandoned) return;
     if (notice.notice === "ready") {
       this.#ready = true;
       this.#events.ready(notice.epoch);
@@ -84,6 +95,11 @@ export class NoticeBoard {
   /** Keeps the first reason: later ones follow from it. */
   fail(code: ErrorCode | undefined, reason: string): void {
     this.#failure ??= { code, reason: shownText(reason) };
+  }
+
+  abandon(node: NodeId): void {
+    this.#isAbandoned = true;
+    this.exit(STUCK, new AyesError("unavailable", `${node} is down`));
   }
 
   exit(reason: string, error: Error): void {

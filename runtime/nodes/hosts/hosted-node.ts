@@ -154,6 +154,7 @@ export class HostedNode implements NodeControl {
     const core = this.#core;
     const report = {
       now: this.#clock.now(),
+      room: this.#storage.room(),
       validator: core.validator,
       inDoubt: core.inDoubt(),
       forced: core.forced(),

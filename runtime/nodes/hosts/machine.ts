@@ -10,7 +10,7 @@ import type { MachineAddress } from "../../api/cluster/shape.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError } from "../../api/errors.js";
 import { dialPatiently, type Line } from "../../network/connection.js";
-import { type ControlPort, RemoteControl } from "../control.js";
+import { type ControlPort, type NodeControl, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { isEnvelope } from "../transport/message-shape.js";
 import { PortTransport } from "../transport/transport.js";
@@ -22,11 +22,19 @@ export type Enrolment = {
   spec: Omit<NodeSpec, "folder" | "sockets" | "signals">;
   /** Where the machines of all participants are. */
   machines: Readonly<Record<NodeId, MachineAddress>>;
+  /** See `Shape`. Coordinators up to 0.4.0 send none. */
+  generations?: Distance["generations"] | undefined;
   /** When the coordinator's program has started. */
   since: Millis;
   /** The latest incarnation of the coordinator that the participant knows, and when its program had started. */
   seen?: { epoch: number; since: Millis } | undefined;
 };
+
+/** The part of an enrolment that a change of members replaces. */
+export type Roster = Pick<Enrolment, "machines" | "generations"> & { replicas: NodeId[] };
+
+/** The calls that a participant answers for its coordinator. `follow` resolves when the roster is on the participant's disk. */
+export type MachineControl = NodeControl & { follow(roster: Roster): Promise<void> };
 
 /** Frames on the line between a coordinator's machine and a participant, behind the greeting with the enrolment. */
 export type CoordinatorFrame = { control: unknown } | { envelope: Envelope } | Notice;
@@ -76,10 +84,10 @@ class DistantHost implements Host {
   }
 
   async #dial(events: HostEvents): Promise<void> {
-    const { machines, since, self: source, certificates } = this.#distance;
+    const { machines, generations, since, self: source, certificates } = this.#distance;
     const { folder: _folder, sockets: _sockets, signals: _signals, ...spec } = this.#spec;
     const { cluster, self: target } = spec;
-    const enrolment: Enrolment = { spec, machines, since };
+    const enrolment: Enrolment = { spec, machines, generations, since };
     const dialled = { at: machines[target] ?? "", greeting: { cluster, source, target, enrolment }, certificates };
     const failed = (reason: string) => events.away?.(reason);
     try {

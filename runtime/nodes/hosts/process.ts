@@ -1,13 +1,13 @@
 /** Runs a node in a child process, so that a crash is a real one. */
 
-import { execFile, fork } from "node:child_process";
+import { type ChildProcess, execFile, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
 import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../support/child-programs.js";
 import { programOf } from "../../support/entry-files.js";
-import { RemoteControl } from "../control.js";
+import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { FlushSignReader } from "../state/slow-disks.js";
 import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
@@ -51,21 +51,25 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     if (missing) board.fail("invalid", missingModule("its own modules", missing).message);
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   });
-  const control = new RemoteControl(
-    spec.self,
-    {
-      post: (message) => send({ control: message }),
-      listen: (listener) => {
-        child.on("message", (message: { control: unknown }) => {
-          if (hasAnyField(message, "control")) listener(message.control);
-        });
-      },
-    },
-    board.exited,
-    flushSign,
-  );
+  const control = new RemoteControl(spec.self, controlPortOf(child, send), board.exited, flushSign);
   send({ spec });
-  return { kind: "process", pid: child.pid, control, kill: () => child.kill("SIGKILL") };
+  const ended = new Promise((resolve) => child.once("exit", resolve));
+  const abandon = (): Promise<unknown> => {
+    board.abandon(spec.self);
+    return ended;
+  };
+  return { kind: "process", pid: child.pid, control, abandon, kill: () => child.kill("SIGKILL") };
+}
+
+function controlPortOf(child: ChildProcess, send: (message: PipeMessage) => void): ControlPort {
+  return {
+    post: (message) => send({ control: message }),
+    listen: (listener) => {
+      child.on("message", (message: { control: unknown }) => {
+        if (hasAnyField(message, "control")) listener(message.control);
+      });
+    },
+  };
 }
 
 /**

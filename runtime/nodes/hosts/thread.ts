@@ -46,7 +46,12 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
     board.exited,
     flushSign,
   );
-  return { kind: "thread", pid: process.pid, control, kill: () => end(worker, gate) };
+  const abandon = (): Promise<unknown> => {
+    gate.shutBehind();
+    board.abandon(spec.self);
+    return new Promise((resolve) => worker.once("exit", resolve));
+  };
+  return { kind: "thread", pid: process.pid, control, abandon, kill: () => end(worker, gate) };
 }
 
 function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string) => void): Worker {

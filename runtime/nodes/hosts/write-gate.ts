@@ -7,6 +7,8 @@ import type { StorageSlots } from "./storage-slots.js";
 const OPEN = 0;
 const TAKEN = 1;
 const SHUT = 2;
+/** The gate is taken, and shuts when that call ends. */
+const SHUTTING = TAKEN | SHUT;
 
 /** One shared integer. The node takes it around each call into its storage, the supervisor shuts it before it ends the thread. */
 export class WriteGate {
@@ -41,8 +43,9 @@ export class WriteGate {
   }
 
   #open(): void {
-    Atomics.store(this.#state, 0, OPEN);
+    const before = Atomics.and(this.#state, 0, ~TAKEN);
     this.#slots?.release();
+    if (before === SHUTTING) Atomics.wait(this.#state, 0, SHUT);
   }
 
   #take(): void {
@@ -53,7 +56,12 @@ export class WriteGate {
 
   /** True once no call is under way and none will begin. */
   tryShut(): boolean {
-    return Atomics.compareExchange(this.#state, 0, OPEN, SHUT) !== TAKEN;
+    return (Atomics.compareExchange(this.#state, 0, OPEN, SHUT) & TAKEN) === 0;
+  }
+
+  /** Makes sure that the thread never returns from the call that is under way, and begins no other. */
+  shutBehind(): void {
+    Atomics.or(this.#state, 0, SHUT);
   }
 }
 

@@ -23,6 +23,8 @@ export type Child = {
   restarts: number;
   reason: string | undefined;
   code: ErrorCode | undefined;
+  /** The work for which it is held down: only the end of that brings it back. */
+  keeper?: string | undefined;
   /** The crash to come, and the incarnation that was told. */
   armed?: { at: CrashPoint; host: Host };
 };
@@ -33,8 +35,6 @@ export type ChildRecord = Child & {
   history: number[];
   /** Why it is held down. */
   hold: string | undefined;
-  /** The work for which it is held down: only the end of that brings it back. */
-  keeper: string | undefined;
   /** The trace filter with which it was started. */
   traceFilter: TraceFilter | undefined;
   timer: NodeJS.Timeout | undefined;

@@ -8,8 +8,9 @@ import type { NodeId } from "../../../actors/transaction.js";
 import { type CrashPlan, VOTE_NO } from "../../api/cluster/crash-points.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Call } from "../control.js";
-import type { Exit, Host, Report, StartHost } from "../hosts/host.js";
+import { type Exit, type Host, type Report, STUCK, type StartHost } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
 import {
@@ -49,6 +50,8 @@ export type SupervisorOptions = {
 export type Release = (start: boolean, scrubbed?: boolean) => Promise<void>;
 
 const STOP_MS = 3000;
+/** How long work on the folder of an abandoned node waits for a slow disk. */
+const DISK_MS = 20_000;
 /** How long a start may take. It may read the whole store, about a million rows in some seconds. */
 const START_MS = 10 * 60_000;
 
@@ -56,6 +59,8 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #children = new Map<NodeId, ChildRecord>();
   readonly #detector = new FailureDetector();
+  /** The real ends of abandoned hosts. Until then, nothing may use the folder of that node. */
+  readonly #abandoned = new Map<NodeId, Promise<unknown>>();
   #traceFilter: TraceFilter | undefined;
   #stopping = false;
 
@@ -150,6 +155,7 @@ export class Supervisor {
    * its store need not be checked.
    */
   async restart(node: NodeId, scrubbed = false): Promise<void> {
+    if (this.#abandoned.has(node)) await this.requireEnded(node);
     const child = this.#child(node);
     if (child.keeper !== undefined)
       throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
@@ -166,6 +172,27 @@ export class Supervisor {
 
   /** Ends a node, if it runs, and keeps it down until the returned function is called. */
   async keepDown(node: NodeId, keeper: string): Promise<Release> {
+    const release = await this.fence(node, keeper);
+    await this.requireEnded(node).catch(async (error: unknown) => {
+      await release(false);
+      throw error;
+    });
+    return release;
+  }
+
+  /** Rejects with `unavailable` if an abandoned thread or process may still write to the folder of this node. */
+  async requireEnded(node: NodeId): Promise<void> {
+    const ended = this.#abandoned.get(node);
+    if (!ended || (await within(DISK_MS, ended)) !== TIMED_OUT) return;
+    const next = this.#children.has(node) ? "run `ayes status` to see how to go on" : "choose another name";
+    throw new AyesError("unavailable", `the folder of ${node} is in use: ${STUCK}. Nothing was changed`, {
+      node,
+      next,
+    });
+  }
+
+  /** Like `keepDown`, but does not wait for a node that is stuck on its disk. The caller must not touch the node's folder. */
+  async fence(node: NodeId, keeper: string): Promise<Release> {
     const child = this.#child(node);
     if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is already ${child.keeper}`, { node });
     const { state, reason, code, host } = child;
@@ -174,6 +201,13 @@ export class Supervisor {
     if (host) {
       const gone = child.gone.wait();
       host.kill();
+      await within(STOP_MS, gone);
+      const ended = child.host === host ? host.abandon?.() : undefined;
+      if (ended)
+        this.#abandoned.set(
+          node,
+          ended.then(() => this.#onEnded(child)),
+        );
       await gone;
     }
     // Its last failure is not that of its next start.
@@ -181,7 +215,8 @@ export class Supervisor {
     return async (start, scrubbed = false) => {
       child.keeper = undefined;
       if (this.#stopping) return;
-      if (start || (state !== "held" && state !== "gave-up")) await this.restart(node, scrubbed);
+      if (this.#abandoned.has(node)) Object.assign(child, { state: "down", reason: STUCK, code: "storage-failed" });
+      else if (start || (state !== "held" && state !== "gave-up")) await this.restart(node, scrubbed);
       else Object.assign(child, { state, reason, code });
     };
   }
@@ -291,6 +326,12 @@ export class Supervisor {
     if (!this.#stopping) this.#recover(child, wasUp);
     this.#options.life?.(lifeOf(child));
     if (wasUp || child.state !== "down" || isOptional(child)) child.settled.wakeAll();
+  }
+
+  /** An abandoned node has ended at last. It starts again, unless it was removed or is still kept down. */
+  #onEnded(child: ChildRecord): void {
+    this.#abandoned.delete(child.spec.self);
+    if (child.keeper === undefined && !this.#stopping) this.#launch(child);
   }
 
   #recover(child: ChildRecord, wasUp: boolean): void {

@@ -34,7 +34,7 @@ export function notYet(detail: string): Answer {
 }
 
 /** Asks the nodes of a cluster. While busy nodes take long to answer, the probe gets the result of the check before. */
-export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
+export function readinessOf(cluster: Pick<Cluster, "status">, obstacle?: Readiness): Readiness {
   const checks = new SingleFlight<string | undefined>();
   let latest: string | undefined;
   const check = async (): Promise<string | undefined> => {
@@ -42,8 +42,8 @@ export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
     return latest;
   };
   return cached(async () => {
-    const reason = await within(PATIENCE_MS, checks.run(check));
-    return reason === TIMED_OUT ? latest : reason;
+    const [reason, other] = await Promise.all([within(PATIENCE_MS, checks.run(check)), obstacle?.()]);
+    return (reason === TIMED_OUT ? latest : reason) ?? other;
   });
 }
 

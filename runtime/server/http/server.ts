@@ -15,7 +15,7 @@ import { Authenticator } from "./authenticator.js";
 import { Availability } from "./availability.js";
 import { PATHS } from "./cluster-app.js";
 import { followEndings } from "./endings.js";
-import { HEALTH_PATHS, readinessOf } from "./health.js";
+import { HEALTH_PATHS, type Readiness, readinessOf } from "./health.js";
 import { HttpTraffic } from "./http-traffic.js";
 import { logIncidents } from "./incidents.js";
 import { endServer, listen, serverOf } from "./listening.js";
@@ -78,7 +78,7 @@ export async function serve(cluster: Cluster, options: ServeOptions): Promise<Se
  * for this reason.
  */
 export async function listenFirst(
-  options: Omit<ServeOptions, "extras">,
+  options: Omit<ServeOptions, "extras"> & { obstacle?: Readiness },
   folder: string,
   reason = () => "the cluster is starting",
 ): Promise<Entrance> {
@@ -103,7 +103,7 @@ export async function listenFirst(
     traffic.show(followEndings(server, place.certificate, tokens, log));
     const views = new Views(cluster, { chaos, patienceMs, extras, traffic, room });
     const appFor = (grant: Grant) => views.of(grant).http;
-    const isReady = readinessOf(cluster);
+    const isReady = readinessOf(cluster, options.obstacle);
     traffic.serves(extras.map(({ path }) => path));
     const { names } = availability;
     const app = publicApp({ names, authenticator, isReady, chaos, appFor, pages: pagesIn(options) });

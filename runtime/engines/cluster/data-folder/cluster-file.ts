@@ -7,6 +7,7 @@ import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
+import { compact } from "../../../support/defined-properties.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { VERSION } from "../../../support/version.js";
 
@@ -99,7 +100,7 @@ function newShape({ membership = "all", participants: machines, id, register, ..
     replicas,
     protocol: options.protocol ?? (membership === "up-set" ? "3pc" : "2pc"),
     membership,
-    ...(machines && { machines: { ...machines } }),
+    ...(machines && { machines: { ...machines }, generations: {} }),
     ...(register !== undefined && { register: true }),
     complete: false,
   };
@@ -114,14 +115,37 @@ export function writeMembers(folder: string, members: Pick<Shape, "coordinators"
   writeShape(folder, { ...parse(join(folder, SHAPE_FILE)), ...members, complete: true, changed: true });
 }
 
-/** Writes down where a replica is from now on, here and in the file, on disk on return. */
-export function moveReplica(folder: string, shape: Shape, node: NodeId, at: MachineAddress): void {
-  const { machines = {}, left = {} } = shape;
-  const before = [...(left[node] ?? []), ...(machines[node] === undefined ? [] : [machines[node]])];
-  shape.left = { ...left, [node]: [...new Set(before)].filter((address) => address !== at) };
-  // All parts of the program share this list.
-  machines[node] = at;
-  writeShape(folder, { ...parse(join(folder, SHAPE_FILE)), machines, left: shape.left });
+/**
+ * Begins the next generation of a replica on another machine, in the file and then in `shape`. Without an address `at`, the replica
+ * is no member. The file is replaced in one step, and is on disk on return.
+ */
+export function writeGeneration(folder: string, shape: Shape, node: NodeId, at: MachineAddress | undefined): void {
+  const generations = { ...shape.generations, [node]: (shape.generations?.[node] ?? 0) + 1 };
+  writeAddress(folder, shape, node, at, generations);
+  Object.assign(shape.generations ?? {}, generations);
+}
+
+/** Like `writeGeneration`, within the current generation. */
+export function writeAddress(
+  folder: string,
+  shape: Shape,
+  node: NodeId,
+  at: MachineAddress | undefined,
+  generations: Shape["generations"] = shape.generations,
+): void {
+  const stored = parse(join(folder, SHAPE_FILE));
+  const machines = compact({ ...shape.machines, [node]: at }) as Record<NodeId, MachineAddress>;
+  const before = new Set([...(shape.left?.[node] ?? []), shape.machines?.[node]]);
+  const left = { ...shape.left, [node]: [...before].flatMap((address) => (address === at ? [] : (address ?? []))) };
+  writeShape(folder, { ...stored, replicas: Object.keys(machines), machines, left, ...compact({ generations }) });
+  shape.left = left;
+  assignAddress(shape, node, at);
+}
+
+/** Changes the addresses in place, because all parts of the process share them. */
+export function assignAddress({ machines = {} }: Shape, node: NodeId, at: MachineAddress | undefined): void {
+  if (at === undefined) delete machines[node];
+  else machines[node] = at;
 }
 
 /**
@@ -203,24 +227,31 @@ function checkShape(folder: string, shape: Shape, options: ShapeOptions): Shape 
   }
   if (shape.membership === "up-set" && options.protocol === "2pc") throw new AyesError("invalid", ONLY_3PC);
   checkMachines(folder, shape, options);
-  const { participants, protocol } = options;
-  return { ...shape, ...(participants && { machines: placesOf(participants, shape) }), ...(protocol && { protocol }) };
+  const { participants = {}, protocol } = options;
+  const distant = shape.machines && { machines: placesOf(participants, shape), generations: shape.generations ?? {} };
+  return { ...shape, ...distant, ...(protocol && { protocol }) };
 }
 
-/** The given addresses, but for those that replicas have left. */
+/** The address of each member. A given address counts, unless the replica has left it. */
 function placesOf(given: Readonly<Record<NodeId, MachineAddress>>, { machines = {}, left = {} }: Shape) {
-  const places = Object.entries(given).map(([node, at]) => [node, left[node]?.includes(at) ? machines[node] : at]);
+  const places = Object.entries(machines).map(([node, stored]) => {
+    const at = given[node] ?? stored;
+    return [node, left[node]?.includes(at) ? stored : at];
+  });
   return Object.fromEntries(places) as Record<NodeId, MachineAddress>;
 }
 
-/** The nodes of a cluster on several machines keep their names; their addresses may change. */
-function checkMachines(folder: string, { coordinators, replicas, machines }: Shape, options: ShapeOptions): void {
+/** The addresses may change. The names may differ only by changes of members, since a service restarts with its old options. */
+function checkMachines(folder: string, shape: Shape, options: ShapeOptions): void {
+  const { coordinators, replicas, machines, generations = {} } = shape;
   const { participants, id } = options;
   const known = machines
     ? `coordinator ${coordinators.join()} with participants ${replicas.join(", ")}`
     : "a single-machine cluster";
   const wanted = participants && Object.keys(participants);
-  const isSame = machines && wanted?.length === replicas.length && wanted.every((node) => replicas.includes(node));
+  const fits = (node: NodeId): boolean =>
+    Object.hasOwn(generations, node) || wanted?.includes(node) === replicas.includes(node);
+  const isSame = machines && [...replicas, ...(wanted ?? [])].every(fits);
   if ((wanted && !isSame) || (id !== undefined && !coordinators.includes(id))) {
     const coordinator = id === undefined ? "a coordinator" : `coordinator ${id}`;
     const asked = wanted ? `${coordinator} with participants ${wanted.join(", ")}` : coordinator;

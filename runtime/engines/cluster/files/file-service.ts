@@ -11,6 +11,7 @@ import { within } from "../../../async/deadline.js";
 import { Outages } from "../../../diagnostics/outages.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { Host } from "../../../nodes/hosts/host.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { DistantKeeper } from "./distant-keeper.js";
 import { FolderKeeper, type Keeper } from "./keeper.js";
 import { Mender } from "./mender.js";
@@ -67,12 +68,16 @@ export class FileService {
 
   /** Sets the replicas that keep contents. */
   enroll(replicas: readonly NodeId[]): void {
-    this.#keepers.splice(0, Number.POSITIVE_INFINITY, ...this.#keepersOf(replicas));
+    const before = this.#keepers.splice(0);
+    const keeperOf = (node: NodeId) => before.find((keeper) => keeper.node === node) ?? this.#keepersOf([node]);
+    this.#keepers.push(...replicas.flatMap(keeperOf));
+    for (const keeper of before) if (!replicas.includes(keeper.node)) keeper.close();
   }
 
   /** Removes what earlier runs have staged here. Call it before the nodes start. */
   begin(): void {
-    for (const { node } of this.#keepers) clearStaged(this.#folderOf(node));
+    // A node whose disk has failed reports that when it starts.
+    for (const { node } of this.#keepers) tryOr(undefined, () => clearStaged(this.#folderOf(node)));
   }
 
   /** Gives a node that has started the contents that it lacks. */

@@ -2,8 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile, readText } from "../../../../storage/guard.js";
+import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import { tryOr } from "../../../support/thrown-values.js";
@@ -41,7 +43,7 @@ export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, kn
     throw new AyesError("foreign-store", detail);
   }
   if (!known && !spec.create && spec.copyFrom === undefined) {
-    const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have a copy. To start a new, empty cluster instead, give the coordinator and every participant a new folder`;
+    const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have it, or run \`ayes repair ${id}\` to copy it from another participant. To start a new, empty cluster instead, give the coordinator and every participant a new folder`;
     throw new AyesError("no-store", detail);
   }
   const { coordinators } = known ?? spec;
@@ -51,6 +53,61 @@ export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, kn
       `the coordinator of participant ${id} is ${coordinators.join(", ")}, not ${source}`,
     );
   }
+}
+
+/**
+ * Refuses a coordinator whose log is an older copy: it would presume aborted what it had committed. Each start raises its
+ * epoch, so the newer log had a higher one, or the same one in another process.
+ */
+export function refusalOfStart({ spec, since, seen }: Enrolment, node: NodeId, epoch: number): AyesError | undefined {
+  if (!seen || epoch > seen.epoch || (epoch === seen.epoch && since === seen.since)) return undefined;
+  const detail = `the data folder of coordinator ${node} is an outdated copy: ${spec.self} has seen a later start of ${node}`;
+  const next = `put the newer folder back. If it is lost, run \`ayes export\` against ${spec.self} to save the data`;
+  return new AyesError("stale-store", detail, { node, next });
+}
+
+type Generations = Pick<Enrolment, "generations">;
+
+function generationOf(node: NodeId, { generations }: Generations): number {
+  return generations?.[node] ?? 0;
+}
+
+/**
+ * Refuses a coordinator that has missed a change of members, and one that has retired this participant's storage. `isVacant`: the
+ * participant has no usable storage, so it can begin a new generation with a copy.
+ */
+export function requireGeneration(told: Enrolment, known: Enrolment, isVacant: boolean): void {
+  const { self, copyFrom, coordinators } = told.spec;
+  const isBehind = (node: NodeId): boolean => generationOf(node, told) < generationOf(node, known);
+  if (told.generations && Object.keys(known.generations ?? {}).some(isBehind)) {
+    const detail = `the data folder of coordinator ${coordinators.join()} is an outdated copy: ${self} has seen a later change of members`;
+    throw new AyesError("stale-store", detail, { next: "put the newer folder back" });
+  }
+  if (generationOf(self, told) <= generationOf(self, known) || (isVacant && copyFrom !== undefined)) return;
+  throw new AyesError("stale-store", `the data of participant ${self} is from before ${self} was replaced or removed`, {
+    next: "start it with an empty data folder",
+  });
+}
+
+/** Refuses another participant that knows other members than this one. */
+export function requireSameMembers(
+  source: NodeId,
+  told: Generations & { at?: MachineAddress },
+  known: Enrolment,
+): void {
+  const { self, replicas } = known.spec;
+  const refusal = (detail: string): AyesError =>
+    new AyesError("stale-store", detail, { next: `if ${source} was replaced or removed, stop it on its old machine` });
+  if (!replicas.includes(source)) throw refusal(`${source} is not among the members that ${self} knows`);
+  if (told.at !== undefined && told.at !== known.machines[source])
+    throw refusal(`${self} expects ${source} at ${known.machines[source]}, not at ${told.at}`);
+  if (told.generations && !isDeepStrictEqual(told.generations, known.generations ?? {}))
+    throw refusal(`${source} or ${self} has missed a change of members`);
+}
+
+export function hasSameMembers(one: Enrolment | undefined, other: Enrolment | undefined): boolean {
+  const membersOf = (known: Enrolment | undefined): unknown => [known?.machines, known?.generations ?? {}];
+  return isDeepStrictEqual(membersOf(one), membersOf(other));
 }
 
 function parse(path: string): Enrolment {

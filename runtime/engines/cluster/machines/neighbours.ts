@@ -7,6 +7,7 @@ import type { Certificates } from "../../../network/certificates.js";
 import { dialPatiently, type Line, type LineEvents } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
+import { hasSameMembers } from "./enrolment.js";
 import type { Switchboard } from "./switchboard.js";
 
 export type NeighbourOptions = {
@@ -30,8 +31,9 @@ const REFUSALS_TOLD = 20;
 export class Neighbours {
   readonly #options: NeighbourOptions;
   readonly #lines = new Map<Line, NodeId>();
-  readonly #dialled = new Set<NodeId>();
-  readonly #ending = new AbortController();
+  /** Ends the dialling of each participant. */
+  readonly #dialled = new Map<NodeId, AbortController>();
+  #isClosed = false;
 
   constructor(options: NeighbourOptions) {
     this.#options = options;
@@ -41,9 +43,10 @@ export class Neighbours {
   dial(): void {
     const { id, enrolment } = this.#options;
     for (const node of enrolment()?.spec.replicas ?? []) {
-      if (node <= id || this.#dialled.has(node)) continue;
-      this.#dialled.add(node);
-      void this.#keepLine(node).catch(() => undefined);
+      if (node <= id || this.#dialled.has(node) || this.#isClosed) continue;
+      const ending = new AbortController();
+      this.#dialled.set(node, ending);
+      void this.#keepLine(node, ending.signal).catch(() => undefined);
     }
   }
 
@@ -70,25 +73,35 @@ export class Neighbours {
     for (const line of this.#lines.keys()) line.send(frame);
   }
 
-  /** Ends the lines to machines that are not where the coordinator says from now on. */
-  follow({ machines }: Enrolment): void {
-    const before = this.#options.enrolment()?.machines;
-    for (const [line, node] of this.#lines) {
-      if (before?.[node] !== machines[node]) line.end("the node was replaced by another machine");
-    }
+  /** Ends all connections if the members change, so that a connection proves that both of its ends know the same members. */
+  follow(enrolment: Enrolment): void {
+    if (!hasSameMembers(enrolment, this.#options.enrolment())) this.#disconnect("the members have changed");
+  }
+
+  /** The connections to all other participants, or undefined if one is missing. */
+  get all(): Line[] | undefined {
+    const { id, enrolment } = this.#options;
+    const newest = new Map([...this.#lines].map(([line, node]) => [node, line]));
+    const isComplete = enrolment()?.spec.replicas.every((node) => node === id || newest.has(node));
+    return isComplete ? [...newest.values()] : undefined;
   }
 
   close(): void {
-    this.#ending.abort();
-    for (const line of this.#lines.keys()) line.end("the participant was stopped");
+    this.#isClosed = true;
+    this.#disconnect("the participant was stopped");
   }
 
-  async #keepLine(target: NodeId): Promise<void> {
+  #disconnect(reason: string): void {
+    for (const ending of this.#dialled.values()) ending.abort();
+    this.#dialled.clear();
+    for (const line of this.#lines.keys()) line.end(reason);
+  }
+
+  async #keepLine(target: NodeId, signal: AbortSignal): Promise<void> {
     const { id: source, certificates, enrolment } = this.#options;
-    const { signal } = this.#ending;
     const dialled = () => {
-      const { spec, machines } = enrolment() as Enrolment;
-      const greeting = { cluster: spec.cluster, source, target, at: machines[source] };
+      const { spec, machines, generations = {} } = enrolment() as Enrolment;
+      const greeting = { cluster: spec.cluster, source, target, at: machines[source], generations };
       return { at: machines[target] ?? "", greeting, certificates };
     };
     for (let refusals = 0; !signal.aborted; await sleep(PAUSE_MS, undefined, { signal })) {

@@ -52,19 +52,21 @@ export function checkParticipants({ participants, id, cert, ...options }: OpenOp
 
 /** Undefined for a cluster on one machine, which the options must then be for. */
 export function distanceOf(
-  { machines, coordinators }: Shape,
+  { machines, generations = {}, coordinators }: Shape,
   certificates: Certificates | undefined,
   { delayMs = 0, tellDelayMs = 0, acceptUnsafe3pc = false, participants = {}, log }: OpenOptions,
 ): Distance | undefined {
   if (!machines) return undefined;
   for (const [node, at] of Object.entries(participants)) {
     if (machines[node] === at) continue;
-    const says = `${node} was replaced and is now at ${machines[node]}, but the options still give ${at}. Update the list of participants`;
+    const fate = machines[node] === undefined ? "was removed" : `was replaced and is now at ${machines[node]}`;
+    const says = `${node} ${fate}, but the options still give ${at}. Update the list of participants`;
     log?.({ level: "warn", event: "participant-moved", says, node });
   }
   for (const address of Object.values(machines)) requireProof(address, certificates !== undefined);
   return {
     machines,
+    generations,
     self: coordinators[0] ?? FIRST_COORDINATOR,
     certificates,
     since: Date.now(),

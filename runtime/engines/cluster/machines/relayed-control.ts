@@ -2,9 +2,10 @@
 
 import type { Line } from "../../../network/connection.js";
 import type { NodeControl, NodeDoubts, NodeReport, RemoteControl } from "../../../nodes/control.js";
+import type { MachineControl } from "../../../nodes/hosts/machine.js";
 
 type AskNode = (ask: (node: RemoteControl) => Promise<unknown>) => Promise<unknown>;
-type Answers = { [Name in keyof NodeControl]?: (...asked: Parameters<NodeControl[Name]>) => unknown };
+type Answers = { [Name in keyof MachineControl]?: (...asked: Parameters<MachineControl[Name]>) => unknown };
 
 export function relayedControl(askNode: AskNode, line: Pick<Line, "behindMs">, before: Answers): NodeControl {
   const passOn = (name: keyof NodeControl) => {

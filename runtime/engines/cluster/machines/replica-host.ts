@@ -8,14 +8,13 @@ import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import { ALWAYS } from "../../../../actors/validator.js";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
-import type { MachineAddress } from "../../../api/cluster/shape.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import type { Certificates } from "../../../network/certificates.js";
-import { dialPatiently, type Greeting, type Line, readGreeting } from "../../../network/connection.js";
+import { type Line, readGreeting } from "../../../network/connection.js";
 import { exposeControl, type NodeControl, type RemoteControl } from "../../../nodes/control.js";
-import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import type { Enrolment, Roster } from "../../../nodes/hosts/machine.js";
 import { startThread } from "../../../nodes/hosts/thread.js";
 import type { TraceFilter } from "../../../nodes/instrumentation/trace-filter.js";
 import { type NodeSpec, ROUTER, targetOf } from "../../../nodes/node-spec.js";
@@ -25,8 +24,17 @@ import { Epochs } from "../data-folder/epochs.js";
 import { lendExaminer } from "../examiner/distant.js";
 import { Examiners } from "../examiner/examiner.js";
 import type { TraceBook } from "../tracing/trace-book.js";
-import { readEnrolment, requireFit, writeEnrolment } from "./enrolment.js";
+import {
+  readEnrolment,
+  refusalOfStart,
+  requireFit,
+  requireGeneration,
+  requireSameMembers,
+  writeEnrolment,
+} from "./enrolment.js";
+import { dialForCopy, type Wish } from "./greetings.js";
 import { OwnReads, READER } from "./local-reads.js";
+import type { Witnesses } from "./membership-proof.js";
 import { Neighbours } from "./neighbours.js";
 import { relayedControl } from "./relayed-control.js";
 import { stepEntries } from "./step-log.js";
@@ -51,16 +59,6 @@ export type PostOptions = {
 
 type Hear = (frame: unknown) => void;
 export type Offer = { hear: Hear; end(): void };
-/**
- * A greeting may bring an enrolment, ask whether this participant has no data yet, or for the contents of files, for an
- * examiner, or for a copy of the data, which replaces one of this incarnation. Other participants say where they are.
- */
-type Wish = Greeting & { enrolment?: Enrolment; begins?: true; contents?: true; examine?: true } & {
-  /** The coordinator was given only this participant's address. */
-  asksName?: true;
-  copyAfter?: number;
-  at?: MachineAddress;
-};
 
 export class Post {
   readonly #options: PostOptions;
@@ -144,6 +142,13 @@ export class Post {
     return this.#switchboard.isUp(node);
   }
 
+  get replicas(): readonly NodeId[] {
+    return this.#enrolment?.spec.replicas ?? [];
+  }
+
+  readonly witnesses: Witnesses = () =>
+    [this.#coordinator && [this.#coordinator], this.#neighbours.all].filter((lines) => lines !== undefined);
+
   async close(): Promise<void> {
     this.#ending.abort();
     await this.#started;
@@ -156,7 +161,7 @@ export class Post {
   }
 
   #belong(enrolment: Enrolment): void {
-    this.reads = new OwnReads(enrolment.spec);
+    this.reads = new OwnReads(enrolment.spec, this.witnesses);
     this.#options.enrolled(enrolment);
   }
 
@@ -167,21 +172,16 @@ export class Post {
       throw new AyesError("invalid", `${source} presented the certificate of ${bearer}`);
     }
     if (target !== id) throw new AyesError("foreign-store", `the participant at this address is ${id}, not ${target}`);
-    const { enrolment, begins, contents, examine, copyAfter, at } = greeting;
+    const { enrolment, begins, contents, examine, copyAfter } = greeting;
     if (enrolment) return this.#serveCoordinator(line, source, enrolment);
     if (begins) return this.#tellVacant(line, cluster);
     const known = this.#enrolment;
-    const sources = contents || examine ? known?.spec.coordinators : known?.spec.replicas;
-    if (known?.spec.cluster !== cluster || !sources?.includes(source)) {
+    if (known?.spec.cluster !== cluster || ((contents || examine) && !known.spec.coordinators.includes(source))) {
       throw new AyesError("unavailable", `${id} is not a member of that cluster, or has not joined it yet`);
-    }
-    if (at !== undefined && at !== known.machines[source]) {
-      const detail = `${id} expects ${source} at ${known.machines[source]}, not at ${at}`;
-      const next = `if ${source} was replaced, delete the data folder on its old machine`;
-      throw new AyesError("stale-store", detail, { node: source, next });
     }
     if (contents) return this.#keepOffer(line, this.#options.serveContents(line));
     if (examine && this.#child) return this.#keepOffer(line, lendExaminer(line, targetOf(this.#child.spec)));
+    requireSameMembers(source, greeting, known);
     return copyAfter === undefined ? this.#neighbours.serve(line, source) : this.#offer(line, source, copyAfter);
   }
 
@@ -221,23 +221,20 @@ export class Post {
   }
 
   /** Fetches the data of another participant, if ours are gone and the coordinator says which one to take. */
-  async #mend({ spec, machines }: Enrolment): Promise<void> {
-    const { copyFrom: target, cluster, self: source, sinceEpoch: copyAfter = 0 } = spec;
+  async #mend(enrolment: Enrolment): Promise<void> {
     await this.#started;
-    if (target === undefined || this.#hasData) return;
-    const { certificates, folder } = this.#options;
-    const greeting = { cluster, source, target, copyAfter, at: machines[source] };
-    const dialled = { at: machines[target] ?? "", greeting, certificates };
-    const line = await dialPatiently(dialled, { signal: this.#ending.signal });
-    await this.#options.fetchCopy(line, join(folder, "nodes", source));
+    if (enrolment.spec.copyFrom === undefined || this.#hasData) return;
+    const { id, certificates, folder } = this.#options;
+    await this.#options.fetchCopy(await dialForCopy(enrolment, certificates), join(folder, "nodes", id));
   }
 
   #serveCoordinator(line: Line, source: NodeId, enrolment: Enrolment): Hear {
     requireFit(enrolment, source, { ...this.#options, known: this.#enrolment?.spec });
+    if (this.#enrolment) requireGeneration(enrolment, this.#enrolment, !this.#hasData);
     const spec = { ...enrolment.spec, create: enrolment.spec.create && this.#enrolment?.spec.create !== false };
     const isNews = this.#enrolment === undefined;
-    this.#neighbours.follow(enrolment);
-    this.#enrolment = this.#keep({ ...enrolment, spec, seen: this.#enrolment?.seen });
+    const { generations = this.#enrolment?.generations } = enrolment;
+    this.#enrolment = this.#keep({ ...enrolment, spec, generations, seen: this.#enrolment?.seen });
     if (isNews) this.#belong(this.#enrolment);
     this.#coordinator?.end("a newer connection replaced this one");
     this.#coordinator = line;
@@ -254,6 +251,7 @@ export class Post {
     const begin = async (known: Enrolment) => {
       await this.#mend(known);
       await this.#start(known);
+      await this.#enrollNode();
       await this.#present(line, spec);
     };
     void begin(this.#enrolment).catch((error: unknown) => line.refuse(asAyesError(error)));
@@ -265,26 +263,36 @@ export class Post {
   }
 
   #keep(enrolment: Enrolment): Enrolment {
+    this.#neighbours.follow(enrolment);
     this.#enrolment = enrolment;
     writeEnrolment(this.#options.folder, enrolment);
     return enrolment;
   }
 
-  /**
-   * Refuses a coordinator whose log is an older copy: it would presume aborted what it had committed. Each start raises its
-   * epoch, so the newer log had a higher one, or the same one in another program.
-   */
+  async #follow({ replicas, ...roster }: Roster): Promise<void> {
+    const known = this.#enrolment as Enrolment;
+    this.#keep({ ...known, ...roster, spec: { ...known.spec, replicas } });
+    this.#neighbours.dial();
+    await this.#enrollNode();
+  }
+
+  /** Tells the node of this machine the members, if they have changed since its start. */
+  async #enrollNode(): Promise<void> {
+    const { self, coordinators, replicas } = (this.#enrolment as Enrolment).spec;
+    if (this.#child?.spec.replicas.join() === replicas.join()) return;
+    this.#switchboard.link(replicas.filter((node) => node !== self));
+    const order = { kind: "enroll" as const, nodes: [...coordinators, ...replicas], replicas };
+    await this.supervisor.configure(self, { replicas }, (control) => control.obey(order));
+  }
+
   #requireLatest(line: Line, node: NodeId, epoch: number): void {
-    const { since, seen, ...known } = this.#enrolment as Enrolment;
-    if (seen && (epoch < seen.epoch || (epoch === seen.epoch && since !== seen.since))) {
-      const { id } = this.#options;
-      const detail = `the data folder of coordinator ${node} is an outdated copy: ${id} has seen a later start of ${node}`;
-      const next = `put the newer folder back. If it is lost, run \`ayes export\` against ${id} to save the data`;
-      const error = new AyesError("stale-store", detail, { node, next });
+    const known = this.#enrolment as Enrolment;
+    const error = refusalOfStart(known, node, epoch);
+    if (error) {
       line.refuse(error);
       throw error;
     }
-    if (epoch !== seen?.epoch) this.#keep({ ...known, since, seen: { epoch, since } });
+    if (epoch !== known.seen?.epoch) this.#keep({ ...known, seen: { epoch, since: known.since } });
   }
 
   /** Shows the coordinator that its node is up, or says why not. */
@@ -381,6 +389,7 @@ export class Post {
     return relayedControl((ask) => this.#own(ask), line, {
       stop: () => line.end("the coordinator closed the connection"),
       listen: (filter) => this.#listen(filter),
+      follow: (roster) => this.#follow(roster),
       peer: (node, up, epoch) => {
         if (!this.#enrolment?.spec.coordinators.includes(node)) return;
         if (up) this.#requireLatest(line, node, epoch);

@@ -28,13 +28,20 @@ export class Switchboard {
   attach(host: Host, addresses: readonly Address[]): void {
     this.detach();
     this.#host = host;
+    this.link(addresses);
+    for (const [node, epoch] of this.#up) this.#tell(node, true, epoch);
+  }
+
+  /** Links the running node to the addresses that are new to it. */
+  link(addresses: readonly Address[]): void {
+    const host = this.#host;
     for (const address of addresses) {
+      if (!host || this.#ports.has(address)) continue;
       const { port1: near, port2: far } = new MessageChannel();
       hearFrom(near, (envelope) => this.#lines.get(address)?.send({ envelope }));
       this.#ports.set(address, new PortSender(near));
       void host.control.link(address, far).catch(() => undefined);
     }
-    for (const [node, epoch] of this.#up) this.#tell(node, true, epoch);
   }
 
   detach(): void {

@@ -22,6 +22,7 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Doubt, Doubts } from "../../../api/in-doubt.js";
 import { targetOf } from "../../../nodes/node-spec.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { requireDisk } from "../data-folder/own-disk.js";
 import { isDecision } from "../decisions/decision-log.js";
 import type { Examiner } from "../examiner/examiner.js";
 import type { Barrier } from "../routing/barrier.js";
@@ -49,6 +50,7 @@ const LAST_OF_INSTANT = "Z".repeat(16);
 export async function renewLog(node: NodeId, force: boolean, parts: CoordinatorLogParts): Promise<Repaired> {
   const { shape, supervisor, barrier } = parts;
   await requireLost(node, parts);
+  requireDisk(supervisor.child(node).spec.folder);
   const away = shape.replicas.find((replica) => supervisor.host(replica) === undefined);
   if (away !== undefined) {
     const detail = `rebuilding the log of ${node} requires all replicas, but ${away} is not up (its state is ${supervisor.child(away).state})`;

@@ -10,6 +10,7 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { flushFolder } from "../../../../storage/system.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Line } from "../../../network/connection.js";
+import { requireDisk } from "../data-folder/own-disk.js";
 import { Examiner } from "../examiner/examiner.js";
 import { draftOf, place } from "./placement.js";
 
@@ -51,9 +52,10 @@ async function* piecesOf(target: Target, copy: Copy): AsyncGenerator<Piece, unde
 /** Takes a copy from the other end of the line, and puts it where the store of this participant belongs. */
 export async function fetchCopy(line: Line, folder: string): Promise<void> {
   const draft = draftOf(folder);
-  rmSync(draft, { recursive: true, force: true });
   const files = new Map<string, number>();
   try {
+    requireDisk(folder);
+    rmSync(draft, { recursive: true, force: true });
     await new Promise<void>((resolve, reject) => {
       const lost = (reason: string) =>
         reject(new AyesError("unavailable", `the transfer of the replica's storage was interrupted: ${reason}`));

@@ -1,59 +1,82 @@
 /**
- * Puts another machine in the place of one that is lost. The replica begins there on an empty folder, with a copy of one that
- * is up.
+ * Gives a replica on another machine new storage, which that machine copies from a replica that is up.
  *
- * The lost machine may come back with old data, and must not be heard then. So its address is given up first, here and at all
- * other participants: they take no line from a machine that is not where they know it (`Post`).
+ * The old machine or its old disk may come back, and must not vote then. So the replica's next generation is written down first,
+ * here and at the other participants. They accept no connection from storage of an earlier generation.
  */
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Added } from "../../../api/cluster/nodes.js";
+import type { Repaired } from "../../../api/cluster/repair.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import { dialPatiently } from "../../../network/connection.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
-import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import { requireProof } from "../../../validation/machine-addresses.js";
-import { moveReplica } from "../data-folder/cluster-file.js";
+import { compact } from "../../../support/defined-properties.js";
+import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
+import { writeGeneration } from "../data-folder/cluster-file.js";
 import { requireOthers } from "../status/serving-replicas.js";
-import { checkMember } from "./members.js";
-import { type RepairParts, repairAway } from "./repair.js";
+import { enroll } from "./members.js";
+import { type RepairParts, refuseIfFull, rest, shownRestored } from "./repair.js";
 
-type ReplaceParts = Pick<RepairParts, "shape" | "supervisor" | "restorer"> & { folder: string; distance: Distance };
+type MachineParts = Pick<RepairParts, "shape" | "supervisor" | "restorer"> & { folder: string; distance: Distance };
 
 const ANSWER_WITHIN_MS = 5000;
 
-export async function replaceAway(
-  asked: NodeId,
-  at: MachineAddress | undefined,
-  { folder, distance, ...parts }: ReplaceParts,
-): Promise<Added> {
-  const { shape, supervisor } = parts;
-  const node = checkMember(asked, shape, "replaced");
-  const before = distance.machines[node] ?? "";
-  const target = at ?? before;
-  requireProof(target, distance.certificates !== undefined);
+/** A replica that is up only gets the contents of files that it has lost. */
+export async function repairAway(node: NodeId, parts: MachineParts): Promise<Repaired> {
+  if (parts.supervisor.host(node) === undefined) return rebuildAt(node, undefined, parts);
+  const mended = await parts.restorer.mendAll(node);
+  if (mended.contents + mended.lost.length > 0) return { node, keys: 0, logRecords: 0, ...shownRestored(mended) };
+  const next = `to rebuild its storage anyway, stop ${node}, delete its data folder, start it, and run the repair again`;
+  await refuseIfFull(node, parts.supervisor);
+  throw new AyesError("invalid", `${node} is up and all its files are intact`, { next, node });
+}
+
+export async function replaceAway(node: NodeId, at: MachineAddress | undefined, parts: MachineParts): Promise<Added> {
   const beganAt = performance.now();
-  if (supervisor.host(node) !== undefined) {
-    throw new AyesError("invalid", `${node} is still running at ${before}`, {
-      next: "stop it there permanently before you replace it",
+  if (parts.supervisor.host(node) !== undefined) {
+    throw new AyesError("invalid", `${node} is still running at ${parts.distance.machines[node]}`, {
+      next: `stop it there permanently before you replace it, or run \`ayes node remove ${node}\` and add the new machine`,
       node,
     });
   }
+  const { source = "", keys, contents, lost } = await rebuildAt(node, at, parts);
+  return { node, source, keys, contents, ...(lost && { lost }), waitedMs: Math.round(performance.now() - beganAt) };
+}
+
+async function rebuildAt(node: NodeId, at: MachineAddress | undefined, parts: MachineParts): Promise<Repaired> {
+  const { folder, shape, supervisor, distance, restorer } = parts;
+  const target = at ?? distance.machines[node] ?? "";
   await requireOthers(node, shape.replicas, supervisor);
   await requireVacant(node, target, shape.cluster, distance);
-  if (target !== before) {
-    moveReplica(folder, shape, node, target);
-    await Promise.all(shape.replicas.filter((other) => other !== node).map((other) => greetAgain(other, supervisor)));
+  const release = await supervisor.keepDown(node, "being repaired");
+  let source: NodeId | undefined;
+  try {
+    writeGeneration(folder, shape, node, target);
+    await enroll(supervisor, shape, shape);
+    await rest(node, { supervisor });
+    [source] = await requireOthers(node, shape.replicas, supervisor);
+    supervisor.child(node).spec.copyFrom = source;
+  } finally {
+    // Later it must not copy again, because it may have commits of its own then.
+    await release(source !== undefined).finally(() => delete supervisor.child(node).spec.copyFrom);
   }
-  const { source = "", keys, contents, lost } = await repairAway(node, parts);
-  const waitedMs = Math.round(performance.now() - beganAt);
-  return { node, source, keys, contents, ...(lost && { lost }), waitedMs };
+  const report = await supervisor.host(node)?.control.call((control) => control.inspect());
+  const { keys = 0, logRecords = 0 } = report?.details ?? {};
+  return { node, ...compact({ source }), keys, logRecords, ...shownRestored(await restorer.restored(node)) };
 }
 
 /** Rejects unless the participant there answers, and has no data: they could be old. Nothing has changed then. */
-async function requireVacant(target: NodeId, at: MachineAddress, cluster: string, distance: Distance): Promise<void> {
+export async function requireVacant(
+  target: NodeId,
+  at: MachineAddress,
+  cluster: string,
+  distance: Distance,
+): Promise<void> {
   const { self: source, certificates } = distance;
+  endpointOf(at);
+  requireProof(at, certificates !== undefined);
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
   let said = `${target} did not respond at ${at}`;
   const failed = (reason: string) => {
@@ -72,12 +95,6 @@ async function requireVacant(target: NodeId, at: MachineAddress, cluster: string
   } catch {
     // The last failure says why.
   }
-  const way = `start \`ayes participant --id ${target}\` with an empty data folder on the new machine, then run \`ayes node replace ${target} --at HOST:PORT\``;
+  const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
   throw new AyesError("unavailable", `${said}. Nothing was changed`, { node: target, next: way });
-}
-
-/** Tells a participant where the others are. One that is away hears it when it is back. */
-async function greetAgain(node: NodeId, supervisor: Supervisor): Promise<void> {
-  const release = await supervisor.keepDown(node, "being updated with another participant's new address");
-  await release(true).catch(() => undefined);
 }

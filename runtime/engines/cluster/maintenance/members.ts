@@ -3,9 +3,12 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
+import type { Call } from "../../../nodes/control.js";
+import type { MachineControl } from "../../../nodes/hosts/machine.js";
 import { ROUTER } from "../../../nodes/node-spec.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { describe } from "../../../support/json-shape.js";
+import { checkNodeId } from "../../../validation/names.js";
 import { checkNode } from "../../../validation/requests.js";
 import { isIrreplaceable, MOST_NODES } from "../data-folder/cluster-file.js";
 
@@ -46,7 +49,8 @@ export function checkNewcomer(node: unknown, shape: Shape): NodeId {
     );
     return free ?? "n0";
   }
-  if (typeof node !== "string" || !NAME.test(node) || RESERVED.includes(node)) {
+  const isWellFormed = shape.machines ? !(checkNodeId(node) in {}) : NAME.test(String(node));
+  if (typeof node !== "string" || !isWellFormed || RESERVED.includes(node)) {
     const form = `use up to 16 lower-case letters, digits and hyphens, starting with a letter. These names are reserved: ${RESERVED.join(", ")}`;
     throw new AyesError("invalid", `${describe(node)} is not a valid node name`, { next: form });
   }
@@ -72,14 +76,21 @@ export function checkMember(node: unknown, shape: Shape, what: "removed" | "repl
 /**
  * Tells all nodes the new members. One that does not answer is killed: it gets them when it starts.
  */
-export async function enroll(supervisor: Supervisor, { membership }: Shape, members: Members): Promise<void> {
+export async function enroll(supervisor: Supervisor, shape: Shape, members: Members): Promise<void> {
+  const { membership, machines = {}, generations } = shape;
   const { coordinators, replicas } = members;
   const order = { kind: "enroll", nodes: nodesOf(members), replicas } as const;
   const spec = { coordinators, replicas, founders: membership === "up-set" ? replicas : undefined };
   const told = supervisor.children().map(async (child) => {
     const { host } = child;
+    const tell: Call<void> = (control) =>
+      child.spec.machine === undefined
+        ? control.obey(order)
+        : (control as typeof control & Pick<MachineControl, "follow">).follow({ replicas, machines, generations });
+    // A dial that is in progress carries the old members.
+    if (host?.kind === "machine" && child.state !== "up") host.kill();
     try {
-      await supervisor.configure(child.spec.self, spec, (control) => control.obey(order));
+      await supervisor.configure(child.spec.self, spec, tell);
     } catch {
       host?.kill();
     }

@@ -11,6 +11,9 @@
  *    a crash leaves the old members or the new ones.
  * 5. All hear the new list, the newcomer starts, and transactions go on.
  *
+ * A replica that leaves is ended before step 2 if it does not respond. A new machine copies its storage in step 4, and starts before
+ * `cluster.json` names it. That is safe, because every old member still takes part in every commit.
+ *
  * A commit that only lacks the acknowledgement of a replica that is down may stay open (MEM1). What is in doubt at a replica that
  * is up stops the change, since the answer may stand in the log that leaves. In an up-set step 3 also waits until the others have
  * forced that the node is out of their up-set, or a total failure would wait for it for ever.
@@ -20,32 +23,37 @@ import { dirname } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
 import {
   type Added,
+  type AddOptions,
   type Nodes,
   REPLACE_RULES,
   type Removed,
   type ReplaceOptions,
 } from "../../../api/cluster/nodes.js";
 import type { Task } from "../../../api/cluster/repair.js";
-import { AyesError } from "../../../api/errors.js";
+import type { MachineAddress } from "../../../api/cluster/shape.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
 import type { StepControl } from "../../../nodes/supervisor/step-control.js";
-import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import type { Release, Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { warnOfOptions } from "../../../validation/options.js";
-import { writeMembers } from "../data-folder/cluster-file.js";
+import { assignAddress, writeAddress, writeGeneration, writeMembers } from "../data-folder/cluster-file.js";
 import type { Epochs } from "../data-folder/epochs.js";
+import { requireDisk } from "../data-folder/own-disk.js";
 import { requireRoom } from "../data-folder/room-for-copy.js";
 import { specsOf } from "../data-folder/specs.js";
 import type { Examiners } from "../examiner/examiner.js";
 import type { FileService } from "../files/file-service.js";
+import { patientSettings } from "../machines/options.js";
 import { registerPlace } from "../machines/register-setup.js";
 import type { Parts } from "../parts.js";
 import type { Barrier } from "../routing/barrier.js";
 import { requireOthers } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import type { Validators } from "../validators/validators.js";
+import { replaceAway, requireVacant } from "./machine-changes.js";
 import { assignMembers, checkMember, checkNewcomer, enroll, type Members, membersWith } from "./members.js";
-import { draftOf, place, requireMovable } from "./placement.js";
-import { inStandstill, requireAbsent } from "./standstill.js";
+import { draftOf, place } from "./placement.js";
+import { inStandstill, requireAbsent, stoppingIfFailed } from "./standstill.js";
 import { StoreCopy } from "./store-copy.js";
 
 export type NodeServiceOptions = {
@@ -72,30 +80,62 @@ export class NodeService implements Nodes {
     this.#options = options;
   }
 
-  async add(asked?: string): Promise<Added> {
-    const node = checkNewcomer(asked, this.#options.parts.shape);
+  async add(asked?: string, options: AddOptions = {}): Promise<Added> {
+    const { shape, distance } = this.#options.parts;
+    const at = this.#addressIn("nodes.add", options);
+    const node = checkNewcomer(asked, shape);
     const spec = this.#specOf(node);
-    return this.#change(`add ${node}`, (newcomer) => this.#still(() => this.#admit(spec, newcomer)), spec);
+    if (!distance)
+      return this.#change(`add ${node}`, (newcomer) => this.#still(() => this.#admit(spec, newcomer)), spec);
+    if (asked === undefined || at === undefined) {
+      throw new AyesError("invalid", "a new replica of a cluster on several machines needs a name and an address", {
+        next: "start `ayes participant --id NODE` with an empty data folder, then run `ayes node add NODE --at HOST:PORT`",
+      });
+    }
+    return this.#alone(`add ${node}`, async () => {
+      await requireVacant(node, at, shape.cluster, distance);
+      const done = await this.#still(() => this.#admitMachine(spec, at));
+      return { ...(await this.#filled(node)), ...done };
+    });
   }
 
   async remove(asked: string): Promise<Removed> {
-    const { shape } = this.#options.parts;
+    const {
+      supervisor,
+      parts: { shape },
+    } = this.#options;
     const node = checkMember(asked, shape, "removed");
     if (shape.replicas.length === 1)
       throw new AyesError("invalid", `${node} cannot be removed, because it is the last replica`, { node });
     await this.#sourcesFor(node);
-    return this.#alone(`remove ${node}`, () => this.#still(() => this.#expel(node)));
+    return this.#alone(`remove ${node}`, () =>
+      this.#without(
+        node,
+        () => supervisor.fence(node, "being removed"),
+        () => this.#expel(node),
+      ),
+    );
   }
 
   async replace(asked: string, options: ReplaceOptions = {}): Promise<Added> {
-    warnOfOptions("nodes.replace", options, REPLACE_RULES);
-    if (options.at !== undefined)
-      throw new AyesError("invalid", "`at` does not apply, because all replicas of this cluster are on one machine", {
-        next: "leave out `at`",
-      });
-    const node = checkMember(asked, this.#options.parts.shape, "replaced");
-    const { spec } = this.#options.supervisor.child(node);
-    return this.#change(`replace ${node}`, (newcomer) => this.#still(() => this.#exchange(spec, newcomer)), spec);
+    const { parts, supervisor, files } = this.#options;
+    const { folder, shape, distance } = parts;
+    const at = this.#addressIn("nodes.replace", options);
+    const node = checkMember(asked, shape, "replaced");
+    const { spec } = supervisor.child(node);
+    if (!distance) return this.#change(`replace ${node}`, (newcomer) => this.#exchange(spec, newcomer), spec);
+    const { restorer } = files;
+    return this.#alone(`replace ${node}`, () =>
+      replaceAway(node, at, { folder, shape, supervisor, distance, restorer }),
+    );
+  }
+
+  #addressIn(call: string, options: ReplaceOptions): MachineAddress | undefined {
+    warnOfOptions(call, options, REPLACE_RULES);
+    if (options.at === undefined || this.#options.parts.distance) return options.at;
+    throw new AyesError("invalid", "`at` does not apply, because all replicas of this cluster are on one machine", {
+      next: "leave out `at`",
+    });
   }
 
   /** Rejects with `changing` while members are being changed. */
@@ -114,19 +154,19 @@ export class NodeService implements Nodes {
     work: (newcomer: StoreCopy) => Promise<Pick<Added, "kept" | "waitedMs">>,
     { self: node, cluster, folder }: NodeSpec,
   ): Promise<Added> {
-    const { examiners, epochs, files, supervisor } = this.#options;
-    requireMovable(folder);
+    const { examiners, epochs, supervisor } = this.#options;
     return this.#alone(what, async (task) => {
+      await supervisor.requireEnded(node);
+      requireDisk(folder);
       const sources = await this.#sourcesFor(node);
-      for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(folder));
+      for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(draftOf(folder)));
       const identity = { cluster, node };
       const epoch = () => epochs.of(node);
       const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, examiners, supervisor });
       try {
         const { source } = await newcomer.copy(sources);
         const done = await work(newcomer);
-        const { contents, lost } = await files.restorer.restored(node);
-        return { node, source, keys: await this.#keysAt(node), contents, ...(lost.length > 0 && { lost }), ...done };
+        return { ...(await this.#filled(node)), source, ...done };
       } finally {
         newcomer.close();
       }
@@ -154,47 +194,96 @@ export class NodeService implements Nodes {
     try {
       await supervisor.add(spec);
     } catch (error) {
-      await this.#expel(spec.self);
+      const release = await supervisor.fence(spec.self, "being removed");
+      await this.#expel(spec.self).catch(() => release(false));
       throw error;
     }
     await this.#options.files.uploads.spread();
     return { ...(kept !== undefined && { kept }) };
   }
 
+  /** The generation is written first, so that storage from an interrupted attempt is never accepted later. */
+  async #admitMachine(spec: NodeSpec, at: MachineAddress): Promise<Pick<Added, "source">> {
+    const { parts, supervisor, validators, files } = this.#options;
+    const { folder, shape } = parts;
+    const node = spec.self;
+    const [before, after] = [membersWith(shape, shape.replicas), membersWith(shape, spec.replicas)];
+    const [source = ""] = await this.#sourcesFor(node);
+    writeGeneration(folder, shape, node, undefined);
+    assignAddress(shape, node, at);
+    try {
+      await enroll(supervisor, shape, after);
+      await requireAbsent(supervisor, node);
+      validators.forget(node);
+      this.#assign(after);
+      await supervisor.add({ ...spec, machine: at, copyFrom: source });
+      delete supervisor.child(node).spec.copyFrom;
+      writeAddress(folder, shape, node, at);
+    } catch (error) {
+      if (shape.replicas.includes(node)) {
+        await supervisor.fence(node, "being removed");
+        supervisor.remove(node);
+      }
+      assignAddress(shape, node, undefined);
+      this.#assign(before);
+      await enroll(supervisor, shape, before);
+      const { code, message } = asAyesError(error);
+      throw new AyesError(code, `${node} was not added: ${message}`, { node });
+    }
+    await files.uploads.spread();
+    return { source };
+  }
+
+  /** Removes a node that is kept down. */
   async #expel(node: NodeId): Promise<Pick<Removed, "node" | "kept">> {
     const { parts, supervisor } = this.#options;
-    const { folder, shape } = parts;
+    const { folder, shape, distance } = parts;
     const others = shape.replicas.filter((replica) => replica !== node);
     const after = membersWith(shape, others);
-    const release = await supervisor.keepDown(node, "being removed");
-    try {
-      await requireAbsent(supervisor, node);
-      writeMembers(folder, after);
-    } catch (error) {
-      await release(false);
-      throw error;
-    }
-    const { spec } = this.#options.supervisor.child(node);
+    await requireAbsent(supervisor, node);
+    if (distance) writeGeneration(folder, shape, node, undefined);
+    else writeMembers(folder, after);
+    const { spec } = supervisor.child(node);
     supervisor.remove(node);
     this.#assign(after);
     await enroll(supervisor, shape, after);
-    return { node, kept: spec.folder };
+    return { node, ...(!distance && { kept: spec.folder }) };
   }
 
   /** The members stay the same. */
-  async #exchange({ self: node, folder }: NodeSpec, newcomer: StoreCopy): Promise<Pick<Added, "kept">> {
+  #exchange({ self: node, folder }: NodeSpec, newcomer: StoreCopy): Promise<Pick<Added, "kept" | "waitedMs">> {
     const { supervisor, files } = this.#options;
-    const kept = await supervisor.replaceStorage(node, "being replaced", async () => {
+    const stop = (): Promise<Release> => supervisor.keepDown(node, "being replaced");
+    return this.#without(node, stop, async (release) => {
       await requireAbsent(supervisor, node);
       await renew(newcomer);
-      return place(folder, "replaced");
+      const kept = place(folder, "replaced");
+      await release(true, true);
+      await files.uploads.spread();
+      return { ...(kept !== undefined && { kept }) };
     });
-    await files.uploads.spread();
-    return { ...(kept !== undefined && { kept }) };
   }
 
-  #still<T>(work: () => Promise<T>): Promise<T & { waitedMs: number }> {
-    return inStandstill(this.#options.supervisor, this.#options.barrier, work);
+  /** Does the work in a standstill, with the node down. If the work fails, the node is started again if it was running. */
+  async #without<T>(
+    node: NodeId,
+    stop: () => Promise<Release>,
+    work: (release: Release) => Promise<T>,
+  ): Promise<T & { waitedMs: number }> {
+    const child = this.#options.supervisor.child(node);
+    let stopped: Promise<Release> | undefined;
+    const stopOnce = (): Promise<Release> => (stopped ??= stop());
+    try {
+      return await stoppingIfFailed(child, stopOnce, () => this.#still(async () => work(await stopOnce()), node));
+    } catch (error) {
+      // A failed node may not start, and the status says so. The caller needs the reason of the refusal.
+      if (child.keeper !== undefined) await stopped?.then((release) => release(false)).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  #still<T>(work: () => Promise<T>, leaving?: NodeId): Promise<T & { waitedMs: number }> {
+    return inStandstill(this.#options.supervisor, this.#options.barrier, work, leaving);
   }
 
   /** Runs one change at a time, and none during a repair, a compaction or stepping. */
@@ -231,7 +320,8 @@ export class NodeService implements Nodes {
   #specOf(node: NodeId): NodeSpec {
     const { parts, epochs } = this.#options;
     const { folder, sockets, options } = parts;
-    const { settings, detour } = options;
+    const { detour } = options;
+    const settings = patientSettings(options.settings, parts.distance);
     const members = membersWith(parts.shape, [...parts.shape.replicas, node]);
     const shape = { ...parts.shape, ...members, complete: true };
     const known = { [node]: epochs.of(node) };
@@ -247,9 +337,11 @@ export class NodeService implements Nodes {
     return spec as NodeSpec;
   }
 
-  async #keysAt(node: NodeId): Promise<number> {
+  /** Waits until a new replica has the contents of all files. */
+  async #filled(node: NodeId): Promise<Pick<Added, "node" | "keys" | "contents" | "lost">> {
+    const { contents, lost } = await this.#options.files.restorer.restored(node);
     const report = await this.#options.supervisor.host(node)?.control.call((control) => control.inspect());
-    return report?.details?.keys ?? 0;
+    return { node, keys: report?.details?.keys ?? 0, contents, ...(lost.length > 0 && { lost }) };
   }
 }
 

@@ -1,44 +1,45 @@
 /**
- * Replaces the folder of a node by a new store, in several steps. After a crash the next opening finishes them or takes them
- * back.
+ * Replaces the storage of a node by a draft, in several steps. After a crash, the next start finishes them or takes them back.
  *
- * A draft that is complete gets the name `ID.new` first. From then on it takes the place if nothing stands there, and is
- * thrown away if the old folder still does.
+ * For a plain folder, the complete draft gets the name `ID.new`. From then on it takes the folder's place if nothing stands there,
+ * and is thrown away if the old folder still does.
+ *
+ * A symbolic link or a mount point puts a node on its own disk, so that folder stays and its entries are exchanged. The complete
+ * draft is named `.new` while the old entries leave, and `.placing` while its own entries move in. The identity file leaves first
+ * and arrives last, so no node opens a mixture of both.
  */
 
-import { existsSync, lstatSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
+import { IDENTITY_FILE } from "../../../../storage/guard.js";
 import { flushFolder } from "../../../../storage/system.js";
 import { AyesError } from "../../../api/errors.js";
-import { messageOf } from "../../../support/thrown-values.js";
+import { messageOf, tryOr } from "../../../support/thrown-values.js";
+import { hasOwnDisk } from "../data-folder/own-disk.js";
 
-/** Refuses a mounted folder, which cannot be moved, before a store is copied. */
-export function requireMovable(folder: string): void {
-  const here = lstatSync(folder, { throwIfNoEntry: false });
-  if (!here?.isDirectory() || here.dev === statSync(join(folder, "..")).dev) return;
-  throw new AyesError("not-writable", `${folder} is a mount point, so it cannot be moved aside. Unmount it first`);
-}
+type Became = "damaged" | "replaced" | "removed";
+
+const COMPLETE = ".new";
+const PLACING = ".placing";
+/** The entries of a node's storage besides its identity. The root of a disk may have others, such as `lost+found`. */
+const STORED = /^(mark|lmdb|contents|staged|journal-\d+)$/;
+const MAYBE = { throwIfNoEntry: false } as const;
 
 export function draftOf(folder: string): string {
-  return `${folder}.draft`;
+  return hasOwnDisk(folder) ? join(folder, ".draft") : `${folder}.draft`;
 }
 
-/** Puts the draft in its place. The old folder is kept; its new name says what became of it. */
-export function place(folder: string, became: "damaged" | "replaced" | "removed"): string | undefined {
-  const parent = join(folder, "..");
-  const complete = `${folder}.new`;
-  const kept = existsSync(folder) ? asideOf(folder, became) : undefined;
+/** Puts the draft in its place. Returns where the old storage is kept, under a name that says what became of it. */
+export function place(folder: string, became: Became): string | undefined {
   try {
-    renameSync(draftOf(folder), complete);
-    flushFolder(parent);
-    if (kept !== undefined) renameSync(folder, kept);
-    renameSync(complete, folder);
-    flushFolder(parent);
+    if (!hasOwnDisk(folder)) return exchangeFolder(folder, became);
+    for (const name of [PLACING, COMPLETE]) remove(join(folder, name));
+    move(draftOf(folder), join(folder, COMPLETE));
+    return exchangeEntries(folder, became);
   } catch (error) {
     throw new AyesError("not-writable", `cannot move the new storage into ${folder}: ${messageOf(error)}`);
   }
-  return kept;
 }
 
 /** Finishes or takes back what a crash has left half done. Call it before any node starts. */
@@ -47,13 +48,63 @@ export function finishPlacements(folder: string, members: readonly NodeId[]): vo
   if (!existsSync(parent)) return;
   for (const name of readdirSync(parent)) {
     const [node = "", rest] = name.split(".");
-    if (rest === "new" && members.includes(node) && !existsSync(join(parent, node))) {
-      renameSync(join(parent, name), join(parent, node));
-      flushFolder(parent);
-    } else if (rest === "new" || rest === "draft") rmSync(join(parent, name), { recursive: true, force: true });
+    const isDue = rest === "new" && members.includes(node) && !lstatSync(join(parent, node), MAYBE);
+    if (isDue) move(join(parent, name), join(parent, node));
+    else if (rest === "new" || rest === "draft") remove(join(parent, name));
   }
+  // One failed disk must not keep the cluster from opening. Its node reports the failure when it starts.
+  for (const node of members) tryOr(undefined, () => finishEntries(join(parent, node)));
 }
 
-function asideOf(folder: string, became: string): string {
-  return `${folder}.${became}-${new Date().toISOString().replaceAll(/[-:.]/g, "")}`;
+function exchangeFolder(folder: string, became: Became): string | undefined {
+  const kept = existsSync(folder) ? `${folder}.${stamped(became)}` : undefined;
+  remove(folder + COMPLETE);
+  move(draftOf(folder), folder + COMPLETE);
+  if (kept !== undefined) renameSync(folder, kept);
+  move(folder + COMPLETE, folder);
+  return kept;
+}
+
+function exchangeEntries(folder: string, became: Became): string | undefined {
+  const old = entriesOf(folder);
+  const kept = join(folder, stamped(became));
+  if (old.length > 0) mkdirSync(kept, { mode: 0o700 });
+  for (const name of old) move(join(folder, name), join(kept, name));
+  move(join(folder, COMPLETE), join(folder, PLACING));
+  moveIn(folder);
+  return old.length > 0 ? kept : undefined;
+}
+
+function moveIn(folder: string): void {
+  const source = join(folder, PLACING);
+  for (const name of entriesOf(source).reverse()) move(join(source, name), join(folder, name));
+  remove(source);
+}
+
+function finishEntries(folder: string): void {
+  if (!hasOwnDisk(folder)) return;
+  const has = (name: string): boolean => existsSync(join(folder, name));
+  if (has(IDENTITY_FILE)) for (const name of [PLACING, COMPLETE]) remove(join(folder, name));
+  else if (has(PLACING)) moveIn(folder);
+  else if (has(COMPLETE)) exchangeEntries(folder, "replaced");
+  remove(draftOf(folder));
+}
+
+/** The entries of a node's storage, beginning with its identity. */
+function entriesOf(folder: string): string[] {
+  const names = readdirSync(folder);
+  return [...names.filter((name) => name === IDENTITY_FILE), ...names.filter((name) => STORED.test(name))];
+}
+
+function move(from: string, to: string): void {
+  renameSync(from, to);
+  for (const parent of new Set([dirname(to), dirname(from)])) flushFolder(parent);
+}
+
+function remove(path: string): void {
+  rmSync(path, { recursive: true, force: true });
+}
+
+function stamped(became: Became): string {
+  return `${became}-${new Date().toISOString().replaceAll(/[-:.]/g, "")}`;
 }

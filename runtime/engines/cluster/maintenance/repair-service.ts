@@ -2,9 +2,8 @@
 
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId } from "../../../../actors/transaction.js";
-import type { Added } from "../../../api/cluster/nodes.js";
 import type { Repaired, Task, Verification } from "../../../api/cluster/repair.js";
-import type { MachineAddress, Shape } from "../../../api/cluster/shape.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Doubts } from "../../../api/in-doubt.js";
@@ -23,8 +22,8 @@ import type { Barrier } from "../routing/barrier.js";
 import { servingOf } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import { renewLog } from "./coordinator-log.js";
-import { repair, repairAway } from "./repair.js";
-import { replaceAway } from "./replace-away.js";
+import { repairAway } from "./machine-changes.js";
+import { repair } from "./repair.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
 
 export type RepairServiceOptions = {
@@ -69,24 +68,17 @@ export class RepairService {
   }
 
   #repair(node: NodeId, force: boolean): Promise<Repaired> {
-    const { shape, supervisor, files, tasks } = this.#options;
+    const { shape, supervisor, files, tasks, distance } = this.#options;
     const parts = { ...this.#options, mender: files.mender, restorer: files.restorer };
     const isAway = supervisor.child(node).spec.machine !== undefined;
     return tasks.run(`repair ${node}`, (task) => {
-      if (isAway) return repairAway(node, parts);
+      if (isAway && distance) return repairAway(node, { ...parts, distance });
       const examinerOf = (other: NodeId) => this.#examinerOf(other);
       if (isIrreplaceable(node, shape)) return renewLog(node, force, { ...parts, examinerOf });
       const contentStatus = (digest: Digest) => this.#contentStatus(node, digest);
       const soundOf = (sources: readonly NodeId[]) => this.#soundOf(sources, task);
       return repair(node, force, { ...parts, contentStatus, task, soundOf });
     });
-  }
-
-  /** Puts another machine in the place of one of a cluster on several. */
-  replaceAway(node: NodeId, at: MachineAddress | undefined, distance: Distance): Promise<Added> {
-    const { folder, shape, supervisor, files, tasks } = this.#options;
-    const parts = { folder, shape, supervisor, distance, restorer: files.restorer };
-    return tasks.run(`replace ${node}`, () => replaceAway(node, at, parts));
   }
 
   async verify(): Promise<Verification> {

@@ -30,12 +30,13 @@ import { poll } from "../../../async/polling.js";
 import { targetOf } from "../../../nodes/node-spec.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import { compact } from "../../../support/defined-properties.js";
 import type { Commits } from "../commit/commits.js";
+import { hasOwnDisk, requireDisk } from "../data-folder/own-disk.js";
 import type { FlawedContent } from "../examiner/content-examination.js";
 import type { Examiner, Examiners } from "../examiner/examiner.js";
 import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
+import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf, requireOthers } from "../status/serving-replicas.js";
 import { draftOf, place } from "./placement.js";
 import { StoreCopy } from "./store-copy.js";
@@ -72,7 +73,10 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape): boolea
   const failed = lacking.filter(({ spec, state }) => spec.machine === undefined || state !== "down");
   if (failed.length === 0) return shape.complete;
   const away = new Set(lacking.map(({ spec }) => spec.self));
-  const damaged = failed.every(({ state, code }) => state === "gave-up" && !(code && WHOLE_FOLDER.has(code)));
+  const isOwnFault = ({ spec, code }: Child): boolean =>
+    !(code && WHOLE_FOLDER.has(code)) ||
+    (code === "disk-full" && (spec.machine !== undefined || hasOwnDisk(spec.folder)));
+  const damaged = failed.every((child) => child.state === "gave-up" && isOwnFault(child));
   // With replicas on other machines, each of them reads by itself.
   const isServed = shape.machines === undefined || !shape.coordinators.some((node) => away.has(node));
   return shape.complete && damaged && isServed && shape.replicas.some((node) => !away.has(node));
@@ -85,41 +89,19 @@ export async function repair(node: NodeId, force: boolean, parts: RepairParts): 
     const flawed = await findFlaws(node, parts);
     if (flawed) return mendAll(node, flawed, parts);
   }
+  requireDisk(supervisor.child(node).spec.folder);
   // Before the node is taken down, since it may be the only complete one.
   await requireOthers(node, shape.replicas, supervisor);
   const rebuilt = await supervisor.replaceStorage(node, "being repaired", () => rebuild(node, force, parts), false);
   return { ...rebuilt, ...shownRestored(await parts.restorer.restored(node)) };
 }
 
-/**
- * Has a participant on another machine copy a store that is up, in place of the one that it has lost. One that is up gets
- * contents of files that it has lost.
- */
-export async function repairAway(
-  node: NodeId,
-  { shape, supervisor, restorer }: Pick<RepairParts, "shape" | "supervisor" | "restorer">,
-): Promise<Repaired> {
-  if (supervisor.host(node) !== undefined) {
-    const mended = await restorer.mendAll(node);
-    if (mended.contents + mended.lost.length > 0) return { node, keys: 0, logRecords: 0, ...shownRestored(mended) };
-    const detail = `${node} is up and all its files are intact`;
-    const next = `to rebuild its storage anyway, stop ${node}, delete its data folder, start it, and run the repair again`;
-    throw new AyesError("invalid", detail, { next, node });
-  }
-  await requireOthers(node, shape.replicas, supervisor);
-  const release = await supervisor.keepDown(node, "being repaired");
-  let source: NodeId | undefined;
-  try {
-    await rest(node, { supervisor });
-    [source] = await requireOthers(node, shape.replicas, supervisor);
-    supervisor.child(node).spec.copyFrom = source;
-  } finally {
-    // Later it must not copy again: it may have commits of its own then.
-    await release(source !== undefined).finally(() => delete supervisor.child(node).spec.copyFrom);
-  }
-  const report = await supervisor.host(node)?.control.call((control) => control.inspect());
-  const { keys = 0, logRecords = 0 } = report?.details ?? {};
-  return { node, ...compact({ source }), keys, logRecords, ...shownRestored(await restorer.restored(node)) };
+/** A repair would find nothing wrong with the data of a node that fails writes for lack of space. */
+export async function refuseIfFull(node: NodeId, supervisor: Supervisor): Promise<void> {
+  const lack = lackOfRoom(await supervisor.ask(node, (control) => control.inspect(true)));
+  if (lack === undefined) return;
+  const next = "a repair frees no space. Run `ayes status` to see what does";
+  throw new AyesError("invalid", `the data of ${node} is intact, but ${lack}`, { next, node });
 }
 
 async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promise<Omit<Repaired, "contents">> {
@@ -157,6 +139,7 @@ async function findFlaws(node: NodeId, parts: RepairParts): Promise<FlawedConten
   } finally {
     examiner.close();
   }
+  await refuseIfFull(node, parts.supervisor);
   const lack = await lackOf(node, parts.supervisor);
   const detail =
     lack === undefined ? `${node} is up and its data is intact` : `${node} has no damaged rows, and ${lack}`;
@@ -185,7 +168,7 @@ async function mendAll(node: NodeId, flawed: readonly FlawedContent[], { mender 
   return { node, keys: 0, logRecords: 0, ...shownRestored(restored) };
 }
 
-function shownRestored({ contents, lost }: Restored): Pick<Repaired, "contents" | "lost"> {
+export function shownRestored({ contents, lost }: Restored): Pick<Repaired, "contents" | "lost"> {
   return { contents, ...(lost.length > 0 && { lost: lost.slice(0, LOST_MOST) }) };
 }
 
@@ -196,7 +179,7 @@ type Resting = Pick<RepairParts, "supervisor"> & Partial<Pick<RepairParts, "comm
  * Waits until no node waits for votes; it stays so while this one is down. Other transactions may be in doubt, which would
  * stop a change of members.
  */
-async function rest(node: NodeId, { supervisor, commits }: Resting): Promise<void> {
+export async function rest(node: NodeId, { supervisor, commits }: Resting): Promise<void> {
   const others = supervisor
     .children()
     .map(({ spec }) => spec.self)

@@ -4,7 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { InDoubt } from "../../../../actors/doubt.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
-import type { Child } from "../../../nodes/supervisor/child.js";
+import { handled } from "../../../async/handled-promises.js";
+import { ANSWER_MS } from "../../../nodes/control.js";
+import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { Barrier } from "../routing/barrier.js";
 import { requireOthers } from "../status/serving-replicas.js";
@@ -15,19 +17,25 @@ const TRIES = 5;
 const PAUSE_MS = 500;
 const NAMED_MOST = 5;
 
-/** Does the work in such a moment. `waitedMs`: how long transactions had to wait. Rejects with `in-doubt` if none comes. */
+/**
+ * Does the work in such a moment. `waitedMs`: how long transactions had to wait. Rejects with `in-doubt` if none comes.
+ *
+ * Clients may be waiting for a `leaving` node that is down, so the work does not wait for their answers then.
+ */
 export async function inStandstill<T>(
   supervisor: Supervisor,
   barrier: Barrier,
   work: () => Promise<T>,
+  leaving?: NodeId,
 ): Promise<T & { waitedMs: Millis }> {
+  const isIdle = (): boolean => barrier.isIdle || (leaving !== undefined && !supervisor.host(leaving));
   let unrest: Unrest[] = [];
   for (let tries = 0; tries < TRIES; tries += 1) {
     if (tries > 0) await sleep(PAUSE_MS);
     const shutAt = performance.now();
     const open = barrier.shut();
     try {
-      unrest = await rest(supervisor, REST_WITHIN_MS, { isIdle: () => barrier.isIdle });
+      unrest = await rest(supervisor, REST_WITHIN_MS, { isIdle });
       if (unrest.length === 0) return { ...(await work()), waitedMs: Math.round(performance.now() - shutAt) };
     } finally {
       open();
@@ -35,6 +43,32 @@ export async function inStandstill<T>(
     if (unrest.some(({ isStuck }) => isStuck)) break;
   }
   throw unsettled(unrest);
+}
+
+/**
+ * Runs `work`, and calls `stop` as soon as the node does not respond, before the work or during it. The operator has already
+ * decided that this node goes, so nothing has to wait for it.
+ */
+export async function stoppingIfFailed<T>(
+  child: Child,
+  stop: () => Promise<unknown>,
+  work: () => Promise<T>,
+): Promise<T> {
+  const responds = async (): Promise<boolean> =>
+    (await callIfUp(child, (control) => control.restsWithout(child.spec.self), ANSWER_MS)) !== undefined;
+  let isWorking = true;
+  const watch = async (): Promise<void> => {
+    while (isWorking && (await responds())) await sleep(PAUSE_MS, undefined, { ref: false });
+    if (isWorking) await stop();
+  };
+  // The work calls `stop` too, and reports its failure.
+  if (await responds()) void handled(watch());
+  else await stop();
+  try {
+    return await work();
+  } finally {
+    isWorking = false;
+  }
 }
 
 /** Resolves when all nodes know that this one is down, so that no transaction needs it, and another replica has all data. */
@@ -75,13 +109,21 @@ async function rest(supervisor: Supervisor, withinMs: Millis, around: Circumstan
   const { absent, isIdle = () => true } = around;
   for (const end = performance.now() + withinMs; ; await sleep(LOOK_EVERY_MS)) {
     const awaited = isIdle() ? [] : [{ says: "clients are still waiting for a transaction to finish" }];
-    const children = supervisor.children().filter(({ spec }) => spec.self !== absent);
-    const down = supervisor.children().flatMap(({ spec, host }) => (host ? [] : [spec.self]));
+    const children = supervisor.children().filter((child) => child.spec.self !== absent && !isDown(child));
+    const down = supervisor
+      .children()
+      .filter(isDown)
+      .map(({ spec }) => spec.self);
     const lost = await lostPromises(children, down);
     const unrest = (await Promise.all(children.map((child) => unrestOf(child, { down, lost, absent })))).flat();
     if (unrest.length + awaited.length === 0) return [];
     if (performance.now() >= end) return unrest.length > 0 ? unrest : awaited;
   }
+}
+
+/** A machine that is unreachable has a host, which keeps dialling it. */
+function isDown({ host, state }: Child): boolean {
+  return !host || (host.kind === "machine" && state !== "up");
 }
 
 /**
@@ -112,7 +154,8 @@ async function unrestOf({ spec, state, host }: Child, { down, lost, absent }: Lo
         isStuck: one.waitingFor.some((other) => down.includes(other)),
       }));
     }
-    if (absent === undefined) return [];
+    // A replica on another machine requests no votes, and may still reach a node that the coordinator has let go.
+    if (absent === undefined || host.kind === "machine") return [];
     if (!(await host.control.call((control) => control.restsWithout(absent)))) {
       return [{ says: `${node} may still request a vote from ${absent}` }];
     }
@@ -122,7 +165,7 @@ async function unrestOf({ spec, state, host }: Child, { down, lost, absent }: Lo
       : [];
   } catch {
     // A node that hangs may go on later, so ending it is left to the user.
-    const cure = host.pid === undefined ? "" : ` (if it hangs, stop it with \`kill -9 ${host.pid}\`)`;
+    const cure = host.kind === "process" ? ` (if it hangs, stop it with \`kill -9 ${host.pid}\`)` : "";
     return [{ says: `${node} is not responding${cure}` }];
   }
 }

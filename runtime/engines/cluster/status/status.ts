@@ -4,15 +4,13 @@ import type { InDoubt } from "../../../../actors/doubt.js";
 import { ALWAYS } from "../../../../actors/validator.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus, Status } from "../../../api/cluster/status.js";
-import { LOST_DATA } from "../../../api/error-codes.js";
 import type { InDoubtStatus } from "../../../api/operations.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
-import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
-import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
-import { isServing, waitText } from "./serving-replicas.js";
+import { roleOf } from "../data-folder/cluster-file.js";
+import { diagnose, type Seen } from "./diagnosis.js";
 
 type Wait = NonNullable<InDoubtStatus["waits"]>[string];
 
@@ -28,8 +26,7 @@ export async function statusOf(
     children.map((child, index) => (paused[index] ? undefined : inspect(child, isBrief))),
   );
   const nodes = children.map((child, index) => ({
-    ...nodeStatus(child, reports[index], shape),
-    ...nextFor(child, reports[index], { children, reports, shape }),
+    ...nodeStatus(child, reports[index], { children, reports, shape }),
     ...(paused[index] && {
       state: "silent" as const,
       reason: "it is paused (SIGSTOP)",
@@ -55,49 +52,21 @@ function inspect(child: Child, isBrief: boolean): Promise<NodeReport | undefined
   return callIfUp(child, (control) => control.inspect(isBrief), ANSWER_MS);
 }
 
-function nodeStatus(child: Child, report: NodeReport | undefined, shape: Shape): NodeStatus {
+function nodeStatus(child: Child, report: NodeReport | undefined, seen: Seen): NodeStatus {
   const { spec, host, epoch, restarts, armed } = child;
   const validator = report?.validator ?? spec.validator ?? ALWAYS;
   return {
     id: spec.self,
-    role: roleOf(spec.self, shape),
+    role: roleOf(spec.self, seen.shape),
     host: spec.machine !== undefined ? "machine" : spec.sockets === "" ? "thread" : "process",
     pid: host?.pid,
     epoch,
     restarts,
-    ...stateOf(child, report),
+    ...diagnose(child, report, seen),
     ...(armed && armed.host === host && { armed: armed.at }),
     ...(validator.rule !== "always" && { validator }),
     ...(report?.details && { details: report.details }),
   };
-}
-
-/** The state of a node. A replica that catches up names those it waits for; a slow disk is no silence, but a hung one is. */
-function stateOf({ state, reason, host }: Child, report: NodeReport | undefined): Pick<NodeStatus, "state" | "reason"> {
-  const excuse = state === "up" && !report ? host?.control.excuse : undefined;
-  if (excuse !== undefined) return { state: host?.control.isHungInFlush ? "silent" : state, reason: excuse };
-  const membership = report?.membership;
-  if (state === "up" && membership?.serves === false) return { state: "catching-up", reason: waitText(membership) };
-  return { state: state === "up" && !report ? "silent" : state, ...(reason !== undefined && { reason }) };
-}
-
-/** All nodes with their reports. */
-type Seen = { children: readonly Child[]; reports: readonly (NodeReport | undefined)[]; shape: Shape };
-
-/** Advice for a node that does not come back, or does not serve, by itself. */
-function nextFor({ spec, state, code }: Child, report: NodeReport | undefined, seen: Seen): Pick<NodeStatus, "next"> {
-  const { children, reports, shape } = seen;
-  const isReplica = ({ spec: { self } }: Child) => shape.replicas.includes(self);
-  const held = children.filter((child) => child.state === "held" && isReplica(child)).map((child) => child.spec.self);
-  const awaited = report?.membership?.waitingFor.find((node) => held.includes(node));
-  if (awaited !== undefined) return { next: `restart ${awaited}` };
-  if (state !== "gave-up") return {};
-  if (code === "not-writable") return { next: ADVICE_FOR_RIGHTS };
-  if (isIrreplaceable(spec.self, shape)) return { next: adviceForCoordinator(spec.self) };
-  const complete = children.some((child, index) => isReplica(child) && isServing(reports[index]));
-  const advice = adviceFor(spec.self, { complete, held });
-  const isMisplaced = complete && code !== "damaged-store" && LOST_DATA.some((lost) => lost === code);
-  return { next: isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice };
 }
 
 function waitOf({ waitingFor, timeoutAt = 0, isCounted }: InDoubt, now = Number.POSITIVE_INFINITY): Wait {

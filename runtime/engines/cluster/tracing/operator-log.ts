@@ -5,6 +5,7 @@ import type { Life } from "../../../api/cluster/tracing.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import type { Log, LogLevel } from "../../../api/log.js";
 import type { InDoubtStatus } from "../../../api/operations.js";
+import { withAdvice } from "../../../support/text.js";
 
 /** A transaction in doubt for so long waits for a node that is missing. */
 const LONG_IN_DOUBT_MS = 10_000;
@@ -16,7 +17,7 @@ const STATES: Readonly<Record<NodeState, { level: LogLevel; says: string }>> = {
   "catching-up": { level: "info", says: "is catching up" },
   up: { level: "info", says: "is up" },
   silent: { level: "warn", says: "is not responding" },
-  down: { level: "warn", says: "is down and will be restarted" },
+  down: { level: "warn", says: "is down" },
   held: { level: "warn", says: "is down and will not be restarted automatically" },
   "gave-up": { level: "error", says: "has failed and will not be restarted" },
   stopped: { level: "debug", says: "has stopped" },
@@ -33,6 +34,8 @@ export class OperatorLog {
   #doubts = new Set<string>();
   #wrong = new Set<string>();
   #silent = new Set<string>();
+  /** The advice that was last logged for each failing node. */
+  #advised = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(log: Log, look: () => Promise<Seen>) {
@@ -64,7 +67,7 @@ export class OperatorLog {
 
   /** Logs what has changed since the last look. */
   note({ nodes, inDoubt, forced = [] }: Seen): void {
-    this.#noteSilence(nodes);
+    this.#noteFailures(nodes);
     const long = inDoubt.filter(({ ageMs }) => ageMs >= LONG_IN_DOUBT_MS);
     for (const doubt of long) if (!this.#doubts.has(doubt.txn)) this.#tellDoubt(doubt);
     const left = new Set(long.map(({ txn }) => txn));
@@ -82,18 +85,24 @@ export class OperatorLog {
     this.#wrong = new Set(wrong.map(({ txn }) => txn));
   }
 
-  /** Logs silent nodes. Their processes live, so they are not started again. */
-  #noteSilence(nodes: Status["nodes"]): void {
-    const silent = new Set(nodes.filter(({ state }) => state === "silent").map(({ id }) => id));
-    for (const node of silent) {
-      const says = `${node} is not responding, so transactions that need it will abort. Run \`ayes status\` for details`;
-      if (!this.#silent.has(node)) this.#log({ level: STATES.silent.level, event: "node-silent", says, node });
-    }
-    for (const node of this.#silent) {
-      if (!silent.has(node))
+  /** Logs each node that needs an operator, with its reason and advice, and again when the advice changes. */
+  #noteFailures(nodes: Status["nodes"]): void {
+    for (const { id: node, state, reason = "it is not up", next } of nodes) {
+      const why = withAdvice(reason, next);
+      const wasSilent = this.#silent.has(node);
+      if (state === "silent" && !wasSilent) {
+        const says = `transactions that need ${node} will abort: ${why}`;
+        this.#log({ level: STATES.silent.level, event: "node-silent", says, node });
+      } else if (next !== undefined && this.#advised.get(node) !== next) {
+        this.#log({ level: "warn", event: "node-failing", says: `${node} is failing: ${why}`, node });
+      }
+      if (wasSilent && (state === "up" || state === "catching-up"))
         this.#log({ level: "info", event: "node-silent-over", says: `${node} is responding again`, node });
+      else if (state === "up" && next === undefined && this.#advised.has(node))
+        this.#log({ level: "info", event: "node-failing-over", says: `${node} has recovered`, node });
     }
-    this.#silent = silent;
+    this.#silent = new Set(nodes.filter(({ state }) => state === "silent").map(({ id }) => id));
+    this.#advised = new Map(nodes.flatMap(({ id, next }) => (next === undefined ? [] : [[id, next]])));
   }
 
   #tellDoubt({ txn, ageMs, waitingFor }: InDoubtStatus): void {

@@ -9,7 +9,9 @@ export const nodeRoutes: readonly Route[] = [
     path: "/v1/nodes",
     call: "addNode",
     word: "nodes",
-    answer: fromBody(["id"], ({ id }, { cluster }) => cluster.nodes.add(id as string | undefined)),
+    answer: fromBody(["id", "at"], ({ id, at }, { cluster }) =>
+      cluster.nodes.add(id as string | undefined, { at: at as string | undefined }),
+    ),
   },
   {
     operationId: "removeNode",

@@ -1,0 +1,112 @@
+/** Says why a node fails and what ends the failure. The status, the log, `ayes doctor` and the dashboard all show these words. */
+
+import { COPIES } from "../../../../actors/disk-space.js";
+import type { Shape } from "../../../api/cluster/shape.js";
+import type { NodeStatus } from "../../../api/cluster/status.js";
+import { DAMAGES, LOST_DATA } from "../../../api/error-codes.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { NodeReport } from "../../../nodes/control.js";
+import type { Child } from "../../../nodes/supervisor/child.js";
+import { compact } from "../../../support/defined-properties.js";
+import { isIrreplaceable } from "../data-folder/cluster-file.js";
+import { brokenLinkOf } from "../data-folder/own-disk.js";
+import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
+import { isServing, waitText } from "./serving-replicas.js";
+
+/** All nodes with their reports. A node that is down or has not answered has none. */
+export type Seen = { children: readonly Child[]; reports: readonly (NodeReport | undefined)[]; shape: Shape };
+
+type Diagnosis = Pick<NodeStatus, "state" | "reason" | "next">;
+
+export function diagnose(child: Child, report: NodeReport | undefined, seen: Seen): Diagnosis {
+  const { spec, state, reason, keeper } = child;
+  if (state === "up") return report ? ofResponding(child, report, seen) : ofSilent(child, seen);
+  const brokenLink = state === "gave-up" ? brokenLinkOf(spec.folder) : undefined;
+  if (brokenLink !== undefined) {
+    const cure = `mount its disk and run \`ayes restart ${spec.self}\`. For a new disk, create that folder and run \`ayes repair ${spec.self}\``;
+    return { state, reason: brokenLink, next: removalOr(cure, child, seen) };
+  }
+  return { state, ...compact({ reason, next: keeper === undefined ? adviceForDown(child, seen) : undefined }) };
+}
+
+/** Describes a disk that has no room for the largest value. */
+export function lackOfRoom(report: NodeReport | undefined): string | undefined {
+  if (report?.room === undefined || report.room >= COPIES * LIMITS.valueBytes) return undefined;
+  return report.room > 0 ? "its disk is almost full" : "its disk is full";
+}
+
+function ofResponding(child: Child, report: NodeReport, seen: Seen): Diagnosis {
+  const { membership } = report;
+  if (membership?.serves === false) {
+    const awaited = membership.waitingFor.find((node) => heldReplicas(seen).includes(node));
+    return { state: "catching-up", reason: waitText(membership), ...(awaited && { next: `restart ${awaited}` }) };
+  }
+  const reason = lackOfRoom(report);
+  if (reason === undefined) return { state: "up" };
+  const cure = freeSpace(child);
+  const hasRoomElsewhere = servingOthers(child, seen).some((other) => lackOfRoom(other) === undefined);
+  return { state: "up", reason, next: hasRoomElsewhere ? removalOr(cure, child, seen) : cure };
+}
+
+/** A slow disk is no silence, but a hung one is. */
+function ofSilent(child: Child, seen: Seen): Diagnosis {
+  const { kind = "thread", pid, control } = child.host ?? {};
+  const excuse = control?.excuse;
+  if (excuse !== undefined && !control?.isHungInFlush) return { state: "up", reason: excuse };
+  const cures = {
+    process: `restart its process with \`kill -9 ${pid}\``,
+    thread: "restart the process that hosts its thread",
+    machine: "restart the participant on its machine",
+  };
+  const next = `if it does not recover, ${removalOr(cures[kind], child, seen)}`;
+  return { state: "silent", reason: excuse ?? "it does not respond", next };
+}
+
+/** A node on this machine that was merely killed needs no advice, because the supervisor restarts it. */
+function adviceForDown(child: Child, seen: Seen): string | undefined {
+  const { spec, state, code } = child;
+  const restart = `run \`ayes restart ${spec.self}\``;
+  if (state === "held") return restart;
+  if (state === "gave-up") return adviceForGivenUp(child, restart, seen);
+  if (state === "stopped") return undefined;
+  if (code === "disk-full") return removalOr(freeSpace(child), child, seen);
+  if (code === "storage-failed") return removalOr("fix its disk", child, seen);
+  const isAway = state === "down" && spec.machine !== undefined;
+  return isAway ? removalOr("check the network and the participant on its machine", child, seen) : undefined;
+}
+
+function adviceForGivenUp(child: Child, restart: string, seen: Seen): string {
+  const { spec, code } = child;
+  if (code === "not-writable") return removalOr(ADVICE_FOR_RIGHTS, child, seen);
+  if (code === "disk-full") return removalOr(`${freeSpace(child)} and ${restart}`, child, seen);
+  if (isIrreplaceable(spec.self, seen.shape)) return adviceForCoordinator(spec.self);
+  const complete = servingOthers(child, seen).length > 0;
+  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen) });
+  // A repair writes to the same disk, so it is the first advice only if the data is at fault.
+  if (!DAMAGES.has(code))
+    return complete ? removalOr(`fix the cause and ${restart}, or ${advice}`, child, seen) : advice;
+  const isMisplaced = complete && code !== "damaged-store" && LOST_DATA.some((lost) => lost === code);
+  return isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice;
+}
+
+/** Offers a removal only if another replica has all data. */
+function removalOr(cure: string, child: Child, seen: Seen): string {
+  const node = child.spec.self;
+  if (isIrreplaceable(node, seen.shape) || servingOthers(child, seen).length === 0) return cure;
+  return `run \`ayes node remove ${node}\` to continue without it. To keep it, ${cure}`;
+}
+
+function freeSpace({ spec }: Child): string {
+  return `free some space ${spec.machine === undefined ? `on the disk of ${spec.folder}` : "on its machine"}`;
+}
+
+function servingOthers(child: Child, { children, reports, shape }: Seen): (NodeReport | undefined)[] {
+  const isOther = (other: Child | undefined): boolean =>
+    other !== child && shape.replicas.includes(other?.spec.self ?? "");
+  return reports.filter((report, index) => isOther(children[index]) && isServing(report));
+}
+
+function heldReplicas({ children, shape }: Seen): string[] {
+  const held = children.filter(({ state }) => state === "held").map(({ spec }) => spec.self);
+  return held.filter((node) => shape.replicas.includes(node));
+}
