@@ -10,7 +10,7 @@ import { type Test, t } from "../tap.js";
 import { commandsIn, isAsSaid, type Typed, typeAll } from "./console.js";
 import { textOf } from "./pages.js";
 
-const PAGE = textOf("docs/operations/recovery.md");
+const PAGE = textOf("docs/operations/replicas.md") + textOf("docs/operations/recovery.md");
 const missing = ["script", "curl"].filter((name) => spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0);
 if (process.platform !== "linux") missing.push("Linux");
 const unless = missing.length > 0 ? { skip: `needs ${missing.join(", ")}` } : {};
@@ -25,7 +25,7 @@ ayes put order tea; ayes put basket 3; ayes backup $AYES_URL monday.ayes`;
 
 /** What happens before each section is read. */
 const LOSSES: Readonly<Record<string, string>> = {
-  "A replica": "rm -r data/nodes/n2",
+  "Get the copy back": "rm -r data/nodes/n2",
   "A coordinator": `kill %1; wait; rm -r data/nodes/c1; ${START}`,
 };
 
