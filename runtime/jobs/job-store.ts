@@ -12,8 +12,10 @@ import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import type { KeyBranch } from "../participants/database/adapter.js";
-import type { RecentJobs } from "./queue-status.js";
+import type { QueueStats, QueueStatus } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
+
+export type { QueueStats, QueueStatus };
 
 export interface JobStore {
   readonly writer: JobWriter;
@@ -31,6 +33,10 @@ export interface JobStore {
   announce?(queue: string): void;
   /** Why the poll behind the subscriptions is failing, in a store that has such a poll. */
   readonly pollFailure?: AyesError | undefined;
+  /** In an SQL database: a text that a dump does not carry, so that it differs in a copy of the database. */
+  fingerprint?(): Promise<string>;
+  /** Flushes all commits to disk if the database may have acknowledged them early. Resolves with whether that was necessary. */
+  flush?(): Promise<boolean>;
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
   prepare(): void;
   /** Stops the background work. The engine is still open. */
@@ -88,6 +94,8 @@ export type Located = {
   lease?: { sentAt: number; isCancelled: boolean; isExpired: boolean } | undefined;
 };
 
+type Writing = Promise<void> | undefined;
+
 /** Only sends call it directly. All other changes go through `Sagas`, which keeps a job and its saga consistent. */
 export interface JobWriter {
   /** Adds the changes of a transaction function that has returned to its commit. Returns undefined if there is nothing to wait for. */
@@ -97,10 +105,11 @@ export interface JobWriter {
   /**
    * Inserts jobs of one queue in a transaction that the application has begun. Throws `invalid` if the engine or the object does not allow that.
    * Where the driver is synchronous, it inserts the jobs or throws before it returns, because the transaction may end right after.
+   * With `ready`, it waits for that promise first, and still writes only in the transaction that is open now.
    */
-  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined;
-  /** Like `sendIn`, for a withdrawal. */
-  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined;
+  sendIn(transaction: unknown, jobs: readonly NewJob[], ready?: Promise<unknown>): Writing;
+  /** Like `sendIn`, for a withdrawal and the jobs that are sent only if it succeeds. Those jobs must have `replace`. */
+  withdrawIn(transaction: unknown, withdrawal: Withdrawal, jobs: readonly NewJob[], ready?: Promise<unknown>): Writing;
   /** Whether the withdrawal would succeed now. A function that holds a connection does not wait for another one. */
   mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean>;
 
@@ -181,7 +190,14 @@ export type JobChange =
   | { kind: "adopt"; job: JobRecord };
 
 /** Deletes waiting jobs without a trace, or throws `refusal` unless all of them exist and have never been claimed or replaced. */
-export type Withdrawal = { kind: "withdraw"; queue: string; ids: readonly string[]; refusal(): AyesError };
+export type Withdrawal = {
+  kind: "withdraw";
+  queue: string;
+  ids: readonly string[];
+  refusal(): AyesError;
+  /** Receives the data of the jobs when all of them have been found, and can throw to prevent the withdrawal. */
+  approve?(data: readonly Encoded[]): void;
+};
 
 export function needsLease(change: JobChange): change is Extract<JobChange, { job: ClaimedJob }> {
   return "job" in change && "lease" in change.job;
@@ -380,21 +396,3 @@ export type JobRecord = {
   keptUntil?: number | undefined;
   deduplicatesUntil?: number | undefined;
 };
-
-export type QueueStatus = {
-  queue: string;
-  waiting: number;
-  running: number;
-  failed: number;
-  /** How long the oldest ready job has been waiting for a worker. Zero if there is none. */
-  oldestMs: number;
-};
-
-/** A queue as the dashboard and the metrics show it. `waiting` is the sum of `ready`, `delayed` and `retrying`. */
-export type QueueStats = QueueStatus &
-  Pick<JobCounts, "ready" | "delayed" | "retrying"> & {
-    recent: RecentJobs;
-    pausedAt?: number;
-    /** The ready jobs whose group has a dead letter, if there are any. `by` is the id of one such dead letter. */
-    blocked?: { count: number; groups: number; oldestMs: number; by: string };
-  };

@@ -1,7 +1,7 @@
 /** What all job stores share when they describe a queue: its recent jobs, and its schedules. */
 
+import type { JobCounts } from "../api/jobs.js";
 import type { Store } from "../api/store.js";
-import type { QueueStats, QueueStatus } from "./job-store.js";
 import { readSchedules } from "./schedule-keys.js";
 
 export const RECENT_MS: number = 5 * 60_000;
@@ -82,3 +82,21 @@ export async function withSchedules<Status extends QueueStatus>(
 export function sortedByQueue<Status extends QueueStatus>(statuses: Iterable<Status>): Status[] {
   return [...statuses].sort((one, other) => (one.queue < other.queue ? -1 : 1));
 }
+
+export type QueueStatus = {
+  queue: string;
+  waiting: number;
+  running: number;
+  failed: number;
+  /** How long the oldest ready job has been waiting for a worker. Zero if there is none. */
+  oldestMs: number;
+};
+
+/** A queue as the dashboard and the metrics show it. `waiting` is the sum of `ready`, `delayed` and `retrying`. */
+export type QueueStats = QueueStatus &
+  Pick<JobCounts, "ready" | "delayed" | "retrying"> & {
+    recent: RecentJobs;
+    pausedAt?: number;
+    /** The ready jobs whose group has a dead letter, if there are any. `by` is the id of one such dead letter. */
+    blocked?: { count: number; groups: number; oldestMs: number; by: string };
+  };

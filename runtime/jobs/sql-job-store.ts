@@ -112,16 +112,16 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     return false;
   }
 
-  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
-    return this.#table.withdrawIn(transaction, withdrawal);
+  withdrawIn(...given: Parameters<JobWriter["withdrawIn"]>): Promise<void> | undefined {
+    return this.#table.withdrawIn(...given);
   }
 
   send(job: NewJob): Promise<FunctionResult<void>> {
     return (this.#known() ?? this.#table).writer.send(job);
   }
 
-  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
-    return this.#table.sendIn(transaction, jobs);
+  sendIn(...given: Parameters<JobWriter["sendIn"]>): Promise<void> | undefined {
+    return this.#table.sendIn(...given);
   }
 
   announce(queue: string): void {
@@ -257,6 +257,14 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
 
   requireChangeable(queue: string, id: string): Promise<void> {
     return this.#table.requireChangeable(queue, id);
+  }
+
+  fingerprint(): Promise<string> {
+    return this.#database.withKeyTables(({ adapter, place }) => adapter.jobs.fingerprint(place));
+  }
+
+  flush(): Promise<boolean> {
+    return this.#database.withKeyTables(async ({ adapter, place }) => adapter.jobs.flush?.(place) ?? false);
   }
 
   prepare(): void {

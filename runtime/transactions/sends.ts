@@ -126,7 +126,9 @@ function sendChecked<T>(
       const detail = `the schema of queue ${batch.sent[0]?.queue} validates asynchronously, but this SQLite transaction is synchronous`;
       throw new AyesError("invalid", detail, { next: "use a schema without asynchronous checks, or t.send()" });
     }
-    return Promise.all(batch.validations).then(() => write(jobs, batch, transaction));
+    const validated = handled(Promise.all(batch.validations));
+    if (transaction !== undefined) return write(jobs, batch, transaction, validated);
+    return validated.then(() => write(jobs, batch, undefined));
   } catch (error) {
     if (isSynchronous(transaction)) throw error;
     return Promise.reject(error);
@@ -134,7 +136,12 @@ function sendChecked<T>(
 }
 
 /** The jobs of a batch share one span. */
-function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | undefined): Promise<FunctionResult<T>> {
+function write<T>(
+  jobs: Jobs,
+  { sent, value }: Batch<T>,
+  transaction: object | undefined,
+  ready?: Promise<unknown>,
+): Promise<FunctionResult<T>> {
   const [first] = sent;
   const written = (): T => {
     jobs.meter.noteSent(sent);
@@ -149,7 +156,7 @@ function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | u
     return inserting.finally(() => jobs.sagas.replacements.note(sent, transaction !== undefined));
   };
   const insertOnly = (): Promise<FunctionResult<T>> => {
-    if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent)).then(inserted);
+    if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent, ready)).then(inserted);
     const ending = sent.length === 1 ? writer.send(first) : commitAll(jobs, sent);
     return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value: written() } : { ...ended }));
   };

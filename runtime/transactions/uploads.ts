@@ -5,6 +5,7 @@ import type { FileSource } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
 import type { Swept, Uploads } from "../api/uploads/uploads.js";
 import { checkSignal } from "../async/abort-signals.js";
+import { handled } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
 import { Source } from "../encoding/source.js";
 import type { Engine } from "../engines/engine.js";
@@ -92,11 +93,12 @@ export class StoreUploads implements Uploads {
       if (!tryOr(false, () => this.#storage.checkKey(checkPortableKey(key)))) throw withdrawal.refusal();
       if (transaction instanceof Attempt) return this.#keepIn(transaction, key, withdrawal);
       const { keys, store } = this.#jobs;
-      const withdraw = (): Promise<void> | undefined =>
-        transaction === undefined ? commitChanges(keys, withdrawal) : store.writer.withdrawIn(transaction, withdrawal);
-      if (!isSynchronous(transaction)) return this.#requireFile(key, withdrawal).then(withdraw);
+      if (transaction === undefined)
+        return this.#requireFile(key, withdrawal).then(() => commitChanges(keys, withdrawal));
+      if (!isSynchronous(transaction))
+        return store.writer.withdrawIn(transaction, withdrawal, [], handled(this.#requireFile(key, withdrawal)));
       if (!this.#storage.confirmNow(key)) throw withdrawal.refusal();
-      return withdraw();
+      return store.writer.withdrawIn(transaction, withdrawal, []);
     });
   }
 

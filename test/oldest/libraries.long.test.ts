@@ -2,9 +2,11 @@
 
 import { readFileSync } from "node:fs";
 import { PATIENCE_MS, poll } from "../../cli/terminal/polling.js";
-import type { Queue } from "../../runtime/client.js";
+import type { Queue, Store } from "../../runtime/client.js";
+import { isSynchronous } from "../../runtime/participants/database/application-transaction.js";
 import { defaultDeadlines } from "../fixture.js";
 import { skipUnlessChosen } from "../requirements.js";
+import { checkLateCalls } from "../runtime/uploads/late-calls.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -91,6 +93,8 @@ async function check(t: Test, library: Library, query: Query, disconnect?: () =>
     );
   const sendLate = async (): Promise<unknown> => mails.send("late", { transaction: ended });
   if (!library.hidesRollback) await t.rejects(sendLate, { code: "invalid" }, "a send after the rollback");
+  if (!isSynchronous(ended))
+    await checkLateCalls(t, app as unknown as Store, { begin: library.transaction, run: library.run });
   const expect = startWorker(t, mails, query);
   await expect("a", "b");
   if (!disconnect) return;

@@ -200,12 +200,15 @@ export class Transitions {
   }
 
   /** The keys of the jobs, unless one of them is missing, or has been claimed or replaced. The commit checks what this reads. */
-  async untouched({ queue, ids }: Withdrawal): Promise<string[] | undefined> {
+  async untouched({ queue, ids, approve }: Withdrawal): Promise<string[] | undefined> {
     const found = await Promise.all(ids.map((id) => this.#find(queue, id, false)));
     const keys = found.flatMap(({ queued }) =>
       queued && queued.row.startedAt === undefined && !queued.row.isReplacing ? queued.key : [],
     );
-    return keys.length === ids.length ? keys : undefined;
+    if (keys.length < ids.length) return undefined;
+    const dataKeys = ids.map((id) => dataKey(queue, id));
+    approve?.((await readEncoded(this.#t, dataKeys)).map((data) => data ?? "null"));
+    return keys;
   }
 
   /** For jobs that have no group, and whose ids do not deduplicate. */

@@ -156,6 +156,13 @@ export class JobDatabase {
     }
   }
 
+  /** Like `use`, for work that does not need the job tables, which this role may lack. */
+  async withKeyTables<Result>(work: (home: JobHome) => Promise<Result>): Promise<Result> {
+    return this.#explaining(this.expected.member, async () =>
+      work(this.#home ?? (await homeIn(await this.#homes.find()))),
+    );
+  }
+
   /** Runs one query on the primary. `ask` is another connection than one of the pool. */
   read(query: (sql: Sql) => Fragment, ask?: Ask): Promise<readonly Row[]> {
     return this.use(({ adapter, sql }) => {

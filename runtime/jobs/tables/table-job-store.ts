@@ -22,7 +22,7 @@ import { Reserve } from "./reserve.js";
 import { ApplicationSends } from "./sending/application-sends.js";
 import { SendBatches } from "./sending/send-batches.js";
 import { Subscriptions } from "./wake-ups/subscriptions.js";
-import { untouchedIn } from "./withdrawals.js";
+import { isApproved, untouchedIn } from "./withdrawals.js";
 
 export class TableJobStore implements JobStore, JobWriter {
   readonly writer: JobWriter = this;
@@ -79,14 +79,14 @@ export class TableJobStore implements JobStore, JobWriter {
     return this.#batches.send(job);
   }
 
-  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
+  sendIn(...given: Parameters<JobWriter["sendIn"]>): Promise<void> | undefined {
     this.database.requireOpen();
-    return this.#applicationSends.send(transaction, jobs);
+    return this.#applicationSends.send(...given);
   }
 
-  withdrawIn(transaction: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
+  withdrawIn(...given: Parameters<JobWriter["withdrawIn"]>): Promise<void> | undefined {
     this.database.requireOpen();
-    return this.#applicationSends.withdraw(transaction, withdrawal);
+    return this.#applicationSends.withdraw(...given);
   }
 
   async mayWithdraw(t: JobTransaction, withdrawal: Withdrawal): Promise<boolean> {
@@ -95,7 +95,7 @@ export class TableJobStore implements JobStore, JobWriter {
     const query = untouchedIn(home.sql, withdrawal);
     const branch = t.branchIn?.(home.member.name);
     const rows = await (branch ? branch.ask([query]) : this.database.read(() => query));
-    return rows.length === withdrawal.ids.length;
+    return isApproved(withdrawal, rows);
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {

@@ -28,6 +28,11 @@ export type ApplicationTransaction = {
    */
   ask(statements: readonly Statement[]): Promise<readonly Row[]> | readonly Row[];
   /**
+   * `ask` refuses every transaction but the one that was open at `transactionOf`. A caller that waits before its first `ask` must call
+   * this first, because some libraries reveal their transaction only when they are used.
+   */
+  hold?(): Promise<unknown> | undefined;
+  /**
    * Calls the listener when the transaction ends, and only once if it is added several times. Returns false if the library does not
    * show the end. It must follow an `ask` that has succeeded.
    */

@@ -2,13 +2,13 @@
 
 import { notATransaction, notOpen } from "./application-transaction.js";
 import { call, kyselyQuery, propertyAt } from "./library-objects.js";
+import { TransactionPin } from "./transaction-pin.js";
 
 /** Hands a statement to the driver before it returns. */
 export type KyselyRun = (text: string, parameters?: readonly string[]) => Promise<readonly object[]>;
 export type UseKysely = <Result>(work: (run: KyselyRun) => Promise<Result>) => Promise<Result>;
 
 const ENDED = /^Transaction is already (?:committed|committing|rolled back)/;
-const ENDS = /^(?:commit|rollback)$/;
 
 /**
  * Returns a function that lends the transaction's connection, while the application's other queries wait. Older versions of Kysely also
@@ -16,13 +16,19 @@ const ENDS = /^(?:commit|rollback)$/;
  */
 export function kyselyTransaction(trx: object, onConnection?: (connection: object) => void): UseKysely {
   if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Kysely");
+  const pin = new TransactionPin("Kysely");
   return async <Result>(work: (run: KyselyRun) => Promise<Result>): Promise<Result> => {
     if (propertyAt(trx, "isCommitted") || propertyAt(trx, "isRolledBack")) throw notOpen("Kysely");
     try {
       const executor = call(trx, "getExecutor") as object;
       const use = (connection: object): Promise<Result> => {
+        pin.observe(connection, ["executeQuery"]);
         onConnection?.(connection);
-        return untilEnd(connection, work);
+        return work(async (text, parameters) => {
+          // Older versions of Kysely send COMMIT and ROLLBACK without waiting for `work`.
+          pin.requireOpen();
+          return ((await call(connection, "executeQuery", kyselyQuery(text, parameters))) as { rows: object[] }).rows;
+        });
       };
       return (await call(executor, "provideConnection", use)) as Result;
     } catch (error) {
@@ -36,23 +42,4 @@ export function executeQueryOf(connection: object): (...given: unknown[]) => unk
   return (
     Object.getOwnPropertyDescriptor(connection, "executeQuery")?.value ?? Object.getPrototypeOf(connection).executeQuery
   );
-}
-
-/** Older versions of Kysely send COMMIT and ROLLBACK without waiting for `work`, whose next statement would then commit by itself. */
-async function untilEnd<Result>(connection: object, work: (run: KyselyRun) => Promise<Result>): Promise<Result> {
-  const execute = executeQueryOf(connection);
-  let hasEnded = false;
-  Reflect.set(connection, "executeQuery", function (this: object, ...given: unknown[]): unknown {
-    hasEnded ||= ENDS.test(String(propertyAt(given[0], "sql")));
-    return Reflect.apply(execute, this, given);
-  });
-  try {
-    return await work(async (text, parameters) => {
-      if (hasEnded) throw notOpen("Kysely");
-      return ((await call(connection, "executeQuery", kyselyQuery(text, parameters))) as { rows: readonly object[] })
-        .rows;
-    });
-  } finally {
-    Reflect.set(connection, "executeQuery", execute);
-  }
 }

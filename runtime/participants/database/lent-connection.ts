@@ -29,6 +29,12 @@ const callAsIs: Call = (form, method, given) => Reflect.apply(Reflect.get(form, 
 const SENDS_NOTHING =
   /^(?:on|once|off|emit|\w+Listeners?|listenerCount|eventNames|escape\w*|format|[gs]etTypeParser|isValid|serverVersion|to\w+|valueOf)$/;
 
+const IS_LENT = Symbol("is lent");
+
+export function isLent(connection: object): boolean {
+  return Reflect.get(connection, IS_LENT) === true;
+}
+
 export function lend<Connection extends object>(connection: Connection, options: LendingOptions): Connection {
   return new Lender(options).lend(connection, options.ignored);
 }
@@ -45,6 +51,7 @@ class Lender {
     return new Proxy(form, {
       // Methods run on the driver's own object, since private fields are not found on a proxy.
       get: (_, key) => {
+        if (key === IS_LENT) return true;
         const value: unknown = Reflect.get(form, key, form);
         if (ignored.includes(key)) return ignore;
         if (typeof value === "function" && key !== "constructor") {

@@ -45,7 +45,7 @@ export class MysqlConnections implements Connections {
         throw numberOf(error) === NO_TRANSACTION || numberOf(error) === NO_SAVEPOINT ? notOpen(library) : error;
       }
     };
-    return { ask: (statements) => use((ask) => send(ask, statements)) };
+    return { ask: (statements) => use((ask) => send(ask, statements)), hold: () => use(async () => []) };
   }
 
   reserve(): Reserved {

@@ -39,6 +39,7 @@ function transactionOf(given: unknown, file: SqliteFile): ApplicationTransaction
 function inKysely(trx: object, file: SqliteFile): ApplicationTransaction {
   const use = kyselyTransaction(trx);
   return {
+    hold: () => use(async () => undefined),
     ask: (statements) =>
       use(async (run) => {
         await requireOpenIn(run);

@@ -152,7 +152,7 @@ async function checkKeys(t: Test, database: Database, socketPath: string): Promi
   // The jobs move after `keep` has searched the table, and before it reads the keys.
   proxy.sequence = [
     {
-      statement: /select number as c0 from .* and state = 'waiting' and not/,
+      statement: /select number as c0, .* and state = 'waiting' and not/,
       moment: "after",
       action: () => after.uploads.sweep(),
     },

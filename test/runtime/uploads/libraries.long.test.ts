@@ -1,6 +1,8 @@
 /** `keep` and `delete` in a transaction of each client library that `send` accepts. In PostgreSQL, that transaction has a tenant's role. */
 
 import { isBuiltin } from "node:module";
+import { isSynchronous, libraryNameOf } from "../../../runtime/participants/database/application-transaction.js";
+import { call, runKysely } from "../../../runtime/participants/database/library-objects.js";
 import { LIBRARIES } from "../../combinations/application.js";
 import { type Client, HAS_LIBRARIES, type Step } from "../../combinations/client.js";
 import type { Database } from "../../combinations/configurations.js";
@@ -11,6 +13,7 @@ import { skipUnlessChosen, skipWithout } from "../../requirements.js";
 import { seed, takesAll } from "../../sample.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
+import { checkLateCalls } from "./late-calls.js";
 import { ROLLBACK, Scene } from "./scene.js";
 
 const NO_LIBRARIES = skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
@@ -33,7 +36,7 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
     if (database === "PostgreSQL") await owned.query("create role tenant; grant insert, select on orders to tenant");
     const libraries = Object.entries(LIBRARIES).filter(([name]) => databasesOf(name).includes(database));
     for (const [name, open] of database === "PGlite" ? [[database, owned.driver] as const] : libraries) {
-      const client = (await open({ address: owned.address, decides: true, connections: 2 })) as Client;
+      const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
       await t.test(name, (t) => check(t, client, owned, first));
       await client.close();
@@ -65,4 +68,13 @@ async function check(t: Test, client: Client, { query }: OwnedDatabase, first: r
   await t.rejects(replace("again"), { code: "not-found" });
   t.same(await scene.survivors(), [key]);
   t.same(await query(`select id from orders where id like '${uploads.name} %'`), [{ id: `${uploads.name} committed` }]);
+  let [orders, isAsynchronous] = [0, false];
+  const begin = (work: Step): unknown => client.transact({ id: `${uploads.name}-${++orders}`, item: "late" }, [work]);
+  await begin((tx) => (isAsynchronous = !isSynchronous(tx)));
+  // In some databases, `client.run` takes only the connection of the driver.
+  const run = (tx: object, text: string): unknown => {
+    if (libraryNameOf(tx) === "Kysely") return runKysely(tx, text);
+    return libraryNameOf(tx) === "Drizzle" ? call(tx, "execute", text) : client.run(tx, text);
+  };
+  if (isAsynchronous) await checkLateCalls(t, app, { begin, run });
 }

@@ -5,7 +5,7 @@ import { TIMED_OUT, within } from "../../../async/deadline.js";
 import { isSynchronous, NOT_WRITTEN } from "../../../participants/database/application-transaction.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
-import { q, trusted } from "../../../participants/database/fragment.js";
+import { type Fragment, q, trusted } from "../../../participants/database/fragment.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { columns, flag, noteColumns, sqlOf } from "../../../participants/database/jobs/sql.js";
@@ -17,7 +17,7 @@ import { addressingEvents } from "../reading/locating.js";
 import type { Notifications } from "../wake-ups/notifications.js";
 import { untouchedIn, withdrawing } from "../withdrawals.js";
 import { inSavepoint, inTurn } from "./batch-savepoints.js";
-import { batchesOf, insertingNow } from "./inserts.js";
+import { batchesOf, insertingNow, insertStatements } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
 const OTHER_CONNECTION_MS = 5000;
@@ -37,7 +37,7 @@ export class ApplicationSends {
     this.#notifications = notifications;
   }
 
-  send(given: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
+  send(given: unknown, jobs: readonly NewJob[], ready?: Promise<unknown>): Promise<void> | undefined {
     const { home } = this.#database;
     const { adapter } = home ?? this.#database.expected;
     const transaction = adapter.connections.transactionOf(given);
@@ -48,28 +48,45 @@ export class ApplicationSends {
       const sending = home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
       return sending ? sending.then(announce) : announce();
     };
-    if (adapter.jobs.dialect.abortsOnError) return send();
     const isBatch = jobs.length > 1;
-    return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);
+    const start = (): Promise<void> | undefined => {
+      if (adapter.jobs.dialect.abortsOnError) return send();
+      return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);
+    };
+    const held = ready || !home ? transaction.hold?.() : undefined;
+    return ready || held ? Promise.all([ready, held]).then(start) : start();
   }
 
   /** A transaction on another database does not find the jobs, so it needs no check of its own. */
-  withdraw(given: unknown, withdrawal: Withdrawal): Promise<void> | undefined {
+  withdraw(
+    given: unknown,
+    withdrawal: Withdrawal,
+    jobs: readonly NewJob[],
+    ready?: Promise<unknown>,
+  ): Promise<void> | undefined {
     const { member, adapter } = this.#database.home ?? this.#database.expected;
     const transaction = adapter.connections.transactionOf(given);
+    const write = (statements: readonly Fragment[]): Promise<void> | undefined => {
+      const send = (): Promise<void> | undefined => {
+        const answer = transaction.ask(statements);
+        return "then" in answer ? answer.then(() => undefined) : undefined;
+      };
+      return jobs.length === 0 || adapter.jobs.dialect.abortsOnError ? send() : inSavepoint(transaction, send);
+    };
     const run = (home: JobHome | undefined | typeof TIMED_OUT, known?: number[]): Promise<void> | undefined => {
       if (home === TIMED_OUT) throw notReady(member.label);
       if (!home) throw withdrawal.refusal();
-      const running = runScript(withdrawingNow(home, withdrawal, known), (texts) => transaction.ask(texts));
-      return running?.catch((error: unknown) => refuse(home, error));
+      const locked = runScript(locking(home, withdrawal, jobs, known), (texts) => transaction.ask(texts));
+      return "then" in locked ? locked.then(write).catch((error: unknown) => refuse(home, error)) : write(locked);
     };
     const withdraw = async (): Promise<void> => {
       const home = await within(OTHER_CONNECTION_MS, this.#database.findExisting());
       const avoidsGaps = adapter.jobs.dialect.locksGaps && home && !adapter.isExhausted();
       return run(home, avoidsGaps ? await this.#numbersOf(withdrawal) : undefined);
     };
+    if (isSynchronous(given)) return run(this.#database.home);
     // The locks of the rows do not exclude a second withdrawal in the same transaction, so each one runs alone, like a batch.
-    return isSynchronous(given) ? run(this.#database.home) : inTurn(given as object, true, withdraw);
+    return Promise.all([ready, transaction.hold?.()]).then(() => inTurn(given as object, true, withdraw));
   }
 
   /** Another connection reads them, because a plain read would start the application's snapshot. Undefined if none is free. */
@@ -158,9 +175,17 @@ function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }
   return true;
 }
 
-function* withdrawingNow({ sql }: JobHome, withdrawal: Withdrawal, known?: number[]): Script<undefined> {
+/** Returns all writes as one message, so that no COMMIT of the application can come between them. */
+function* locking(
+  home: JobHome,
+  withdrawal: Withdrawal,
+  jobs: readonly NewJob[],
+  known?: number[],
+): Script<Fragment[]> {
+  const { sql } = home;
   if (sql.beginWriting) yield [sql.beginWriting(sql.jobs)];
-  yield [yield* withdrawing(sql, withdrawal, sql.guardedZero, known)];
+  const deletion = yield* withdrawing(sql, withdrawal, sql.guardedZero, known);
+  return [deletion, ...insertStatements(home, jobs, sql.guardedZero)];
 }
 
 function* isElsewhere({ sql, place, adapter }: JobHome, scope: string, creation?: Creation): Script<boolean> {

@@ -44,10 +44,10 @@ const MAX_RUNS = 8;
 /** A `marker` is written into the column `lease` of a new row, and tells it from the row of an earlier job. */
 type Marked = NewJob & { marker?: number };
 
-export function insertStatements({ sql, adapter }: JobHome, jobs: readonly NewJob[]): Fragment[] {
+export function insertStatements({ sql, adapter }: JobHome, jobs: readonly NewJob[], zero: Term = 0): Fragment[] {
   const { insert } = adapter.jobs;
   return batchesOf(jobs, adapter.keys.packetLimit?.bytes).flatMap((batch) =>
-    insert && !batch[0]?.replace ? insert.inCommit(batch) : [...upsertSteps(sql, batch, 0)].flat(),
+    insert && !batch[0]?.replace ? insert.inCommit(batch) : [...upsertSteps(sql, batch, zero)].flat(),
   );
 }
 

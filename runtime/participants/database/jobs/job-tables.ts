@@ -39,6 +39,9 @@ export interface JobTables {
   creationIn?(transaction: ApplicationTransaction): Promise<Creation | undefined> | Creation;
   /** A condition that holds in every other database that has our tables. `scope` is that of the decision log. */
   isElsewhere(place: string, scope: string): Fragment;
+  /** These two implement the methods of `JobStore` with the same names. They need only the key tables. */
+  fingerprint(place: string): Promise<string>;
+  flush?(place: string): Promise<boolean>;
   /** Whether an error says that one of our tables or functions does not exist. */
   isMissing(error: unknown): boolean;
   /** If a send has failed for lack of an object or a privilege, later sends do without the stored functions until those are found again. */

@@ -4,7 +4,11 @@ import type { Row } from "../../database/adapter.js";
 import { type LibraryName, notATransaction, recognize } from "../../database/application-transaction.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { TransactionPin } from "../../database/transaction-pin.js";
 import { FORM, rowsIn } from "./pools.js";
+
+/** The driver `mariadb` does not send these through `query`, and its pool rolls back a connection that is released. */
+const ENDS_OF_MARIADB = ["beginTransaction", "commit", "rollback", "release", "end"];
 
 /** Statements that are passed without an `await` between them reach the server with no other statement between them. */
 export type Enqueue = (text: string) => Promise<readonly Row[]>;
@@ -24,7 +28,16 @@ export function connectionOf(given: unknown): ApplicationConnection {
   const driver = library === "Drizzle" ? objectAt(object, "session", "client") : object;
   if (!hasAll(driver, ["beginTransaction"]) || hasAll(driver, ["getConnection"])) throw notATransaction(library);
   const send = library === "Drizzle" ? throughDrizzle(object) : throughDriver(driver);
-  return { library, use: (work) => work(async (text) => rowsIn(await send(text))) };
+  const pin = new TransactionPin(library);
+  const ends = propertyAt(driver, "info") === undefined ? [] : ENDS_OF_MARIADB;
+  // The pool of `mysql2/promise` wraps the same connection anew for each checkout.
+  const inner = objectAt(driver, "connection");
+  pin.observe(hasAll(inner, ["query"]) ? inner : driver, ["query", "execute", "reset", "changeUser", ...ends]);
+  const ask: Enqueue = async (text) => {
+    pin.requireOpen();
+    return rowsIn(await send(text));
+  };
+  return { library, use: (work) => work(ask) };
 }
 
 function throughDrizzle(tx: object): (text: string) => Promise<unknown> {

@@ -8,6 +8,7 @@ import { type JobDialect, valuesWith } from "../../database/jobs/dialect.js";
 import { type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
+import { KEYS_TABLE } from "../../database/key-tables.js";
 import { reasonIn } from "../../error-causes.js";
 import type { Connection, Server } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
@@ -115,6 +116,15 @@ export class MysqlJobs implements JobTables {
 
   addColumns(place: string): Promise<void> {
     return this.#server.use((connection) => addColumns(connection, place));
+  }
+
+  /** `place` names the database. Loading a dump creates the table anew. */
+  fingerprint(place: string): Promise<string> {
+    const schema =
+      place === "" ? "database()" : DIALECT.text(place.slice(0, -1).replace(/^`|`$/g, "").replaceAll("``", "`"));
+    const query = `select concat(hex(table_schema), '.', unix_timestamp(create_time)) from information_schema.tables
+      where table_schema = ${schema} and table_name = '${KEYS_TABLE}'`;
+    return this.#server.use(async (connection) => String(await connection.send([query, "rollback"])));
   }
 
   /** A plain read would start the snapshot of the application's transaction earlier than the application expects. */

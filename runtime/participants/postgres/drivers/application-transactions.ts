@@ -13,6 +13,7 @@ import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { runEach } from "../../database/statements.js";
+import { TransactionPin } from "../../database/transaction-pin.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
@@ -21,12 +22,20 @@ import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { runPrisma } from "./prisma-extensions.js";
 import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
+import { marking } from "./transaction-marks.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
 /** Runs the statements as the pool's role. Without the pool's facts, it leaves the role alone. */
 type AskAs = (statements: readonly Statement[], pool: SessionFacts | undefined) => ReturnType<Ask>;
 /** Where a library shows the end of its transaction. Some libraries provide their connection only with the first statement. */
-type End = { listeners?: EndListeners | undefined };
+type End = {
+  listeners?: EndListeners | undefined;
+  pin: TransactionPin;
+  /** Lets the pin observe the connection, unless it does already. A library that hides its connection lacks this. */
+  hold?: () => Promise<unknown> | undefined;
+  /** Whether the library can send our statements into a later transaction without any sign. */
+  needsMark?: true;
+};
 
 /** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
 const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
@@ -41,13 +50,14 @@ const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
 
 const LIBRARIES = {
   pg: (client, end) => together(inPgClient(client, "pg", end), client),
-  "postgres.js": (sql) => together(inPostgresJs(sql, "postgres.js")),
+  "postgres.js": (sql, end) => together(inPostgresJs(sql, "postgres.js", end)),
   PGlite: (tx) => together(inPglite(tx, "PGlite")),
   Drizzle: inDrizzle,
   Kysely: (trx, end) => {
     const use = kyselyTransaction(trx, (connection) => {
       end.listeners = endOfKyselyConnection(connection);
     });
+    end.hold = () => use(async () => undefined);
     return (statements, pool) =>
       use(async (run) => {
         await run(PROBE_TRANSACTION);
@@ -61,16 +71,19 @@ const LIBRARIES = {
 
 export function applicationTransaction(given: unknown, facts: PoolFacts): ApplicationTransaction {
   const name = recognize(given, "PostgreSQL", Object.keys(LIBRARIES) as (keyof typeof LIBRARIES)[]);
-  const end: End = {};
+  const end: End = { pin: new TransactionPin(name) };
   const askAs = LIBRARIES[name](Object(given), end);
-  const ask: Ask = async (statements) => {
+  const ask = async (statements: readonly Statement[], keepsRole = false): ReturnType<Ask> => {
     try {
-      return await askAs(statements, facts.known);
+      return await askAs(statements, keepsRole ? undefined : facts.known);
     } catch (error) {
+      // An ORM may have wrapped the refusal of the pin.
+      if (stateOf(error) === undefined) end.pin.requireOpen();
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
   };
-  return { ask, onEnd: (listener) => end.listeners?.add(listener) !== undefined };
+  const pinned = end.hold ? { ask, hold: end.hold } : marking(ask, name, end.pin.number, end.needsMark === true);
+  return { ...pinned, onEnd: (listener) => end.listeners?.add(listener) !== undefined };
 }
 
 /** For a library that sends our statements in one message. The server then gives the role back even if the client has timed out. */
@@ -101,11 +114,24 @@ function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus
   return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
 }
 
+function observe(client: object, end: End): void {
+  end.pin.observe(client, ["query"]);
+  end.hold = () => undefined;
+}
+
+function sendPinned(client: object, statements: readonly Statement[], { pin }: End): Promise<unknown> {
+  pin.requireOpen();
+  return sendAll(client, statements);
+}
+
 function inPgClient(client: object, name: LibraryName, end: End): Ask {
   if ("totalCount" in client) throw notATransaction(name);
   end.listeners = endOfPgClient(client);
+  observe(client, end);
   return async (statements) =>
-    valuesIn(await sendAll(client, isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements]));
+    valuesIn(
+      await sendPinned(client, isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], end),
+    );
 }
 
 /**
@@ -114,11 +140,14 @@ function inPgClient(client: object, name: LibraryName, end: End): Ask {
  */
 function sending(client: object, statements: readonly Statement[], end: End): object {
   end.listeners = endOfPgClient(client);
-  return { query: async () => ({ rows: rowsIn(await sendAll(client, [...REQUIRE_TRANSACTION, ...statements])) }) };
+  return {
+    query: async () => ({ rows: rowsIn(await sendPinned(client, [...REQUIRE_TRANSACTION, ...statements], end)) }),
+  };
 }
 
-function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(sql, "unsafe", text)): Ask {
+function inPostgresJs(sql: object, name: LibraryName, end: End, run: Run = (text) => call(sql, "unsafe", text)): Ask {
   if (hasAll(sql, ["reserve", "end"])) throw notATransaction(name);
+  end.needsMark = true;
   return (statements) => inOneMessage([...REQUIRE_TRANSACTION, ...statements], run);
 }
 
@@ -134,7 +163,7 @@ function inDrizzle(tx: object, end: End): AskAs {
   const run: Run = (...given) => runDrizzle(tx, ...given);
   const name = libraryNameOf(driver);
   if (name === "pg") return together(inDrizzleOverPg(tx, driver, end), driver);
-  if (name === "postgres.js") return together(inPostgresJs(driver, "Drizzle", run));
+  if (name === "postgres.js") return together(inPostgresJs(driver, "Drizzle", end, run));
   if (name === "PGlite") return together(inPglite(driver, "Drizzle"));
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
   return apart(tx, run);
@@ -142,6 +171,7 @@ function inDrizzle(tx: object, end: End): AskAs {
 
 function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
   if ("totalCount" in client) throw notATransaction("Drizzle");
+  observe(client, end);
   return async (statements) => {
     const session: object = Object.create(objectAt(tx, "session"), {
       client: { value: sending(client, statements, end) },
@@ -153,8 +183,10 @@ function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
 /** Uses the client of `pg`, because `raw` takes each question mark for a placeholder. */
 function inKnex(trx: object, end: End): Ask {
   if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Knex");
+  const connect = (): Promise<object> => call(objectAt(trx, "client"), "acquireConnection") as Promise<object>;
+  end.hold = async () => observe(await connect(), end);
   return async (statements) => {
-    const client = (await call(objectAt(trx, "client"), "acquireConnection")) as object;
+    const client = await connect();
     if (call(trx, "isCompleted")) throw notOpen("Knex");
     return inPgClient(client, "Knex", end)(statements);
   };
@@ -163,6 +195,7 @@ function inKnex(trx: object, end: End): Ask {
 function inTypeorm(given: object, end: End): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
+  observe(objectAt(runner, "databaseConnection"), end);
   return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
     const connect = async (): Promise<object> => sending((await call(runner, "connect")) as object, statements, end);

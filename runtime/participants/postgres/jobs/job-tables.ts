@@ -18,6 +18,7 @@ import {
 import { JOB_TABLES, JOBS_TABLE, LEASES_TABLE, QUEUES_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import type { Sql } from "../../database/jobs/sql.js";
+import { KEYS_TABLE } from "../../database/key-tables.js";
 import { isPglite } from "../check.js";
 import { answered, beginIn, type Database, inTransaction, onPrimary, rowsOf } from "../connection.js";
 import { type Facts, literalOf } from "../dialect.js";
@@ -103,6 +104,20 @@ export class PostgresJobs implements JobTables {
       this.find(place).catch(() => undefined);
     }
     return this.#found;
+  }
+
+  /** Two new servers can assign the same OIDs, so the transaction that has created the table's row type counts too. */
+  async fingerprint(place: string): Promise<string> {
+    const query = `select concat_ws('.', d.oid, t.typrelid, t.xmin) as fingerprint from pg_database d, pg_class c, pg_type t
+      where d.datname = current_database() and c.oid = to_regclass(${literalOf(place + KEYS_TABLE)}) and t.oid = c.reltype`;
+    return String(rowsOf(await this.#database.run(query)));
+  }
+
+  /** A synchronous commit flushes all earlier commits, but only if it has written to the log. The lock of a row is such a write. */
+  async flush(place: string): Promise<boolean> {
+    const query = `select set_config('synchronous_commit', 'on', true) as level from ${place}${KEYS_TABLE}
+      where current_setting('synchronous_commit') = 'off' limit 1 for key share skip locked`;
+    return rowsOf(await this.#database.run(query)).length > 0;
   }
 
   noteFailure(error: unknown): void {

@@ -1,5 +1,6 @@
 /** The job tables of SQLite. A writer holds the lock of the file, so it needs no locks on rows. */
 
+import { stat } from "node:fs/promises";
 import { messageOf } from "../../../support/thrown-values.js";
 import { type Fragment, listOf, parameter, q, trusted } from "../../database/fragment.js";
 import { selectThenLease } from "../../database/jobs/claim.js";
@@ -63,6 +64,11 @@ export class SqliteJobs implements JobTables {
   /** A copy of the file has the same scope, and the path is known without waiting. */
   isElsewhere(): Fragment {
     return q`(${trusted(MAIN_FILE)}) <> ${parameter(this.#file.path)}`;
+  }
+
+  /** A copy of the file has another inode. The path would also differ between containers that share the file. */
+  async fingerprint(): Promise<string> {
+    return this.#file.path && String((await stat(this.#file.path, { bigint: true })).ino);
   }
 
   isMissing(error: unknown): boolean {
