@@ -28,7 +28,11 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     name: "by votes: a coordinator presumes an abort of what it has no record of",
     test: EXPLORER,
     patches: [
-      { file: BY_VOTES, find: 'return (phase === "blank" || phase === "working") && ', put: "return false && " },
+      {
+        file: BY_VOTES,
+        find: 'return (phase === "blank" || phase === "working" || phase === "asking") && ',
+        put: "return false && ",
+      },
     ],
   },
   {

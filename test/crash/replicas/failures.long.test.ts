@@ -68,7 +68,7 @@ type Failure = { name: string; reason: RegExp; strike(site: Site, cluster: Clust
 const FAILURES: Failure[] = [
   {
     name: "hung",
-    reason: /does not respond|flushing to disk|sent nothing|timed out/,
+    reason: /has not answered|flushing to disk|sent nothing|timed out/,
     strike: async ({ host, data, machine }, cluster) => {
       if (host === "thread" || host === "link") return afflict(data, "n2", FOR_EVER_MS);
       return process.kill(machine?.pid ?? Number(nodeOf(await cluster.status(), "n2").pid), "SIGSTOP");

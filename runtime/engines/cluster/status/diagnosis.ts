@@ -5,7 +5,7 @@ import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import { DAMAGES, LOST_DATA } from "../../../api/error-codes.js";
 import { LIMITS } from "../../../api/limits.js";
-import type { NodeReport } from "../../../nodes/control.js";
+import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { compact } from "../../../support/defined-properties.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
@@ -59,7 +59,7 @@ function ofSilent(child: Child, seen: Seen): Diagnosis {
     machine: "restart the participant on its machine",
   };
   const next = `if it does not recover, ${removalOr(cures[kind], child, seen)}`;
-  return { state: "silent", reason: excuse ?? "it does not respond", next };
+  return { state: "silent", reason: excuse ?? `it has not answered within ${ANSWER_MS / 1000} s`, next };
 }
 
 /** A node on this machine that was merely killed needs no advice, because the supervisor restarts it. */

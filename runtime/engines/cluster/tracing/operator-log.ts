@@ -91,7 +91,7 @@ export class OperatorLog {
       const why = withAdvice(reason, next);
       const wasSilent = this.#silent.has(node);
       if (state === "silent" && !wasSilent) {
-        const says = `transactions that need ${node} will abort: ${why}`;
+        const says = `${node} is not responding, so transactions that need it will abort: ${why}`;
         this.#log({ level: STATES.silent.level, event: "node-silent", says, node });
       } else if (next !== undefined && this.#advised.get(node) !== next) {
         this.#log({ level: "warn", event: "node-failing", says: `${node} is failing: ${why}`, node });

@@ -50,7 +50,7 @@ t.test("the only complete replica is down: it is not overwritten, and nobody is 
   const { data, cluster } = await onlyOneComplete(t);
   const status = await cluster.status();
   t.match(nodeOf(status, "n1"), { state: "catching-up", reason: /is waiting for n2/, next: "restart n2" });
-  t.equal(nodeOf(status, "n2").next, undefined);
+  t.equal(nodeOf(status, "n2").next, "run `ayes restart n2`");
   t.match(await cluster.verify(), {
     whole: true,
     differences: [],
