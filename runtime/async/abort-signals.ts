@@ -31,6 +31,28 @@ export function unlessAborted<T>(signal: AbortSignal | undefined, work: Promise<
   });
 }
 
+/**
+ * Runs `work` with a signal that is aborted after `ms`, or together with `outer`. On Node 20, `AbortSignal.any` leaves an entry in `outer`
+ * for each call, and lets the garbage collector take an `AbortSignal.timeout` before it has fired.
+ */
+export async function abortedAfter<T>(
+  ms: number,
+  outer: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const inner = new AbortController();
+  const abort = (): void => inner.abort();
+  const timer = setTimeout(abort, ms).unref();
+  outer.addEventListener("abort", abort);
+  if (outer.aborted) abort();
+  try {
+    return await work(inner.signal);
+  } finally {
+    clearTimeout(timer);
+    outer.removeEventListener("abort", abort);
+  }
+}
+
 /** The transaction that a program asks for: `id` is one of its own, under which it may have been sent before. */
 type Asked = { id?: string | undefined; signal?: AbortSignal | undefined };
 

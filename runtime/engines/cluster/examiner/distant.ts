@@ -3,6 +3,7 @@
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { isErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
+import { abortedAfter } from "../../../async/abort-signals.js";
 import { type Dialled, dialOrExplain, type Line } from "../../../network/connection.js";
 import { examineHere, type StartExaminer } from "./examiner.js";
 import type { ExaminerMessage, Order } from "./examiner-entry.js";
@@ -16,7 +17,7 @@ export function examineAt(dialled: Dialled): StartExaminer {
   const node = dialled.greeting.target;
   return ({ hear, exit }) => {
     const closing = new AbortController();
-    const signal = AbortSignal.any([closing.signal, AbortSignal.timeout(DIAL_WITHIN_MS)]);
+    const dial = (signal: AbortSignal): Promise<Line> => dialOrExplain(dialled, signal, "its machine did not respond");
     const lost = (reason: string, refused?: { code: string; message: string }) => {
       const code = refused && isErrorCode(refused.code) ? refused.code : "unavailable";
       exit(new AyesError(code, `cannot check the storage of ${node}: ${reason}`, { node }));
@@ -27,9 +28,7 @@ export function examineAt(dialled: Dialled): StartExaminer {
       found.open({ hear: (message) => hear(message as ExaminerMessage), end: lost });
       if (closing.signal.aborted) found.end("the check was cancelled");
     };
-    void dialOrExplain(dialled, signal, "its machine did not respond").then(begin, (error: Error) =>
-      lost(error.message),
-    );
+    void abortedAfter(DIAL_WITHIN_MS, closing.signal, dial).then(begin, (error: Error) => lost(error.message));
     return {
       send: (order) => line?.send(order),
       close: () => {

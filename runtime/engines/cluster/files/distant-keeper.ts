@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
+import { abortedAfter } from "../../../async/abort-signals.js";
 import { Lazy } from "../../../async/lazy.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { dialOrExplain } from "../../../network/connection.js";
@@ -93,15 +94,14 @@ export class DistantKeeper implements Keeper {
     const { node, cluster, distance, isUp, onLoss } = this.#options;
     const { machines, self: source, certificates } = distance;
     const greeting = { cluster, source, target: node, contents: true };
-    const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(DIAL_WITHIN_MS)]);
     const lost = (reason: string) =>
       new AyesError("unavailable", `the files on node ${node} are unavailable: ${reason}`, { node });
     const notRunning = `node ${node} is not running`;
     if (!isUp()) throw lost(notRunning);
     const dialled = { at: machines[node] ?? "", greeting, certificates };
-    const line = await dialOrExplain(dialled, signal, notRunning).catch((error: Error) =>
-      Promise.reject(lost(error.message)),
-    );
+    const line = await abortedAfter(DIAL_WITHIN_MS, this.#closing.signal, (signal) =>
+      dialOrExplain(dialled, signal, notRunning),
+    ).catch((error: Error) => Promise.reject(lost(error.message)));
     return new ContentLine(line, (reason) => {
       this.#line.reset();
       if (!this.#closing.signal.aborted) onLoss();
