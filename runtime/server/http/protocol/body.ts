@@ -45,11 +45,11 @@ export async function countingBody<T>({ incoming }: HttpBindings, handle: () => 
   }
 }
 
-/** Reads and parses a JSON body. Throws `overloaded` before parsing if the parsed body would not fit in memory. */
-export async function readJsonBody(bindings: HttpBindings, most: number): Promise<unknown> {
+/** Reads and parses a JSON body. Throws `overloaded` before parsing if the parsed body would not fit in memory `copies` times. */
+export async function readJsonBody(bindings: HttpBindings, most: number, copies = 1): Promise<unknown> {
   const share = shareOf(bindings);
   const body = await readBody(bindings, most);
-  return parseJson(body, (text) => share.hold(Math.min(body.length + heapBytesOf(text), REQUEST_BYTES)));
+  return parseJson(body, (text) => share.hold(Math.min(body.length + copies * heapBytesOf(text), REQUEST_BYTES)));
 }
 
 /** A request that no route handles counts until its response is closed. */

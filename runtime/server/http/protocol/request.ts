@@ -119,7 +119,9 @@ export async function readObject(
   fields?: readonly string[],
   most = BODY_BYTES.other,
 ): Promise<Record<string, unknown>> {
-  return requireObject(await readJsonBody(request.env, most), "the body", fields);
+  // Transactions and snapshots go straight to the engine. Other routes run a transaction function, which copies the data twice more.
+  const copies = most === BODY_BYTES.transaction ? 1 : 3;
+  return requireObject(await readJsonBody(request.env, most, copies), "the body", fields);
 }
 
 /** The declared type of the body, without parameters. */
