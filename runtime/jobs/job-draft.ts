@@ -1,10 +1,13 @@
 /** The jobs that one attempt of a transaction function sends, cancels or completes. They are written when the function has returned. */
 
+import { getHeapStatistics } from "node:v8";
 import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
+import { LIMITS } from "../api/limits.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobTransaction, JobWriter, NewJob, Withdrawal } from "./job-store.js";
+import { inUnits } from "../support/text.js";
+import type { JobChange, JobStore, JobTransaction, JobWriter, NewJob, Withdrawal } from "./job-store.js";
 import type { AttemptMeter } from "./observability/attempt-meter.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
@@ -13,11 +16,17 @@ import { checkJobId, checkNewJob, namedQueue, refuseForUploads, requireValidData
 
 /** What a transaction function needs of the jobs of its store. */
 export type JobSink = {
+  readonly store: Pick<JobStore, "usesTables">;
   readonly sagas: Pick<JobWriter, "write">;
   readonly meter: Pick<AttemptMeter, "noteSent">;
   /** How long a job of this queue is kept after it is cancelled. */
   keepMsOf(queue: string): number;
 };
+
+/** What the changes of one transaction may take of the heap. Job tables and duplicates have no other limit. */
+const MAX_HEAP_BYTES = getHeapStatistics().heap_size_limit / 4;
+/** A change without its data. */
+const CHANGE_BYTES = 512;
 
 const UNDONE = "the job was not sent, because its savepoint was rolled back";
 
@@ -35,6 +44,9 @@ export class JobDraft {
   readonly #undone = new Set<Change>();
   readonly #onRollback: OnRollback;
   #isAmbiguous = false;
+  #heapBytes = 0;
+  /** The data that is certain to be written to keys. A job with a chosen id may be a duplicate, and an event may be dropped. */
+  #keyBytes = 0;
   /** The withdrawals whose check has not ended. */
   #unchecked = 0;
   readonly #validations: Promise<unknown>[] = [];
@@ -64,12 +76,12 @@ export class JobDraft {
     const named = namedQueue(queue);
     const validation = requireValidData(named, data);
     const job = checkNewJob(named.name, data, options);
+    const change = { kind: "send", job } as const;
+    this.addUndoable(change);
     if (validation) this.#validations.push(validation);
     if (job.isNamed) this.#named.push(job);
     const span = startSend(job);
-    const change = { kind: "send", job } as const;
     if (span) this.onEnd((ended) => span.endSend(this.#undone.has(change) ? { thrown: new Error(UNDONE) } : ended));
-    this.addUndoable(change);
     return job.id;
   }
 
@@ -101,11 +113,30 @@ export class JobDraft {
 
   /** If the change may belong to rows of another database or to keys, which stay, then neither keeping it nor dropping it is safe. */
   addUndoable(change: Change, mayBelongToKeys?: () => boolean): void {
+    const keyBytes = this.#reserve(change);
     this.#changes.push(change);
     this.#onRollback((isAlone) => {
+      if (!this.#undone.has(change)) this.#keyBytes -= keyBytes;
       if (isAlone && !mayBelongToKeys?.()) this.#undone.add(change);
       else this.#isAmbiguous = true;
     });
+  }
+
+  /** Throws `too-large` before the changes fill the heap, and then counts nothing. Returns the change's part of `#keyBytes`. */
+  #reserve(change: Change): number {
+    const job = change.kind === "send" ? change.job : undefined;
+    const data = job?.data ?? "";
+    const isInKeys = this.sink?.store.usesTables === false && !job?.isNamed && !isEvent(change);
+    const keyBytes = isInKeys ? Buffer.byteLength(data) : 0;
+    // One character above U+00FF makes V8 use two bytes for every character of the string.
+    const width = typeof data === "string" && /[\u0100-\uffff]/.test(data) ? 2 : 1;
+    const heapBytes = this.#heapBytes + CHANGE_BYTES + width * data.length;
+    if (this.#keyBytes + keyBytes > LIMITS.transactionBytes)
+      throw tooLarge(`its limit of ${inUnits(LIMITS.transactionBytes)}`);
+    if (heapBytes > MAX_HEAP_BYTES) throw tooLarge("a quarter of the heap");
+    this.#heapBytes = heapBytes;
+    this.#keyBytes += keyBytes;
+    return keyBytes;
   }
 
   add(change: JobChange): void {
@@ -168,6 +199,11 @@ function keepsRecipient(change: Change, index: number, changes: readonly Change[
     const ended = later.kind === "cancel" ? later : later.kind === "send" && later.job.replace && later.job;
     return ended && ended.queue === queue && ended.id === recipient;
   });
+}
+
+function tooLarge(limit: string): AyesError {
+  const detail = `the jobs, events and cancellations of the transaction exceed ${limit}. This call had no effect`;
+  return new AyesError("too-large", detail, { next: "use several transactions" });
 }
 
 function ambiguousRollback(): AyesError {

@@ -6,6 +6,7 @@ import { addTo } from "../../actors/data/value.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { FileOperation } from "../api/files.js";
+import { LIMITS } from "../api/limits.js";
 import type { Check, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
@@ -23,6 +24,7 @@ export class Draft {
   readonly #operations = new Map<string, KeyOperation>();
   readonly #files = new Map<string, FileOperation>();
   readonly #total = new TransactionSize();
+  #checks = 0;
 
   /** Adds an operation: the last one on a key counts, and sums add up. Throws `too-large` as soon as the transaction exceeds a limit. */
   write(operation: Operation): void {
@@ -42,7 +44,9 @@ export class Draft {
 
   /** Validates a check, and counts it towards the size of the transaction. */
   reserve(check: Check): void {
+    requireCount(this.#checks + 1, "checks", LIMITS.checks);
     for (const checked of asArguments(() => checkChecks([check]))) this.#total.add(checked);
+    this.#checks += 1;
   }
 
   forgetFile(path: string): void {
