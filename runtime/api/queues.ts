@@ -19,7 +19,7 @@ import type {
 } from "./jobs.js";
 import type { Value } from "./operations.js";
 import type { QueueInput, Sendable, Stored } from "./payloads.js";
-import type { NotifyOptions } from "./sagas.js";
+import type { NotifyOptions, RetryOptions } from "./sagas.js";
 import type { FunctionResult } from "./transactions.js";
 
 /** Selects the jobs that match all given fields. A bulk action refuses a field that is undefined, because it would select too much. */
@@ -136,6 +136,8 @@ export interface Queue<
   cancel(id: string): Promise<boolean>;
   /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with false if there is none, or if its compensation has begun. */
   retry(id: string): Promise<boolean>;
+  /** A saga that a final failure has ended is refused with `invalid`, unless `reopen` names a failed step. */
+  retry(id: string, options: RetryOptions | undefined): Promise<boolean>;
   /** Deletes a job in any state with its data, and resolves with whether there was one. An unfinished job is cancelled first. */
   remove(id: string): Promise<boolean>;
   /**

@@ -132,3 +132,11 @@ export type SagaInfo = {
   /** For a child: the job that has sent it, and the name of that step. Only `queue.get()` returns it. */
   parent?: { queue: string; id: string; step: string };
 };
+
+export type RetryOptions = {
+  /** The names of failed steps that run again although their failures are final. An unknown name is refused. */
+  reopen?: readonly string[] | undefined;
+};
+
+/** A failed step after which the handler has begun the step `followedBy`. `runsAgain` says whether a retry would repeat the failed step. */
+export type FollowedFailure = { queue: string; id: string; step: string; followedBy: string; runsAgain: boolean };

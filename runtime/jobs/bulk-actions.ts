@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
 import type { JobState } from "../api/jobs.js";
+import type { FollowedFailure } from "../api/sagas.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";
 import type { Jobs } from "./jobs.js";
@@ -15,6 +16,7 @@ import { checkQueue, refuseForUploads } from "./validation.js";
 export type BulkJobs = Pick<Jobs, "store" | "sagas" | "stats" | "keepMsOf">;
 
 const BATCH_SIZE = 500;
+const MAX_REPEATED = 20;
 
 /**
  * The states that each action visits, in this order. Waiting jobs come first, because the end of a running or failed job would start the
@@ -30,6 +32,10 @@ const VISITS: Readonly<Record<BulkAction, readonly JobState[]>> = {
 export class BulkRun {
   /** The number of jobs that have been changed so far. */
   changed = 0;
+  /** After `count`: the first failed steps that a retry would repeat although a later step has begun. */
+  repeated: FollowedFailure[] = [];
+  /** The number of matching jobs that the last `count` or `run` has left out. */
+  skipped = 0;
   /** When the first job was read. Later jobs are left alone, so the action ends under load and spares the compensations that it sends. */
   asOf: number | undefined;
   readonly #jobs: BulkJobs;
@@ -56,8 +62,13 @@ export class BulkRun {
   /** Counts the jobs that `run` would change. */
   async count(): Promise<number> {
     let count = 0;
+    this.skipped = 0;
     for await (const jobs of this.#batches(new Set(this.#states))) {
-      count += (this.#action === "retry" ? await this.#jobs.sagas.operations.retryable(jobs) : jobs).length;
+      const plan =
+        this.#action === "retry" ? await this.#jobs.sagas.operations.previewRetry(jobs) : { jobs, failures: [] };
+      count += plan.jobs.length;
+      this.skipped += jobs.length - plan.jobs.length;
+      this.repeated = [...this.repeated, ...plan.failures.filter(({ runsAgain }) => runsAgain)].slice(0, MAX_REPEATED);
     }
     return count;
   }
@@ -67,11 +78,14 @@ export class BulkRun {
     const [action, queue] = [this.#action, this.#queue];
     const keepMs = action === "cancel" ? this.#jobs.keepMsOf(queue) : 0;
     let hasBegun = false;
+    this.skipped = 0;
     try {
       for await (const jobs of this.#batches(this.#states)) {
         if (shouldStop()) return false;
         hasBegun = true;
-        this.changed += await this.#jobs.sagas.operations.changeMany({ action, queue, jobs, keepMs });
+        const changed = await this.#jobs.sagas.operations.changeMany({ action, queue, jobs, keepMs });
+        this.changed += changed;
+        this.skipped += jobs.length - changed;
       }
       return true;
     } catch (error) {

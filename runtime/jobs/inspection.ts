@@ -4,7 +4,7 @@ import { AyesError } from "../api/errors.js";
 import type { JobInfo, JobState } from "../api/jobs.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { SagaInfo, Undoing } from "../api/sagas.js";
+import type { FollowedFailure, SagaInfo, Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
@@ -20,7 +20,7 @@ import { sagasOf } from "./sagas/inspection.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
 import { checkFilter, type GivenFilter } from "./selection/filter.js";
 import { identityOf, listJobs } from "./selection/listing.js";
-import { checkJobId, checkQueue, JOB_STATES } from "./validation.js";
+import { checkJobId, checkQueue, checkReopen, JOB_STATES } from "./validation.js";
 
 export type { QueueStatus } from "./job-store.js";
 
@@ -239,21 +239,39 @@ export async function awaitResult(
 }
 
 /** Retries one failed job, or all failed jobs of a queue, from the first attempt. Resolves with their number. */
-export async function retry(inspected: Inspected, queue: unknown, id?: unknown): Promise<number> {
+export async function retry(inspected: Inspected, queue: unknown, id?: unknown, reopen?: unknown): Promise<number> {
+  if (id === undefined && reopen !== undefined)
+    throw new AyesError("invalid", "reopen requires the id of a job. Nothing was changed");
   if (id === undefined) return inspected.queue(checkQueue(queue)).retryAll();
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const count = await jobsIn(inspected).sagas.operations.retry(name, wanted);
+  const count = await jobsIn(inspected).sagas.operations.retry(name, wanted, checkReopen(reopen));
   if (count > 0) return count;
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
   const [saga] = await sagasOf(jobsIn(inspected), [job], false);
   const reason = saga?.compensation
     ? "its compensation has begun"
-    : "its parent has ended and cannot be retried, or has gone on without it";
+    : "its parent has ended and cannot be retried, or has gone on without it or still may";
   throw new AyesError("invalid", `job ${wanted} of queue ${name} cannot be retried, because ${reason}`, {
     next: "send a new job instead. If a compensation has failed, retry that job",
   });
+}
+
+/** Counts the job if `retry` would accept it, and lists its failed steps that other steps have followed. It changes nothing. */
+export async function previewRetry(
+  inspected: Inspected,
+  queue: unknown,
+  id: unknown,
+  reopen?: unknown,
+): Promise<{ retried: number; failures: FollowedFailure[] }> {
+  const { store, sagas } = jobsIn(inspected);
+  const [job] = await store.reader.get(checkQueue(queue), [checkJobId(id)]);
+  const { jobs, failures } = await sagas.operations.previewRetry(
+    job?.state === "failed" ? [job] : [],
+    checkReopen(reopen),
+  );
+  return { retried: jobs.length, failures };
 }
 
 /** Makes a waiting job due, and resolves with whether it was delayed. A saga skips the backoffs of its steps, but no sleep or wait. */

@@ -31,6 +31,7 @@ export type Policy = RetryPolicy & {
   globalConcurrency?: number | undefined;
   rateLimit?: RateLimit | undefined;
   onFailure?: string | undefined;
+  strict?: boolean;
 };
 
 export const DEFAULT_POLICY: Policy = {

@@ -58,12 +58,17 @@ export class JobReports {
   keptFailures(job: Reported, steps: readonly { name: string }[], what: "reopens no step" | "has failed again"): void {
     if (steps.length === 0) return;
     const others = steps.length > 1 ? ` and ${steps.length - 1} more` : "";
-    const says = `the retry of ${nameOf(job)} ${what}. It keeps the failure of step "${steps[0]?.name}"${others}, because the handler has gone on to other steps, which may have done the same work. If that failure ends the job, send a new job. To make such a job repairable, let the handler throw the step's error, or give it as the cause`;
+    const says = `the retry of ${nameOf(job)} ${what}. It keeps the failure of step "${steps[0]?.name}"${others}, because the handler has gone on to other steps, which may have done the same work. If it is safe to run that step again, name it in the option reopen of the retry`;
     this.#report("job-failure-kept", says, job);
   }
 
+  repeatedStep(job: Reported, name: string, later: string): void {
+    const says = `the failed step "${name}" of ${nameOf(job)} runs again, although step "${later}" has begun after its failure. If "${later}" was a fallback or a refund, check the job's effects. With the worker option strict: true, only a retry with reopen repeats such a step`;
+    this.#report("job-step-repeated", says, job);
+  }
+
   keptChild(job: Reported, name: string): void {
-    const says = `the retry of ${nameOf(job)} keeps the failure of its child "${name}", because the child was compensated after a pivot, or was removed with its steps. Running it again could repeat a step. Finish its work by hand, or send a new job`;
+    const says = `the retry of ${nameOf(job)} keeps the failure of its child "${name}", because the child was compensated after a pivot, was removed with its steps, or has ended with a final failure. Running it again could repeat a step. Finish its work by hand, or send a new job`;
     this.#report("job-failure-kept", says, job);
   }
 

@@ -47,6 +47,7 @@ const WORK_FIELDS = [
   "maxAttempts",
   "backoffMs",
   "onFailure",
+  "strict",
 ];
 
 /** In the order in which listings show them. */
@@ -249,9 +250,10 @@ export function checkPolicy(options: unknown): Policy {
     );
   }
   requireFields(current, WORK_FIELDS, "the options");
-  const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs } = current;
+  const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs, strict = false } = current;
+  if (typeof strict !== "boolean") throw mustBe("strict", "true or false", strict);
   const integer = (
-    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure">,
+    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure" | "strict">,
     least: number,
     most: number,
   ): number => checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
@@ -265,6 +267,7 @@ export function checkPolicy(options: unknown): Policy {
     keepFailedMs: current.keepFailedMs === undefined ? undefined : integer("keepFailedMs", 0, LIMITS.ttlMs),
     maxAttempts: integer("maxAttempts", 1, MILLION),
     backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
+    strict,
     hasOwnBackoff: typeof (pauseMs ?? current.backoffMs) === "function",
   };
 }
@@ -277,10 +280,15 @@ function checkRateLimit(rateLimit: unknown): RateLimit {
   };
 }
 
+export function checkReopen(reopen: unknown = []): string[] {
+  if (Array.isArray(reopen) && [...reopen].every((name) => typeof name === "string")) return [...reopen];
+  throw mustBe("reopen", "an array with the names of steps", reopen);
+}
+
 /** `ids.map(queue.cancel)` passes an index, so only an object counts as options. */
 export function requireNoOptions(call: string, options: unknown): void {
   if (typeof options !== "object" || Object.values(options ?? {}).every((value) => value === undefined)) return;
-  const detail = `queue.${call}() takes no options, and cannot be part of your own transaction. The job was not changed`;
+  const detail = `queue.${call}() takes no options${call === "retry" ? " except reopen" : ""}, and cannot be part of your own transaction. The job was not changed`;
   const next =
     call === "cancel"
       ? "call it after your commit, or use t.cancel() in a transaction function"

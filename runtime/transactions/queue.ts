@@ -22,6 +22,7 @@ import {
   checkDrain,
   checkJobId,
   checkQueue,
+  checkReopen,
   checkSchedule,
   checkScheduleName,
   checkWork,
@@ -128,9 +129,10 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
   }
 
   async retry(id: string, options?: unknown): Promise<boolean> {
-    requireNoOptions("retry", options);
+    const { reopen, ...others } = Object(typeof options === "object" ? options : undefined);
+    requireNoOptions("retry", others);
     requireOutside();
-    return (await this.#jobs.sagas.operations.retry(this.name, checkJobId(id))) > 0;
+    return (await this.#jobs.sagas.operations.retry(this.name, checkJobId(id), checkReopen(reopen))) > 0;
   }
 
   async remove(id: string, options?: unknown): Promise<boolean> {

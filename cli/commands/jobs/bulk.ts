@@ -1,12 +1,15 @@
 /** The form of `ayes jobs retry`, `run`, `cancel` and `remove` that changes all jobs that match a filter. */
 
 import { createInterface } from "node:readline";
+import type { FollowedFailure } from "../../../runtime/api/sagas.js";
+import { printable } from "../../../runtime/diagnostics/warnings.js";
 import type { BulkRun } from "../../../runtime/jobs/bulk-actions.js";
 import type { BulkAction } from "../../../runtime/jobs/selection/summary.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import type { Reply } from "../../statements/reply.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
+import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
 import { showBar } from "../../terminal/progress.js";
 import { warnIfUnknown } from "./queue-names.js";
@@ -23,7 +26,7 @@ export function bulkOptions(command: Command): Command {
   return filterOptions(command.option("--all", "instead of ID: all jobs that match the options"))
     .choice("--state <state>", "only jobs in this state", LISTED_STATES)
     .option("--dry-run", "count the matching jobs, and change nothing")
-    .option("--yes", "at a terminal, do not ask before jobs are cancelled or removed");
+    .option("--yes", "at a terminal, do not ask for confirmation");
 }
 
 /** An ID that an unset shell variable has left out must not select all jobs. Only `retry QUEUE` has always done that. */
@@ -59,9 +62,18 @@ export async function changeAll(store: Queues, queue: string, action: BulkAction
   );
   const count = await (dryRun ? bulk.count() : runWithBar(bulk, queue, action, flags));
   if (count === 0) await warnIfUnknown(store, queue);
+  if (action === "retry") warnOfSkipped(queue, bulk.skipped);
   const verb = dryRun ? "would be" : action === "retry" ? "will be" : count === 1 ? "was" : "were";
-  const facts = action === "retry" && !dryRun ? { retried: count } : { count };
+  const facts =
+    action === "retry" && !dryRun ? { retried: count, ...(bulk.skipped > 0 && { skipped: bulk.skipped }) } : { count };
   return { kind: "done", text: `${counted(count, "job")} ${verb} ${DONE[action]}`, facts };
+}
+
+function warnOfSkipped(queue: string, count: number): void {
+  if (count === 0) return;
+  printWarning(
+    `${counted(count, "failed job")} cannot be retried, because of a final failure, a compensation or a parent, and ${count === 1 ? "was" : "were"} skipped. For the reason, run \`ayes jobs retry ${queue} ID\``,
+  );
 }
 
 async function runWithBar(bulk: BulkRun, queue: string, action: BulkAction, { yes, quiet }: JobFlags): Promise<number> {
@@ -69,8 +81,9 @@ async function runWithBar(bulk: BulkRun, queue: string, action: BulkAction, { ye
   if (total === 0) return 0;
   if (total && process.stdin.isTTY && !yes && (action === "cancel" || action === "remove")) {
     const question = `${counted(total, "job")} of queue ${queue} will be ${DONE[action]}. Continue? [y/N] `;
-    if (!(await agrees(question))) throw new Problem("the action was not confirmed. Nothing was changed");
+    await requireConsent(question);
   }
+  if (process.stdin.isTTY && !yes) await confirmRepeats(bulk.repeated);
   const hide = quiet
     ? undefined
     : showBar(`{bar} {percentage} %  {value} of {total} jobs ${DONE[action]}`, () => ({
@@ -81,10 +94,22 @@ async function runWithBar(bulk: BulkRun, queue: string, action: BulkAction, { ye
   return bulk.changed;
 }
 
-async function agrees(question: string): Promise<boolean> {
+export async function confirmRepeats(failures: readonly FollowedFailure[]): Promise<void> {
+  const lines = failures
+    .filter(({ runsAgain }) => runsAgain)
+    .map(({ id, step, followedBy }) =>
+      printable(`Step "${step}" of job ${id} will run again, although "${followedBy}" has begun after its failure.`),
+    );
+  if (lines.length > 0)
+    await requireConsent(
+      `${lines.join("\n")}\nAfter a fallback or a refund, steps like these can act twice. Continue? [y/N] `,
+    );
+}
+
+async function requireConsent(question: string): Promise<void> {
   process.stderr.write(question);
   const lines = createInterface({ input: process.stdin });
   const { value = "" } = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  return /^y(es)?$/i.test(value.trim());
+  if (!/^y(es)?$/i.test(value.trim())) throw new Problem("the action was not confirmed. Nothing was changed");
 }

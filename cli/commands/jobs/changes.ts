@@ -2,18 +2,16 @@
 
 import { InvalidArgumentError } from "commander";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
 import type { Value } from "../../../runtime/api/operations.js";
-import type { JobStatus } from "../../../runtime/jobs/inspection.js";
 import { valueIn } from "../../statements/parsing/arguments.js";
 import { counted } from "../../terminal/amounts.js";
 import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
 import { fileReader, load } from "../../terminal/values.js";
-import { bulkOptions, changeAll, isBulk } from "./bulk.js";
+import { bulkOptions, changeAll, confirmRepeats, isBulk } from "./bulk.js";
 import { timeText } from "./output.js";
 import { warnIfUnknown } from "./queue-names.js";
-import { duration, inspection, type JobFlags, type Queues, type Subcommand, tokenOf } from "./subcommand.js";
+import { duration, inspection, type Subcommand, tokenOf } from "./subcommand.js";
 
 const DATA =
   "DATA is JSON or plain text, @FILE for the content of a file, or @- for standard input. Its default is null.";
@@ -77,15 +75,25 @@ const retry: Subcommand = {
   summary: "retry a failed job, or all failed jobs in a queue",
   about: "Each job starts again from its first attempt. A saga whose compensation has begun cannot be retried.",
   words: ["QUEUE", "[ID]"],
-  options: bulkOptions,
-  examples: ["ayes jobs retry mails order-7", "ayes jobs retry mails", "ayes jobs retry mails --error 'status 503'"],
+  options: (command) =>
+    bulkOptions(command).option(
+      "--reopen <step>",
+      "run this step again although its failure is final; can be repeated",
+      (step: string, earlier: string[] = []) => [...earlier, step],
+    ),
+  examples: [
+    "ayes jobs retry mails order-7",
+    "ayes jobs retry orders order-7 --reopen ship",
+    "ayes jobs retry mails",
+    "ayes jobs retry mails --error 'status 503'",
+  ],
   async run(store, [queue = "", id], flags) {
-    if (isBulk("retry", id, flags)) {
-      const reply = await changeAll(store, queue, "retry", flags);
-      await explainRetries(store, queue, flags);
-      return reply;
-    }
-    const count = await (await inspection()).retry(store, queue, id);
+    if (flags.reopen && id === undefined) throw new Problem("--reopen requires the ID of a job. Nothing was changed");
+    if (isBulk("retry", id, flags)) return changeAll(store, queue, "retry", flags);
+    const jobs = await inspection();
+    if (process.stdin.isTTY && process.stderr.isTTY && !flags.yes)
+      await confirmRepeats((await jobs.previewRetry(store, queue, id, flags.reopen)).failures);
+    const count = await jobs.retry(store, queue, id, flags.reopen);
     return { kind: "done", text: `${counted(count, "job")} will be retried`, facts: { retried: count } };
   },
 };
@@ -204,20 +212,6 @@ export const CHANGES: Readonly<Record<string, Subcommand>> = {
   schedule,
   unschedule,
 };
-
-/** A retry of all failed jobs leaves out some sagas, which its count alone would hide. */
-async function explainRetries(store: Queues, queue: string, { group, error }: JobFlags): Promise<void> {
-  const failed: JobStatus[] = await (await inspection()).listing(store, queue, {
-    state: "failed",
-    group,
-    error,
-    withData: false,
-  });
-  const left = failed.filter(({ compensation }) => compensation !== undefined).length;
-  if (left === 0) return;
-  const subject = `${left === DEFAULT_ENTRIES ? "at least " : ""}${counted(left, "failed job")}`;
-  printWarning(`${subject} cannot be retried, because the compensation has begun. See \`ayes jobs list ${queue}\``);
-}
 
 function asFlag(name: string, value: string): string {
   return `--${name} ${value}`;

@@ -24,6 +24,7 @@ export type JobFlags = RemoteFlags & {
   error?: string;
   all?: boolean;
   dryRun?: boolean;
+  reopen?: string[];
   yes?: boolean;
   deduplicate?: number;
   maxAttempts?: number;

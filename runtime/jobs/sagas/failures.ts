@@ -4,6 +4,7 @@ import { propertyOf } from "../../support/thrown-values.js";
 import type { KeyAccess } from "../job-store.js";
 import {
   childId,
+  type Head,
   hasSucceeded,
   type JobName,
   parentStepOf,
@@ -15,29 +16,38 @@ import {
 
 const MAX_CAUSES = 8;
 
+type Rules = Pick<Head, "repair" | "strict">;
+
 /** What the last attempt knows, by the names of the steps. */
 export type SeenFailures = {
-  /** The step whose final failure has ended the handler. */
-  blamed: string | undefined;
+  /** The steps whose stored failures have ended the handler, in the order of their arrival. */
+  thrown: readonly string[];
+  strict: boolean;
   reached: ReadonlySet<string>;
-  /** For each failure that the handler was given: whether it has awaited that step, and a later step may depend on that. */
+  /** For each failure that the handler was given: whether it has awaited that step, and has then begun a step that is not clean-up. */
   wentOn: ReadonlyMap<string, boolean>;
 };
 
 /** Lists the unhandled failures and the unfinished children. What `earlier` has listed and no attempt has reopened stays listed. */
-export function repairOf(steps: readonly StepRow[], earlier: Repair | undefined, seen?: SeenFailures): Repair {
+export function repairOf(steps: readonly StepRow[], { repair: earlier, strict }: Rules, seen?: SeenFailures): Repair {
   const isListed = (row: StepRow): boolean => {
     if (row.child && row.state === "waiting") return !hasSucceeded(row);
     if (row.state !== "failed" || !row.thrown) return false;
-    return awaitsRepair(row, earlier) || !isHandled(row, steps, seen);
+    return awaitsRepair(row, earlier) || !isHandled(row, steps, strict, seen);
   };
-  return { id: Math.max(Date.now(), (earlier?.id ?? 0) + 1), orders: steps.filter(isListed).map(({ order }) => order) };
+  const thrown = steps.flatMap(({ name, order }) => (seen?.thrown.includes(name) ? order : []));
+  return {
+    id: Math.max(Date.now(), (earlier?.id ?? 0) + 1),
+    orders: steps.filter(isListed).map(({ order }) => order),
+    thrown,
+  };
 }
 
 /** The unhandled failures that are older than the last retry, but that it has not reopened. A newer failure that ends the job comes first. */
 export function missedFailures(steps: readonly StepRow[], repair: Repair, seen: SeenFailures): number[] {
-  const missed = keptFailures(steps, repair).filter((row) => !row.undo?.run && !isHandled(row, steps, seen));
-  return !seen.blamed || missed.some(({ name }) => name === seen.blamed) ? missed.map(({ order }) => order) : [];
+  const missed = keptFailures(steps, repair).filter((row) => !row.undo?.run && !isHandled(row, steps, false, seen));
+  const blamed = seen.thrown.at(-1);
+  return !blamed || missed.some(({ name }) => name === blamed) ? missed.map(({ order }) => order) : [];
 }
 
 /** The final failures that are older than this repair, and that it does not list. */
@@ -57,25 +67,45 @@ export function causesIn(error: unknown, isFailure: (error: unknown) => boolean,
   return isWhole ? members.flat() : within(propertyOf(error, "cause"));
 }
 
-/** A step that the last attempt has not reached can be from an earlier attempt that got further. Only its start time then tells. */
-function isHandled({ name, order, finishedAt = 0 }: StepRow, steps: readonly StepRow[], seen?: SeenFailures): boolean {
-  if (name === seen?.blamed) return false;
-  const wentOn = seen?.wentOn.get(name);
-  const unknown = wentOn === undefined ? steps : steps.filter((row) => !seen?.reached.has(row.name));
-  return wentOn || unknown.some((row) => row.order > order && row.startedAt >= finishedAt);
+/** Whether the step has no attempt left of its own. A reopened child is `waiting`, and keeps its error until it runs again. */
+export function hasFailed({ state, thrown, retryAt }: StepRow): boolean {
+  return (state === "failed" && retryAt === undefined) || (state === "waiting" && thrown !== undefined);
 }
 
-export function handledChildren(steps: readonly StepRow[], repair: Repair | undefined): StepRow[] {
+/** The step that has begun after the failure of this step. For the rows of an earlier release, only the stored times can tell. */
+export function followerOf(row: StepRow, steps: readonly StepRow[], { strict }: Rules): string | undefined {
+  if (!hasFailed(row)) return undefined;
+  return row.followedBy ?? (strict === undefined ? steps.find((other) => isLater(other, row))?.name : undefined);
+}
+
+function isLater({ order, startedAt }: StepRow, failed: StepRow): boolean {
+  return order > failed.order && startedAt >= (failed.finishedAt ?? Number.POSITIVE_INFINITY);
+}
+
+/** Without `strict`, a step that the last attempt has not reached counts too, because an earlier attempt may have got further. */
+function isHandled(row: StepRow, steps: readonly StepRow[], strict: boolean | undefined, seen?: SeenFailures): boolean {
+  if (strict) return row.followedBy !== undefined;
+  if (row.name === seen?.thrown.at(-1)) return false;
+  const wentOn = seen?.wentOn.get(row.name);
+  const unknown = wentOn === undefined ? steps : steps.filter(({ name }) => !seen?.reached.has(name));
+  return (wentOn ?? row.followedBy !== undefined) || unknown.some((other) => isLater(other, row));
+}
+
+export function handledChildren(steps: readonly StepRow[], { repair, strict }: Rules): StepRow[] {
   return steps.filter(
-    (row) => row.child && row.state === "failed" && !awaitsRepair(row, repair) && isHandled(row, steps),
+    (row) => row.child && row.state === "failed" && !awaitsRepair(row, repair) && isHandled(row, steps, strict),
   );
 }
 
 /**
  * The ids of the children whose parents, or whose further ancestors, have gone on from their failures. A retry of such a child would charge
- * the card after the wallet has paid.
+ * the card after the wallet has paid. `orPending` adds the failures from which a parent with `strict` can still go on.
  */
-export async function withHandledFailures(keys: KeyAccess, jobs: readonly JobName[]): Promise<Set<string>> {
+export async function withHandledFailures(
+  keys: KeyAccess,
+  jobs: readonly JobName[],
+  orPending = false,
+): Promise<Set<string>> {
   const ids = new Set<string>();
   for (const run of new Set(jobs.flatMap(({ id }) => parentStepOf(id)?.run ?? []))) {
     const steps = await readSteps(keys, run);
@@ -83,8 +113,10 @@ export async function withHandledFailures(keys: KeyAccess, jobs: readonly JobNam
     if (!parent) continue;
     const [head] = await readHeads(keys, [parent]);
     const hasEnded = head?.run !== run || head.state === "ended";
-    const isAbandoned = !hasEnded && (await withHandledFailures(keys, [parent])).has(parent.id);
-    const rows = hasEnded ? steps.filter(({ state }) => state === "failed") : handledChildren(steps, head.repair);
+    const isAbandoned = !hasEnded && (await withHandledFailures(keys, [parent], orPending)).has(parent.id);
+    const rows = hasEnded ? steps.filter(({ state }) => state === "failed") : handledChildren(steps, head);
+    if (orPending && !hasEnded && head.strict)
+      rows.push(...steps.filter((row) => row.thrown && !awaitsRepair(row, head.repair)));
     for (const { order } of isAbandoned ? steps : rows) ids.add(childId({ run, order }));
   }
   return ids;

@@ -41,8 +41,8 @@ export async function sagasOf(source: Source, jobs: readonly JobRecord[], withSt
 async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boolean): Promise<SagaInfo> {
   const rows = withSteps || head.state === "compensating" ? await readSteps(source.keys, head.run) : [];
   const pivot = rows.filter((row) => row.pivot).at(-1)?.order ?? 0;
-  // A step that has failed without the option `retry` has written nothing. Its row only keeps its position for replays.
-  const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures !== undefined);
+  // A step that has failed without the option `retry` has written nothing. Unless its failure is final, its row only keeps its position.
+  const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures || row.thrown);
   const steps = await Promise.all(shown.map((row) => stepOf(source.store, head, withStop(row, job), pivot)));
   const progress = steps.some(({ undo }) => undo?.state === "failed") ? "blocked" : "running";
   const compensations = { open: undefined, ended: undefined, compensating: progress, compensated: "done" } as const;

@@ -31,6 +31,8 @@ export type Head = {
   lingerMs?: number | undefined;
   /** Is set when the job is dead-lettered or parked. */
   repair?: Repair | undefined;
+  /** The option of the worker that has last run the saga. An earlier release leaves it out, and sets no `followedBy`. */
+  strict?: boolean | undefined;
   /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
   parked?: "cancelled" | "resent" | undefined;
   /**
@@ -43,7 +45,12 @@ export type Head = {
 };
 
 /** The steps that a retry reopens, by their `order`. A row that has been written since has the `id` in its field `repair`. */
-export type Repair = { id: number; orders: number[] };
+export type Repair = {
+  id: number;
+  orders: number[];
+  /** The failures that have ended the handler. */
+  thrown?: number[];
+};
 
 /** Exists from the commit that ends a saga with unfinished children until those children have ended. See `teardown.ts`. */
 export type Teardown = JobName & {
@@ -114,6 +121,8 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   retryAt?: number | undefined;
   /** The final failure, which every replay throws. */
   thrown?: StoredError | undefined;
+  /** The first step that has begun after the handler had received a failure of this step. It stays when this step runs again. */
+  followedBy?: string | undefined;
   /** Set if the step has succeeded after the handler had seen it fail. */
   hasRecovered?: true | undefined;
   /** See `Repair`. */

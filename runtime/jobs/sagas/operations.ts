@@ -1,6 +1,7 @@
 /** What operators do with jobs. Each change keeps a job and its saga consistent, and resolves when the children have been cancelled. */
 
 import { AyesError, asAyesError } from "../../api/errors.js";
+import type { FollowedFailure } from "../../api/sagas.js";
 import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { draftOf } from "../job-draft.js";
@@ -14,6 +15,7 @@ import { Bursts } from "./bursts.js";
 import { keptFailures, withHandledFailures } from "./failures.js";
 import { earlyKey, inboxesOf, leavesEarlyEvents } from "./inbox.js";
 import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads, readSteps } from "./layout.js";
+import { followedInParents, planRetry, type RetryPlan, refusedRetry } from "./retry-plan.js";
 import type { Teardowns } from "./teardowns.js";
 import type { SagaTransitions } from "./transitions.js";
 
@@ -30,6 +32,7 @@ type Parts = {
 };
 type Cancellation = JobChange & { kind: "cancel" };
 type Sent = JobName & { sentAt: number };
+type Preview<Job> = RetryPlan & { jobs: Job[]; inParents: FollowedFailure[] };
 
 /** `followers` receives the teardowns that the commit leads to. */
 export type Followed = { followers?: Promise<void>[] };
@@ -97,19 +100,46 @@ export class Operations {
     }
   }
 
-  retry(queue: string, id: string): Promise<number> {
-    return this.inTurn(() => this.#retry(queue, id));
+  retry(queue: string, id: string, reopen: readonly string[] = []): Promise<number> {
+    return this.inTurn(() => this.#retry(queue, id, reopen));
   }
 
-  async #retry(queue: string, id: string): Promise<number> {
+  async #retry(queue: string, id: string, reopen: readonly string[]): Promise<number> {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
-    return job?.state === "failed" && (await this.#prepareRetry([job])).length > 0 ? store.writer.retry(queue, id) : 0;
+    if (job?.state !== "failed") return 0;
+    const { jobs, refusal } = await this.#prepareRetry([job], reopen);
+    if (refusal) throw refusedRetry(job, refusal);
+    return jobs.length > 0 ? store.writer.retry(queue, id) : 0;
+  }
+
+  /** Finds out what a retry of these failed jobs would do. `failures` also has the final failures of the jobs that it would refuse. */
+  async previewRetry<Job extends Sent>(
+    given: readonly Job[],
+    reopen: readonly string[] = [],
+    known?: readonly (Head | undefined)[],
+  ): Promise<Preview<Job>> {
+    const heads = known ?? (await this.#headsInQueue(given));
+    const allowed = await this.#retryable(given, heads);
+    const all: RetryPlan = { failures: [], repairs: [] };
+    const refused = new Set<Job>();
+    await eachOf(allowed, CONCURRENCY, async (job) => {
+      const stored = heads[given.indexOf(job)];
+      const head = stored?.sentAt === job.sentAt ? stored : undefined;
+      const { failures, repairs, refusal } = await planRetry(this.#parts, { ...job, head }, reopen);
+      all.failures.push(...failures.filter(({ runsAgain }) => !refusal || !runsAgain));
+      all.repairs.push(...repairs);
+      if (!refusal) return;
+      all.refusal = refusal;
+      refused.add(job);
+    });
+    const jobs = allowed.filter((job) => !refused.has(job));
+    const inParents = await followedInParents(this.#parts.keys, jobs);
+    return { ...all, jobs, inParents, failures: [...all.failures, ...inParents] };
   }
 
   /** Leaves out the jobs that are being undone, and the children of such jobs and of parents that have gone on without them. */
-  async retryable<Job extends Sent>(jobs: readonly Job[], known?: readonly (Head | undefined)[]): Promise<Job[]> {
-    const heads = known ?? (await this.#headsInQueue(jobs));
+  async #retryable<Job extends Sent>(jobs: readonly Job[], heads: readonly (Head | undefined)[]): Promise<Job[]> {
     const open = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt !== sentAt || heads[index].state === "open");
     const mayRetry = new Map<Job, boolean>();
     // The children of one parent that are checked together share their reads.
@@ -117,7 +147,7 @@ export class Operations {
       mayRetry.set(job, await this.#parts.ancestors.mayRetry(job)),
     );
     const allowed = open.filter((job) => mayRetry.get(job) ?? true);
-    const handled = await withHandledFailures(this.#parts.keys, allowed);
+    const handled = await withHandledFailures(this.#parts.keys, allowed, true);
     return allowed.filter(({ id }) => !handled.has(id));
   }
 
@@ -126,7 +156,7 @@ export class Operations {
     const { action, jobs, keepMs } = change;
     const write = (some: readonly JobSummary[]) =>
       some.length > 0 ? this.#parts.store.writer.changeMany({ ...change, jobs: some }) : 0;
-    if (action === "retry") return write(await this.#prepareRetry(jobs));
+    if (action === "retry") return write((await this.#prepareRetry(jobs)).jobs);
     if (action === "run") return this.#skipBackoffs(jobs).then(() => write(jobs));
     const stored = await readAll(
       this.#parts.keys,
@@ -154,16 +184,20 @@ export class Operations {
     return count;
   }
 
-  async #prepareRetry<Job extends Sent>(jobs: readonly Job[]): Promise<Job[]> {
+  async #prepareRetry<Job extends Sent>(jobs: readonly Job[], reopen: readonly string[] = []): Promise<Preview<Job>> {
     let heads = await this.#headsInQueue(jobs);
     const undecided = heads.flatMap((head) => (head?.tentative ? head.run : []));
     await eachOf(undecided, CONCURRENCY, (run) => this.#parts.teardowns.request(run));
     if (undecided.length > 0) heads = await this.#headsInQueue(jobs);
     const unlisted = jobs.filter((_, index) => heads[index]?.state === "open" && !heads[index].repair);
     await this.#changeHeads(unlisted, (sagas, job) => sagas.listFailures(job));
-    const retryable = await this.retryable(jobs, heads);
-    await eachOf(retryable, CONCURRENCY, (job) => this.#reportFutileRetry(job, heads[jobs.indexOf(job)]));
-    return retryable;
+    if (unlisted.length > 0) heads = await this.#headsInQueue(jobs);
+    const plan = await this.previewRetry(jobs, reopen, heads);
+    await this.#changeHeads(plan.repairs, (sagas, repair) => sagas.extendRepair(repair));
+    for (const one of plan.inParents) this.#parts.reports?.repeatedStep(one, one.step, one.followedBy);
+    if (reopen.length === 0)
+      await eachOf(plan.jobs, CONCURRENCY, (job) => this.#reportFutileRetry(job, heads[jobs.indexOf(job)]));
+    return plan;
   }
 
   /** Such a retry is not refused, because the job may have failed for a reason that is no step, such as a bug that has been fixed. */

@@ -20,6 +20,7 @@ import {
   type JobName,
   parentStepOf,
   partKey,
+  type Repair,
   readPart,
   readSteps,
   type StepName,
@@ -75,18 +76,21 @@ export class SagaTransitions {
     const head = await this.read(job);
     if (head?.state !== "open") return;
     const steps = await readSteps(this.#keys, head.run);
-    const repair = repairOf(steps, head.repair, seen);
-    const hasBegunUndo = steps.some(({ undo, order }) => undo?.run && repair.orders.includes(order));
+    const strict = seen?.reached.size ? seen.strict : head.strict;
+    const repair = repairOf(steps, { ...head, strict }, seen);
+    const blamed = steps.find(({ name }) => name === seen?.thrown.at(-1));
+    const hasBegunUndo = steps.some(
+      ({ undo, order }) => undo?.run && (repair.orders.includes(order) || order === blamed?.order),
+    );
     if (hasBegunUndo || mustUndo(steps)) {
       await this.#undo(job, { ...head, state: "compensating" }, steps, "active");
       return hasBegunUndo ? this.#noteUndone({ ...job, run: head.run }, steps) : undefined;
     }
     // Earlier releases know nothing of `repair`, and repeat the step that has ended the handler only if its row is reopened.
-    const blamed = steps.find(({ name }) => name === seen?.blamed);
-    const key = blamed && stepKey({ run: head.run, order: blamed.order });
+    const key = !strict && blamed && stepKey({ run: head.run, order: blamed.order });
     const row = key && (blamed.child ? (await this.#t.get<StepRow>(key)).value : blamed);
     if (row) this.#t.put<StepRow>(key, storedForm(reopened(row)));
-    await this.#keepOpen(job, { ...head, repair }, steps);
+    await this.#keepOpen(job, { ...head, repair, strict }, steps);
   }
 
   /** Resolves with false if the job must not be delayed, because an awaited event has arrived or the handler has gone on. */
@@ -108,7 +112,7 @@ export class SagaTransitions {
     const parks = !isRemoved && head.state === "open" && !mustUndo(steps) && (await this.#hasOpenParent(job));
     if (!parks) return this.#end(job, { ...head, keepMs }, steps);
     await noteInParent(this.#t, job, head.run, { isParked: true });
-    await this.#keepOpen(job, { ...head, parked: "cancelled", repair: repairOf(steps, head.repair) }, steps, keepMs);
+    await this.#keepOpen(job, { ...head, parked: "cancelled", repair: repairOf(steps, head) }, steps, keepMs);
   }
 
   /** Deletes the steps of a job that is done or cancelled, as soon as no compensation needs them. */
@@ -137,7 +141,14 @@ export class SagaTransitions {
   async listFailures(job: JobName & { sentAt: number }): Promise<void> {
     const head = await this.#readAny(job);
     if (head?.sentAt !== job.sentAt || head.state !== "open" || head.repair) return;
-    this.#t.put<Head>(headKey(job), { ...head, repair: repairOf(await readSteps(this.#keys, head.run), undefined) });
+    this.#t.put<Head>(headKey(job), { ...head, repair: repairOf(await readSteps(this.#keys, head.run), head) });
+  }
+
+  /** Stores a list that `reopen` has extended, unless the job has failed again since the list was read. */
+  async extendRepair({ repair, ...job }: JobName & { repair: Repair }): Promise<void> {
+    const head = await this.#readAny(job);
+    if (head?.state === "open" && (head.repair ?? repair).id === repair.id)
+      this.#t.put<Head>(headKey(job), { ...head, repair });
   }
 
   async skipBackoffs(job: JobName): Promise<void> {
@@ -339,7 +350,7 @@ export class SagaTransitions {
 export type Suspended = { readonly lingerMs: number; readonly awaitsTeardown: boolean };
 
 /** Whether a compensation is certain to be needed. That of an unfinished child is needed only if the child has started. */
-export function mustUndo(steps: readonly StepRow[]): boolean {
+function mustUndo(steps: readonly StepRow[]): boolean {
   return heldUndos(steps).some((row) => !row.child || hasSucceeded(row) || row.child.end === "failed");
 }
 

@@ -24,7 +24,6 @@ import { startAttempt } from "../observability/spans.js";
 import { storedResult } from "../outcomes.js";
 import { deadLetterOf, type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
-import { runAgain } from "../sagas/attempt/dry-runs.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
@@ -229,7 +228,7 @@ export class RunningJob {
 
   #jobWith(undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
     const { id, data, attempt, maxAttempts, sentAt, dueAt } = this.#shown;
-    const [signal, saga] = [(): AbortSignal => this.#signal(), (): Steps => this.#saga(undoing)];
+    const [signal, saga] = [(): AbortSignal => this.#signal(), (): Steps => this.#saga()];
     return {
       id,
       data,
@@ -270,13 +269,14 @@ export class RunningJob {
     };
   }
 
-  #saga(undoing: Undoing | undefined): Steps {
+  #saga(): Steps {
     this.#steps ??= new Steps({
       ...this.#context,
       job: this.claimed,
       shown: this.#shown,
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
+      strict: this.#task.policy.strict === true,
       skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
       whyNotRunning: () => this.#whyNotRunning(),
@@ -287,7 +287,6 @@ export class RunningJob {
         if (!this.#whyNotRunning()) this.#chosen = this.#failure(error);
       },
       fail: (reason) => (this.#chosen ??= this.#finalFailure(reason)),
-      runHandler: (members) => runAgain(this.#task, this.claimed, { ...this.#jobWith(undoing), ...members }),
     });
     return this.#steps;
   }
@@ -373,11 +372,13 @@ export class RunningJob {
 
   /** Every replay would throw the final failure of a step again, so the job is not retried. A chosen ending needs no backoff. */
   async #failBy(thrown: unknown): Promise<void> {
-    const ending = this.#steps?.blame(thrown) || this.#chosen ? this.#finalFailure(thrown) : this.#failure(thrown);
+    const received = this.#steps?.received;
+    const error = received?.originalOf(thrown) ?? thrown;
+    const ending = received?.blame(thrown) || this.#chosen ? this.#finalFailure(error) : this.#failure(error);
     const chosen = (this.#chosen ?? ending) as Failure;
     if (this.#steps && this.isHeld && chosen.kind === "failed" && chosen.retryMs === undefined) {
       this.#chosen = chosen;
-      if (await this.#steps.review(chosen.cause?.thrown))
+      if (await this.#steps.review(chosen === ending ? thrown : chosen.cause?.thrown))
         this.#chosen = { ...this.#about, kind: "released", delayMs: 0 };
     }
     this.#end(ending);

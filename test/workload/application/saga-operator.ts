@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobInfo } from "../../../runtime/client.js";
+import type { JobInfo, Queue } from "../../../runtime/client.js";
 import type { Answer, Call } from "../model/history.js";
 import { type Command, EVENT, type Move, OUTAGE, type Plan, plansIn } from "../model/saga-history.js";
 import type { Application } from "./application.js";
@@ -48,7 +48,8 @@ export async function sendTree(call: Call, application: Application, workers: Wo
 async function perform(command: Command, name: string, { store }: Application): Promise<Answer | undefined> {
   const { kind, id = "", group = "", plan, replace, deduplicateMs } = command;
   const queue = store.queue<Plan>(command.queue);
-  if (kind === "cancel" || kind === "remove" || kind === "retry") return queue[kind](id);
+  if (kind === "cancel" || kind === "remove") return queue[kind](id);
+  if (kind === "retry") return retry(queue, command);
   if (kind === "notify") return queue.notify(id, EVENT, name);
   if (kind === "t.notify") await store.transaction((t) => t.notify(queue, id, EVENT, name));
   else if (kind === "t.cancel") await store.transaction((t) => t.cancel(queue, id));
@@ -57,6 +58,17 @@ async function perform(command: Command, name: string, { store }: Application): 
   else if (kind === "runAll") await queue.runAll({ state: "retrying", ...(group && { group }) });
   else if ((await queue[kind]({ group })) === 0) return false;
   return undefined;
+}
+
+/** Resolves with false if a final failure prevents the retry. */
+async function retry(queue: Pick<Queue, "retry">, { id = "", reopens }: Command): Promise<boolean> {
+  try {
+    return await queue.retry(id);
+  } catch (error) {
+    const [, names] = /reopen: (\[.*?\])/.exec(String(error)) ?? [];
+    if (names === undefined) throw error;
+    return reopens === true && queue.retry(id, { reopen: JSON.parse(names) });
+  }
 }
 
 class Operator {
@@ -100,7 +112,7 @@ class Operator {
     }
   }
 
-  async #make({ kind, token, send }: Move, name: string): Promise<void> {
+  async #make({ kind, token, send, reopens }: Move, name: string): Promise<void> {
     const application = this.#application;
     if (kind === "end-outage") {
       writeFileSync(repairFileOf(application, token), "");
@@ -112,6 +124,7 @@ class Operator {
       if (other === token || (kind === "retry" && other.startsWith(token))) await this.#get(other);
     const command = send ?? this.#commandOf(kind, token);
     if (!command || this.#workers.isClosed) return;
+    if (reopens && command.kind === "retry") command.reopens = true;
     await application.record({ name, operation: kind, requests: [], command }, () =>
       perform(command, name, application),
     );

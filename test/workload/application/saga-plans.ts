@@ -120,6 +120,10 @@ export class SagaPlans {
     // A handler that cancels its job matters only where there is something to undo.
     if (random.chance(0.25 * this.#style.undo)) plan.ending = "cancel";
     if (level > 1 && random.chance(0.2)) plan.delayMs = 700;
+    const mayWait = actionsOf(plan).some(
+      ({ kind, hasLongBackoff }) => hasLongBackoff || (kind !== "step" && kind !== "call"),
+    );
+    if (!mayWait && random.chance(0.7)) plan.holds = true;
     return plan;
   }
 
@@ -243,7 +247,7 @@ export class SagaPlans {
     return [
       { kind: "end-outage", token, awaits: { token, state: "failed" }, afterMs: random.pick([0, 0, 500]) },
       ...first,
-      { ...retry({ token }), afterMs: random.pick([0, 400]) },
+      { ...retry({ token }), afterMs: random.pick([0, 400]), reopens: random.chance(0.3) },
     ];
   }
 

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, JobOptions, StoreTransaction } from "../../../runtime/client.js";
 import type { Fact } from "../model/history.js";
-import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
+import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, STRICT_SAGAS, UNDO_QUEUE } from "../model/queues.js";
 import {
   type Action,
   type Effect,
@@ -29,15 +29,20 @@ let runs = 0;
 export function startSagaWorkers(application: Application): void {
   const { store, history } = application;
   const optionsOf = (queue: string) => ({ ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS });
-  let isClaim = false;
-  // A dry run replays the handler without a claim, and does nothing that the model has to know.
-  const handle = (job: Job<Plan>): Promise<void> => {
-    const run = new SagaRun(job, application, isClaim ? (fact) => history.record(fact) : () => undefined);
-    isClaim = false;
-    return run.handle();
-  };
-  for (const queue of SAGA_QUEUES)
-    store.work<Plan>(queue, handle, optionsOf(queue)).on("active", () => (isClaim = true));
+  const work = (queue: string, isStrict: boolean): unknown =>
+    store.work<Plan>(queue, (job) => new SagaRun(job, application, isStrict).handle(), {
+      ...optionsOf(queue),
+      ...(isStrict && { strict: true }),
+    });
+  for (const queue of SAGA_QUEUES) {
+    try {
+      work(queue, queue === STRICT_SAGAS);
+    } catch (error) {
+      // An earlier release does not know the option.
+      if (!String(error).includes('unknown field "strict"')) throw error;
+      work(queue, false);
+    }
+  }
   const undo = async ({ data: { token, action }, undoing, transaction }: Job<Undone>): Promise<void> => {
     history.record({ type: "undo-started", token, action });
     await sleep(UNDO_MS);
@@ -63,19 +68,30 @@ class SagaRun {
   readonly #record: (fact: Fact) => void;
   /** The errors that every replay will throw too, with the names of their actions. */
   readonly #finals = new Map<unknown, string>();
+  readonly #unhandled = new Set<string>();
+  readonly #isStrict: boolean;
 
-  constructor(job: Job<Plan>, application: Application, record: (fact: Fact) => void) {
+  constructor(job: Job<Plan>, application: Application, isStrict: boolean) {
     runs += 1;
-    this.#record = record;
+    this.#record = (fact) => application.history.record(fact);
+    this.#isStrict = isStrict;
     this.#job = job;
     this.#application = application;
     this.#run = `saga-run-${process.pid}-${runs}`;
   }
 
   async handle(): Promise<void> {
+    try {
+      await this.#handle();
+    } finally {
+      if (this.#job.data.holds) this.#record({ type: "released", run: this.#run });
+    }
+  }
+
+  async #handle(): Promise<void> {
     const [job, run] = [this.#job, this.#run];
     const { token, stages, shapes, workMs } = job.data;
-    this.#record({ type: "saga-started", run, token, id: job.id });
+    this.#record({ type: "saga-started", run, token, id: job.id, isStrict: this.#isStrict });
     const onAbort = (): void => this.#record({ type: "signalled", run, code: Object(job.signal.reason).code });
     if (job.signal.aborted) onAbort();
     else job.signal.addEventListener("abort", onAbort);
@@ -127,17 +143,21 @@ class SagaRun {
 
   async #settle(action: Action): Promise<void> {
     const settled = { type: "settled", run: this.#run, action: action.name } as const;
+    const [failed, unhandled] = [[...this.#finals.values()], [...this.#unhandled]];
+    if (failed.length + unhandled.length > 0) this.#record({ ...settled, type: "went-on", failed, unhandled });
     try {
       const value = await this.#perform(action);
       this.#record({ ...settled, ...(action.kind === "wait" && typeof value === "string" && { value }) });
     } catch (thrown) {
       const { message: error, code } = Object(thrown);
       this.#record({ ...settled, error, code });
+      this.#unhandled.add(action.name);
       // A refusal can arrive after the signal. It must not end the handler, because the model reports the code "invalid".
       const isInterrupted = this.#job.signal.aborted && !action.isBlocked;
       if (isInterrupted || !isFinal(action, error, code)) throw thrown;
       this.#finals.set(thrown, action.name);
       if (!action.fallback) throw thrown;
+      this.#unhandled.delete(action.name);
       return this.#settle(action.fallback);
     }
     if (action.next) await this.#settle(action.next);
@@ -165,7 +185,9 @@ class SagaRun {
       await this.#work(action, ms);
       count(t, { token: this.#job.data.token, name: action.name });
     };
-    const retry = fails ? { maxAttempts: 2, backoffMs: BACKOFF_MS } : undefined;
+    // With `strict`, a fallback is safe without the option `retry`.
+    const retry =
+      fails && !(this.#isStrict && action.fallback) ? { maxAttempts: 2, backoffMs: this.#backoffMs } : undefined;
     return this.#job.step(name, work, { undo: this.#undoOf(action), pivot, retry });
   }
 
@@ -176,7 +198,7 @@ class SagaRun {
       await this.#work(action, ms);
       return name;
     };
-    const retry = { maxAttempts: fails ? 2 : 1000, backoffMs: hasLongBackoff ? HOUR_MS : BACKOFF_MS };
+    const retry = { maxAttempts: fails ? 2 : 1000, backoffMs: hasLongBackoff ? HOUR_MS : this.#backoffMs };
     const options = { undo: this.#undoOf(action), deadlineMs: CALL_MS, retry, ...(undoIfFailed && { undoIfFailed }) };
     return this.#job.call(name, work, options);
   }
@@ -194,6 +216,10 @@ class SagaRun {
     const error = `${OUTAGE} <${process.pid}-${runs}>`;
     this.#record({ type: "injected", run: this.#run, action, error });
     return new Error(error);
+  }
+
+  get #backoffMs(): number {
+    return this.#job.data.holds ? 0 : BACKOFF_MS;
   }
 
   #undoOf({ name, hasUndo }: Action): { queue: string; data: Undone } | undefined {

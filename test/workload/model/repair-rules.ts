@@ -19,6 +19,22 @@ export const REPAIR_RULES: Rules = {
     }
   },
 
+  /** With `strict`, a retry gives only effects that a run without a retry could give. No such run has a step succeed after its failure. */
+  *"final-failure"(model) {
+    for (const saga of sagasOf(model).filter((saga) => isStrict(saga) && !saga.mayRestart)) {
+      if (!saga.root.commands.some(({ reopens }) => reopens)) yield* repeatedFailures(saga);
+    }
+  },
+
+  /** A signal can mean that the attempt is over while its handler still waits for a request. */
+  *resources(model) {
+    const released = new Set(model.all("released").map(({ run }) => run));
+    for (const saga of sagasOf(model).filter((saga) => saga.plan.holds && !saga.parent && !hasOperatorEnded(saga))) {
+      const leak = saga.runs.find(({ run, pid, signal }) => !released.has(run) && !signal && !isStopped(model, pid));
+      if (leak) yield [`${leak.run} of saga ${saga.token} has never reached its finally block`, saga];
+    }
+  },
+
   /** Every generated handler either handles a failure and goes on, or ends with it. So no failure of the outage may outlast a retry. */
   *"one-retry"(model) {
     for (const root of rootsOf(model).filter((root) => root.stored?.state === "failed" && hasCause(root, Infinity))) {
@@ -26,7 +42,7 @@ export const REPAIR_RULES: Rules = {
       const retry = root.retries.find(({ from, outcome }) => from > endedAt && outcome === "committed");
       // A child that was retried by hand during the outage can store its failure after the retry of the root.
       const hasLateFailure = root.tree.some((job) => job !== root && job.retries.some(({ from }) => from <= endedAt));
-      if (retry && !hasLateFailure && !hasOperatorEnded(root) && !isBeyondRepair(root))
+      if (retry && !hasLateFailure && !hasOperatorEnded(root) && !isBeyondRepair(root) && !mayNeedReopen(root))
         yield [`${retry.name} has not completed saga ${root.token} after its outage: ${causeOf(root)}`, root];
     }
   },
@@ -43,6 +59,33 @@ export const REPAIR_RULES: Rules = {
     }
   },
 };
+
+function isStrict({ runs }: Saga): boolean {
+  return runs.some((run) => run.isStrict);
+}
+
+function* repeatedFailures(saga: Saga): Iterable<Finding> {
+  const successes = saga.events("settled").filter(({ error }) => error === undefined);
+  for (const { run, action, failed } of saga.events("went-on")) {
+    const hasActed = [...successes, ...saga.events("asked")].some((one) => one.run === run && one.action === action);
+    const repeated = hasActed && successes.find((one) => failed.includes(one.action));
+    if (repeated)
+      yield [
+        `${repeated.action} of saga ${saga.token} has succeeded, although ${action} had followed its failure`,
+        saga,
+      ];
+  }
+}
+
+/** A step has followed a failure, either with `strict`, or in a stage that ends with `job.fail` and so does not say which step has failed. */
+function mayNeedReopen({ tree }: Saga): boolean {
+  return tree.some((job) => {
+    const { stages, shapes } = job.plan;
+    const counted = stages.filter((_, index) => shapes?.[index]?.error === "count").flat();
+    const followed = job.events("went-on").flatMap(({ unhandled }) => unhandled);
+    return followed.some((name) => isStrict(job) || counted.some((action) => action.name === name));
+  });
+}
 
 function* wrongRetries(saga: Saga): Iterable<Finding> {
   for (const retry of saga.commands.filter(({ kind, outcome }) => kind === "retry" && outcome === "committed")) {
@@ -111,7 +154,7 @@ function isBeyondRepair(saga: Saga): boolean {
 /** The failure of a child counts only if it was seen before the retry. Otherwise it may have been stored after the retry. */
 function hasFailedAsBefore(saga: Saga, { from, to }: TimedCommand): boolean {
   const [origin] = INJECTED.exec(lastErrorOf(saga, to).error ?? "") ?? [];
-  if (origin === undefined || hasOperatorEnded(saga) || isBeyondRepair(saga)) return false;
+  if (origin === undefined || hasOperatorEnded(saga) || isBeyondRepair(saga) || mayNeedReopen(saga)) return false;
   return saga.tree.some(
     (job) =>
       job.events("injected").some(({ error, at }) => error === origin && at < from) &&
@@ -122,7 +165,7 @@ function hasFailedAsBefore(saga: Saga, { from, to }: TimedCommand): boolean {
 
 function isRepairable(saga: Saga, retry: TimedCommand): boolean {
   const failed = saga.seen.findLast(({ state, at }) => state === "failed" && at < retry.from);
-  if (!failed || saga.parent || hasOperatorEnded(saga)) return false;
+  if (!failed || saga.parent || hasOperatorEnded(saga) || mayNeedReopen(saga)) return false;
   const isRetried = saga.retries.some(({ from, to }) => from <= retry.to && to >= failed.from);
   return !isRetried && saga.tree.every(({ plan }) => actionsOf(plan).every(({ hasUndo }) => !hasUndo));
 }

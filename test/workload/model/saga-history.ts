@@ -57,6 +57,8 @@ export type Plan = {
   /** After its last stage, the handler works this long outside of any step, and ignores its signal. */
   workMs: number;
   ending: SagaEnding;
+  /** The handler holds a resource until its `finally` block. It has no wait and no backoff, so it is never suspended. */
+  holds?: boolean;
 };
 
 export const BY_ID = ["cancel", "t.cancel", "remove"] as const;
@@ -70,6 +72,8 @@ export type Command = {
   group?: string;
   plan?: Plan;
   replace?: boolean;
+  /** If the retry is refused, the operator repeats it with the `reopen` that the error suggests. */
+  reopens?: boolean;
   deduplicateMs?: 0;
 };
 
@@ -81,6 +85,7 @@ export type Move = {
   awaits?: { token: string; state: StoredJob["state"] };
   afterMs: number;
   send?: Command;
+  reopens?: boolean;
 };
 
 /**
@@ -96,7 +101,10 @@ export const OUTAGE = "out of order";
 export const INJECTED = new RegExp(`${OUTAGE} <.*?>`);
 
 export type SagaFact =
-  | { type: "saga-started"; run: string; token: string; id: string }
+  | { type: "saga-started"; run: string; token: string; id: string; isStrict?: boolean }
+  | { type: "released"; run: string }
+  /** The handler begins an action after it has received failures. The `failed` ones are planned, and the `unhandled` ones had no fallback. */
+  | { type: "went-on"; run: string; action: string; failed: string[]; unhandled: string[] }
   /** The handler is about to call `job.child`, or to begin the step `after` of a stage, whose `failed` actions it knows. */
   | { type: "reached"; run: string; action: string; failed?: string[] }
   | { type: "injected"; run: string; action: string; error: string }

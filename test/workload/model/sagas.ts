@@ -14,7 +14,7 @@ export type SagaRun = EventOf<"saga-started"> & {
   end: EventOf<"saga-ended"> | undefined;
   signal: string | undefined;
 };
-type RunEvent = "reached" | "injected" | "asked" | "settled";
+type RunEvent = "reached" | "injected" | "asked" | "settled" | "went-on";
 
 /** One job of a tree, whether or not it was ever sent. */
 export class Saga {
@@ -195,7 +195,13 @@ function indexOf(model: Model) {
     command ? [{ ...command, name, from, to, outcome, answer }] : [],
   );
   const { jobs = [], effects = [] } = model.all("sagas").at(-1) ?? {};
-  const ofRuns = [model.all("reached"), model.all("injected"), model.all("asked"), model.all("settled")].flat();
+  const ofRuns = [
+    model.all("reached"),
+    model.all("injected"),
+    model.all("asked"),
+    model.all("settled"),
+    model.all("went-on"),
+  ].flat();
   return {
     runs: byToken(runs),
     byRun: groupBy(ofRuns, ({ run }) => run),

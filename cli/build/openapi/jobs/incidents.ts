@@ -6,7 +6,7 @@ import { WAITING_KINDS } from "../../../../runtime/jobs/job-store.js";
 import { BULK_ACTIONS } from "../../../../runtime/jobs/selection/summary.js";
 import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
 import { BAD, DOWN, json, LATE, type Operations, Problem } from "../schemas.js";
-import { Matching, Queue, QueuePath, Time } from "./schemas.js";
+import { FollowedFailures, Matching, Queue, QueuePath, Time } from "./schemas.js";
 
 const Bulk = z.object({
   queue: Queue,
@@ -32,6 +32,7 @@ const BulkResult = z.object({
   count: z.int(),
   isComplete: z.boolean().describe("False if `deadlineMs` has stopped the action. Repeat the request with `asOf`."),
   asOf: Time.optional(),
+  failures: FollowedFailures,
 });
 const IsPartial = z.boolean().describe("Whether the queue has more jobs than were examined.");
 const Causes = z.object({

@@ -7,7 +7,19 @@ import { DEFAULT_RESULT_MS } from "../../../../runtime/jobs/policy.js";
 import { MAX_WAIT_MS } from "../../../../runtime/jobs/tickets.js";
 import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
 import { BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, type Operations, Problem, WRITTEN } from "../schemas.js";
-import { Counts, Job, JobId, Matching, Queue, QueueOverview, QueuePath, QueueStatus, Result, Time } from "./schemas.js";
+import {
+  Counts,
+  FollowedFailures,
+  Job,
+  JobId,
+  Matching,
+  Queue,
+  QueueOverview,
+  QueuePath,
+  QueueStatus,
+  Result,
+  Time,
+} from "./schemas.js";
 
 const Sent = z
   .object({
@@ -129,9 +141,23 @@ export const jobOperations: Operations = {
   retryJobs: {
     summary: "Retry failed (dead-lettered) jobs",
     request: {
-      body: json(z.object({ queue: Queue, id: JobId.optional() }), "The queue. With `id`, only that job is retried."),
+      body: json(
+        z.object({
+          queue: Queue,
+          id: JobId.optional(),
+          reopen: z
+            .array(z.string())
+            .optional()
+            .describe("With `id`: steps that run again although their failures are final."),
+          dryRun: z.boolean().optional().describe("With `id`: describes the retry, and changes nothing."),
+        }),
+        "The queue. With `id`, only that job is retried.",
+      ),
     },
-    responses: { 200: json(z.object({ retried: z.int() }), "The number of jobs that will be retried."), ...CHANGED },
+    responses: {
+      200: json(z.object({ retried: z.int(), failures: FollowedFailures }), "The number of jobs that will be retried."),
+      ...CHANGED,
+    },
   },
   runJobNow: {
     summary: "Run a delayed or retrying job now",

@@ -140,3 +140,8 @@ export const QueueOverview = QueueStatus.extend({
     })
     .describe("The jobs that were completed in the last five minutes. The medians are of the newest 1,000."),
 });
+
+export const FollowedFailures = z
+  .array(z.object({ queue: Queue, id: JobId, step: z.string(), followedBy: z.string(), runsAgain: z.boolean() }))
+  .optional()
+  .describe("With `dryRun`: failed steps after which another step has begun, and whether the retry would repeat them.");

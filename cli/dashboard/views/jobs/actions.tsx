@@ -1,11 +1,13 @@
 /** What operators do with jobs. Each action asks first, and says what it will cause. */
 
+import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
 import type { ScheduleStatus } from "../../../../runtime/jobs/inspection.js";
 import { part, Refusal, tell } from "../../live/ask.js";
 import { may } from "../../live/session.js";
 import { many } from "../../parts/amounts.js";
 import { confirm } from "../../parts/confirm.js";
 import { visible } from "../../parts/text.js";
+import { FollowedFailures } from "./followed-failures.js";
 import type { ShownJob } from "./requests.js";
 
 type Action = {
@@ -17,7 +19,7 @@ type Action = {
   question(subject: string): string;
   explanation: string;
   applies(job: ShownJob, now: number): boolean;
-  run(job: ShownJob): Promise<unknown>;
+  run(job: ShownJob, reopen: string[]): Promise<unknown>;
 };
 
 export const RETRY: Action = {
@@ -26,7 +28,7 @@ export const RETRY: Action = {
   question: (subject) => `Retry ${subject}?`,
   explanation: "A retried job starts again from its first attempt. Fix the cause of the failure first.",
   applies: ({ state, compensation }) => state === "failed" && compensation === undefined,
-  run: ({ queue, id }) => tell("v1/retries", "jobs", { queue, id }),
+  run: ({ queue, id }, reopen) => tell("v1/retries", "jobs", { queue, id, reopen }),
 };
 
 export const RUN_NOW: Action = {
@@ -109,14 +111,31 @@ export function SelectionButtons({ jobs, now, changed, done }: SelectionProps) {
   );
 }
 
-function askTo(action: Action, jobs: readonly ShownJob[], changed: () => void, done?: (id: string) => void): void {
+async function failuresOf({ queue, id }: ShownJob): Promise<FollowedFailure[]> {
+  return (await tell<{ failures: FollowedFailure[] }>("v1/retries", "jobs", { queue, id, dryRun: true })).failures;
+}
+
+async function askTo(
+  action: Action,
+  jobs: readonly ShownJob[],
+  changed: () => void,
+  done?: (id: string) => void,
+): Promise<void> {
+  const preview = Promise.all(action === RETRY ? jobs.map(failuresOf) : []);
+  const failures = (await preview.catch(() => [])).flat();
+  const chosen = new Set<FollowedFailure>();
   // After a partial failure the dialog stays open, and a second confirmation repeats only the failed requests.
   const left = new Set(jobs);
   const act = async (): Promise<void> => {
+    // No job is retried unless the operator has seen what that repeats.
+    await preview;
     const refusals: Refusal[] = [];
     for (const job of left) {
       try {
-        await action.run(job);
+        await action.run(
+          job,
+          [...chosen].flatMap(({ id, step }) => (id === job.id ? step : [])),
+        );
         left.delete(job);
         done?.(job.id);
       } catch (error) {
@@ -132,7 +151,13 @@ function askTo(action: Action, jobs: readonly ShownJob[], changed: () => void, d
   };
   const subject = jobs.length === 1 ? `job ${visible(jobs[0]?.id ?? "")}` : many(jobs.length, "job");
   const no = action.no?.(jobs.length);
-  confirm({ title: action.question(subject), body: <p>{action.explanation}</p>, yes: action.yes, no, act });
+  const body = (
+    <>
+      <p>{action.explanation}</p>
+      <FollowedFailures failures={failures} chosen={chosen} />
+    </>
+  );
+  confirm({ title: action.question(subject), body, yes: action.yes, no, act });
 }
 
 export function askToUnschedule({ queue, name }: ScheduleStatus, changed: () => void): void {

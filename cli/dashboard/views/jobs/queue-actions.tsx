@@ -3,17 +3,19 @@
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
+import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
 import type { BulkAction } from "../../../../runtime/jobs/selection/summary.js";
 import { part, type Refusal, tell } from "../../live/ask.js";
 import { countText, many } from "../../parts/amounts.js";
 import { confirm } from "../../parts/confirm.js";
 import { Alert, Text } from "../../parts/text.js";
 import { CANCEL, mayChangeJobs, REMOVE, RETRY, RUN_NOW } from "./actions.js";
+import { FollowedFailures } from "./followed-failures.js";
 import { stateWord } from "./labels.js";
 import { noteChange } from "./requests.js";
 
 type BulkRequest = { queue: string; action: BulkAction; filter: JobFilter };
-type BulkResult = { count: number; isComplete: boolean; asOf?: number };
+type BulkResult = { count: number; isComplete: boolean; asOf?: number; failures?: FollowedFailure[] };
 
 const WORDING = { retry: RETRY, run: RUN_NOW, cancel: CANCEL, remove: REMOVE };
 const FOR_WAITING: readonly BulkAction[] = ["run", "cancel", "remove"];
@@ -61,7 +63,7 @@ export function BulkButtons({ queue, filter }: Omit<BulkRequest, "action">) {
       else
         setProblem(
           action === "retry"
-            ? "None of these jobs can be retried. Compensated sagas cannot run again."
+            ? "None of these jobs can be retried. Compensated sagas cannot run again, and a final failure must be reopened for each job."
             : "This applies to none of these jobs now.",
         );
     } catch (error) {
@@ -82,7 +84,7 @@ export function BulkButtons({ queue, filter }: Omit<BulkRequest, "action">) {
   );
 }
 
-function askToChange(request: BulkRequest, { count, asOf }: BulkResult): void {
+function askToChange(request: BulkRequest, { count, asOf, failures = [] }: BulkResult): void {
   const { question, explanation, yes } = WORDING[request.action];
   const { state, ...matching } = request.filter;
   const changed = signal<number | undefined>(undefined);
@@ -103,6 +105,7 @@ function askToChange(request: BulkRequest, { count, asOf }: BulkResult): void {
         </p>
       ))}
       <p>{explanation}</p>
+      <FollowedFailures failures={failures} />
       <Progress changed={changed} count={count} onClose={() => dialog.abort()} />
     </>
   );

@@ -9,7 +9,7 @@ import { isInstance, messageOf, reportOf } from "../../../support/thrown-values.
 import { isTooLarge } from "../../key-requests.js";
 import { inStepSpan } from "../../observability/spans.js";
 import { idempotencyKey, type StepRow } from "../layout.js";
-import { errorText, storedError } from "../stored-errors.js";
+import { errorText, restoredError, storedError } from "../stored-errors.js";
 import type { Call, Step } from "../validation.js";
 import { callWithin } from "./call.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
@@ -57,11 +57,18 @@ export class Actions {
       } catch (error) {
         journal.order.release(name);
         await this.#storeFailure(reached, error, action);
-        if (!action.retry) return { row: reached.row, error };
+        if (!action.retry) return this.#plainFailure(reached.row, error);
         this.#report(reached.row, error);
         if (reached.row.thrown) return journal.outcomeOf(reached.row);
       }
     }
+  }
+
+  /** With `strict`, the failure can become final. So the first run gets the same kind of error as the replays, and takes the same path. */
+  #plainFailure(row: StepRow, error: unknown): Outcome {
+    if (!this.#host.strict) return { row, error };
+    const stack = isInstance(error, Error) && { stack: error.stack };
+    return { row, error: Object.assign(restoredError(storedError(error)), stack), original: error };
   }
 
   #report({ kind, name, failures = 1, retryAt }: StepRow, error: unknown): void {

@@ -1,7 +1,7 @@
 /** What the parts of a saga's attempt share. */
 
-import type { Job, JobAttempt } from "../../../api/jobs.js";
-import type { Store, StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
+import type { JobAttempt } from "../../../api/jobs.js";
+import type { StoreFunction, StoreFunctionOptions } from "../../../api/store.js";
 import type { ClaimedJob, JobStore, KeyAccess, StepError } from "../../job-store.js";
 import type { JobReports } from "../../reports.js";
 import type { Head, StepRow } from "../layout.js";
@@ -19,6 +19,7 @@ export type StepHost = {
   readonly sagas: Sagas;
   readonly reports: JobReports;
   readonly signal: AbortSignal;
+  readonly strict: boolean;
   /** The timeout of the attempt. */
   readonly deadlineMs: number;
   /** How far `skipDelays` has moved the clock of sleeps, timeouts and backoffs ahead of `now`. */
@@ -29,8 +30,6 @@ export type StepHost = {
   whyNotRunning(): string | undefined;
   /** Commits a function only while the job's lease is held, and rejects unless it has committed. */
   commit<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T>;
-  /** Calls the handler once more, with a new copy of the data, and with these members in place of the job's own. */
-  runHandler(members: Partial<Job<unknown, Store["transaction"]>>): Promise<unknown>;
   /** Ends the attempt without ending the handler, which is left to the garbage collector. */
   suspend(delayMs: number, waitingFor: Pause[], stepError?: StepError): void;
   /** Makes the attempt fail and refuses further steps, even if the handler catches the error. */
@@ -42,8 +41,8 @@ export type StepHost = {
 /** A step that the handler has reached. A step within the function of a call is nested, and a replay does not reach it. */
 export type Reached = { row: StepRow; isNew: boolean; isNested: boolean };
 
-/** How a step has settled. `row` is missing if nothing was stored, as for an invalid argument. */
-export type Outcome = { row?: StepRow } & ({ value: unknown } | { error: unknown });
+/** How a step has settled. `row` is missing if nothing was stored, as for an invalid argument. `error` can be a copy of `original`. */
+export type Outcome = { row?: StepRow; original?: unknown } & ({ value: unknown } | { error: unknown });
 
 /** A parent is resumed this often, to find the children that an earlier release has ended. */
 export const CHILD_CHECK_MS: number = 60 * 60_000;

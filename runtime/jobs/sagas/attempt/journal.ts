@@ -4,13 +4,14 @@ import type { Value as Encoded } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../../api/store.js";
+import { handled } from "../../../async/handled-promises.js";
 import { Semaphore } from "../../../async/semaphore.js";
 import { decodePayload } from "../../../encoding/payloads.js";
 import { draftOf } from "../../job-draft.js";
-import { commit, readEncoded } from "../../key-requests.js";
+import { commit, inBatches, readEncoded } from "../../key-requests.js";
 import { resultIn } from "../../outcomes.js";
 import { nameOf } from "../../reports.js";
-import { awaitsRepair, reopened } from "../failures.js";
+import { awaitsRepair, followerOf, reopened } from "../failures.js";
 import { installationOf } from "../installation.js";
 import {
   childId,
@@ -29,12 +30,15 @@ import {
   undoJob,
   writePart,
 } from "../layout.js";
-import { restoredError } from "../stored-errors.js";
+import { restoredError, storedError } from "../stored-errors.js";
 import { ALREADY_ENDED } from "../transitions.js";
 import type { CheckedUndo } from "../validation.js";
 import { CHILD_CHECK_MS, type Outcome, type Reached, type StepHost } from "./host.js";
 import type { SettlementOrder } from "./settlement-order.js";
 
+const MARKS_PER_COMMIT = 50;
+
+type Followed = { row: StepRow; error: unknown; followedBy: string };
 export type Parts = { value?: Encoded | undefined; undo?: CheckedUndo | undefined };
 
 export class Journal {
@@ -48,6 +52,8 @@ export class Journal {
   repair: Repair | undefined;
   readonly #host: StepHost;
   #loading: Promise<void> | undefined;
+  /** Resolves when all calls of `markFollowed` have committed. */
+  #marking: Promise<void> | undefined;
   readonly #rows = new Map<string, StepRow>();
   /** The values that do not fit into their rows, until the handler has received them. */
   readonly #large = new Map<string, Encoded | undefined>();
@@ -91,7 +97,40 @@ export class Journal {
     }
     if (isNested) this.order.forget(name);
     else this.order.reach(name);
-    return { row: row ?? this.#newRow(name, kind), isNew: !row, isNested };
+    const reached = { row: row ?? this.#newRow(name, kind), isNew: !row, isNested };
+    if (this.#marking) await this.#marking;
+    return reached;
+  }
+
+  rowOf(name: string): StepRow | undefined {
+    return this.#rows.get(name);
+  }
+
+  /** Stores that steps have begun after these failures. `reach` waits for that, so no crash can leave a fallback without its mark. */
+  markFollowed(failures: readonly Followed[], areFinal: boolean = this.#host.strict): void {
+    const marks = failures.flatMap(({ row: { name }, error, followedBy }) => {
+      const row = this.#rows.get(name) as StepRow;
+      const thrown = areFinal && !row.thrown && { thrown: storedError(error) };
+      if (row.followedBy && !thrown) return [];
+      const fields = { followedBy: row.followedBy ?? followedBy, ...thrown };
+      this.#rows.set(name, { ...row, ...fields });
+      return { key: stepKey({ run: this.run, order: row.order }), fields };
+    });
+    if (marks.length === 0) return;
+    // The rows are read again, because a child writes its own row.
+    const write = async (t: StoreTransaction, some: readonly (typeof marks)[number][]): Promise<void> => {
+      const stored = await t.read(some.map(({ key }) => key));
+      for (const [index, { key, fields }] of some.entries())
+        t.put<StepRow>(key, { ...(stored[index]?.value as StepRow), ...fields });
+      this.writeHead(t);
+    };
+    const writeAll = (): Promise<void> =>
+      inBatches(marks, MARKS_PER_COMMIT, (some) => this.inTurn((t) => write(t, some)));
+    this.#marking = handled(
+      Promise.resolve(this.#marking)
+        .then(writeAll)
+        .catch((error: unknown) => this.interrupt(error)),
+    );
   }
 
   /** Whether a retry of the job has to let the child of this row run again. */
@@ -111,7 +150,8 @@ export class Journal {
   async #load(): Promise<void> {
     const { job, keys } = this.#host;
     const { id, since } = await installationOf(keys);
-    const rows = job.hasHistory ? await this.#readRows() : [];
+    const head = job.hasHistory ? await this.#readHead() : undefined;
+    const rows = job.hasHistory ? await this.#readRows(head) : [];
     // A saga keeps the kind of idempotency keys that it has begun with.
     if (rows[0] ? rows[0].key : job.sentAt >= since) this.#installation = id;
     await this.readValues(rows.filter(({ state }) => state === "done"));
@@ -119,10 +159,16 @@ export class Journal {
     this.#count = rows.length;
     this.#nextOrder = (rows.at(-1)?.order ?? 0) + 1;
     this.order.load(rows);
+    if (!head || head.strict === this.#host.strict) return;
+    // The saga has begun in an earlier release or in the other mode. A retry that was accepted under those rules keeps its effect.
+    const followed = rows.flatMap((row) => {
+      const followedBy = followerOf(row, rows, head);
+      return followedBy === undefined ? [] : { row, followedBy, error: new Error(row.error) };
+    });
+    this.markFollowed(followed, this.#host.strict && !head.repair);
   }
 
-  async #readRows(): Promise<StepRow[]> {
-    const head = await this.#readHead();
+  async #readRows(head: Head | undefined): Promise<StepRow[]> {
     if (!head) return this.#host.sagas.dropEarlyEvents([this.#host.job]).then(() => []);
     if (head.state !== "open") {
       this.#host.fail(ALREADY_ENDED);
@@ -177,19 +223,13 @@ export class Journal {
   /** The first run gets its outcome from the row too, so it sees what a replay will see. */
   outcomeOf(row: StepRow): Outcome {
     if (row.thrown && row.state !== "done") return { row, error: restoredError(row.thrown) };
-    const value = this.copyOfValue(row, (queue, reason) =>
-      this.#host.reports.missingResult({ queue, id: childId({ run: this.run, order: row.order }) }, reason),
-    );
-    this.#large.delete(row.name);
-    return { row, value };
-  }
-
-  /** `onMissing` is called for a child whose result could not be stored. */
-  copyOfValue({ name, value, child }: StepRow, onMissing?: (queue: string, reason: string) => void): unknown {
+    const { name, value, child, order } = row;
     const encoded = value === true ? this.#large.get(name) : value;
+    this.#large.delete(name);
     const reason = child && resultIn(encoded).resultError;
-    if (child && reason) onMissing?.(child.queue, reason);
-    return reason || encoded === undefined ? undefined : decodePayload(encoded);
+    if (child && reason)
+      this.#host.reports.missingResult({ queue: child.queue, id: childId({ run: this.run, order }) }, reason);
+    return { row, value: reason || encoded === undefined ? undefined : decodePayload(encoded) };
   }
 
   /** Gives a row its position. Call this in the function of the commit that writes the row. */
@@ -247,6 +287,7 @@ export class Journal {
       state: "open",
       lingerMs: this.lingerMs || undefined,
       repair,
+      strict: this.#host.strict,
     });
   }
 

@@ -7,6 +7,7 @@ import { inBatches } from "../../key-requests.js";
 import { type Child, type ChildEnd, endedChildren, isUndoneWholly, locateChildren, withEnd } from "../children.js";
 import { reopened } from "../failures.js";
 import { type Head, hasSucceeded, headKey, type StepRow, stepKey } from "../layout.js";
+import { planRetry } from "../retry-plan.js";
 import type { StepHost } from "./host.js";
 import type { Journal } from "./journal.js";
 
@@ -48,8 +49,13 @@ async function plansFor(host: StepHost, run: string, given: readonly Reopening[]
   const keys = given.map(({ row: { order } }) => stepKey({ run, order }));
   const rows = (await host.keys.read(keys)).map(({ value }, index) => (value ?? given[index]?.row) as StepRow);
   const plans: Plan[] = [];
-  for (const child of await locateChildren(host, run, rows))
-    plans.push({ child, job: jobs.get(child.row.order) as NewJob, action: await actionFor(host, child) });
+  for (const child of await locateChildren(host, run, rows)) {
+    const [action, { order, name, followedBy }] = [await actionFor(host, child), child.row];
+    const isRefused =
+      action === "retry" && child.head?.sentAt === child.newest?.sentAt && (await planRetry(host, child)).refusal;
+    if (action === "send" && followedBy) host.reports.repeatedStep(host.job, name, followedBy);
+    plans.push({ child, job: jobs.get(order) as NewJob, action: isRefused ? "keep" : action });
+  }
   const kept = plans.filter(({ action }) => action === "keep").map(({ child }) => child.row);
   const ends = await endedChildren(host.store, run, kept);
   for (const { name } of kept) if (!("result" in (ends.get(name) ?? {}))) host.reports.keptChild(host.job, name);

@@ -24,7 +24,7 @@ export class SettlementOrder {
   readonly #recorded = new Map<string, Turn>();
   readonly #live = new Map<string, Turn>();
   readonly #unordered: (() => void)[] = [];
-  readonly patienceMs: number;
+  readonly #patienceMs: number;
   #last = 0;
   #patience: NodeJS.Timeout | undefined;
   /** False when no promise can settle now. */
@@ -32,7 +32,7 @@ export class SettlementOrder {
 
   /** The handler may be doing other work before it reaches a recorded step. After `patienceMs`, the step counts as removed. */
   constructor(patienceMs: number) {
-    this.patienceMs = patienceMs;
+    this.#patienceMs = patienceMs;
   }
 
   load(rows: readonly StepRow[]): void {
@@ -122,7 +122,7 @@ export class SettlementOrder {
       if (turn.state !== "reached") continue;
       if (!turn.settle) return undefined;
       if (hasGap && !turn.hasRecovered) {
-        this.#patience = setTimeout(() => this.stopExpecting(), this.patienceMs);
+        this.#patience = setTimeout(() => this.stopExpecting(), this.#patienceMs);
         return undefined;
       }
       if (hasGap) this.stopExpecting(turn.position);

@@ -4,16 +4,15 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
 import { propertyOf } from "../../../support/thrown-values.js";
 import type { NewJob } from "../../job-store.js";
-import { keptFailures, missedFailures, type SeenFailures } from "../failures.js";
+import { hasFailed, keptFailures, missedFailures, type SeenFailures } from "../failures.js";
 import { childId, type StepRow } from "../layout.js";
 import { type KnownSteps, withSteps } from "../sagas.js";
-import { mustUndo } from "../transitions.js";
 import { checkCall, checkChild, checkSleep, checkStep, checkStepName, checkWait } from "../validation.js";
 import { Actions } from "./actions.js";
 import { type Call, enclosingCall, requireOutsideCall } from "./call.js";
-import { DryRuns } from "./dry-runs.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
 import { Journal } from "./journal.js";
+import { ReceivedFailures } from "./received-failures.js";
 import { SettlementOrder } from "./settlement-order.js";
 import { Suspension } from "./suspension.js";
 import { Waits } from "./waits.js";
@@ -26,10 +25,7 @@ type Run = (reached: Reached) => Promise<Outcome>;
 type Begun = { retries?: boolean; onOutcome?: () => void };
 
 export class Steps implements KnownSteps {
-  /** The steps whose final failures have ended the handler. */
-  #thrown: string[] = [];
-  /** The failures that no step depends on, although steps have begun after them. */
-  #independent: string[] = [];
+  readonly received: ReceivedFailures;
   readonly #host: StepHost;
   readonly #journal: Journal;
   readonly #suspension: Suspension;
@@ -48,7 +44,8 @@ export class Steps implements KnownSteps {
   constructor(host: StepHost) {
     this.#host = host;
     this.#journal = new Journal(host, new SettlementOrder(Math.min(PATIENCE_MS, host.deadlineMs / 4)));
-    this.#suspension = new Suspension(host, this.#journal);
+    this.received = new ReceivedFailures(this.#journal);
+    this.#suspension = new Suspension(host, this.#journal, this.received);
     this.#actions = new Actions(host, this.#journal, this.#suspension);
     withSteps.set(host.job, this);
   }
@@ -126,10 +123,7 @@ export class Steps implements KnownSteps {
   }
 
   failures(): SeenFailures {
-    const wentOn = this.#suspension.wentOnFrom;
-    for (const name of this.#independent) wentOn.set(name, false);
-    const blamed = this.#thrown.findLast((name) => this.#thrown.length === 1 || this.#independent.includes(name));
-    return { blamed, reached: this.#used, wentOn };
+    return { ...this.received.summary(), reached: this.#used, strict: this.#host.strict };
   }
 
   /** Call this when the job has succeeded. */
@@ -142,12 +136,6 @@ export class Steps implements KnownSteps {
     }
   }
 
-  /** Returns whether the error that has ended the handler is the final failure of a step, or was caused by such a failure. */
-  blame(thrown: unknown): boolean {
-    this.#thrown = this.#suspension.stepsThatThrew(thrown);
-    return this.#thrown.length > 0;
-  }
-
   /**
    * Call this before the job is dead-lettered for this error. Resolves with true if the job must run again instead, because its last retry
    * has left out an older failure that turns out to be unhandled.
@@ -158,14 +146,11 @@ export class Steps implements KnownSteps {
   }
 
   async #review(thrown: unknown): Promise<boolean> {
-    const [host, journal, { trace, doubtful, state }] = [this.#host, this.#journal, this.#suspension];
+    const [host, journal] = [this.#host, this.#journal];
     const { repair } = journal;
-    const isBlamed = this.blame(thrown);
-    if (state === "suspended" || (!repair && mustUndo(journal.known))) return false;
-    const runs = new DryRuns(host, journal, [...trace]);
-    this.#independent = await (isBlamed ? runs.thrownWith(this.#thrown, doubtful) : runs.awaitedByEnd(doubtful));
-    if (!repair) return false;
-    const missed = missedFailures(journal.known, repair, this.failures());
+    const isBlamed = this.received.blame(thrown);
+    if (!repair || this.#suspension.state === "suspended") return false;
+    const missed = host.strict ? [] : missedFailures(journal.known, repair, this.failures());
     // The id stays, so that one retry reopens each step at most once.
     const extended = { ...repair, orders: [...repair.orders, ...missed] };
     if (missed.length > 0) await journal.inTurn((t) => journal.writeHead(t, extended));
@@ -177,7 +162,7 @@ export class Steps implements KnownSteps {
   completeWith<T>(run: () => Promise<T>): Promise<T> {
     // A call that contains the transaction would wait for itself.
     if (enclosingCall(this.#host)) return this.#complete(run);
-    this.#suspension.noteProgress();
+    this.received.noteProgress();
     const forgotten = this.#suspension.awaitForgotten(({ retries }) => retries);
     return forgotten ? forgotten.then(() => this.#complete(run)) : this.#complete(run);
   }
@@ -207,13 +192,9 @@ export class Steps implements KnownSteps {
       return new Promise(() => undefined);
     }
     const call = enclosingCall(this.#host);
-    const outcome = call ? this.#runNested(name, kind, run, call) : this.#replayOrRun(name, kind, run, false);
+    const outcome = call ? this.#runNested(name, kind, run, call) : this.#replayOrRun(name, kind, run);
     if (onOutcome) outcome.then(onOutcome, onOutcome);
-    return this.#suspension.watch(name, outcome, {
-      isWait: kind in WAITING_METHODS,
-      retries,
-      isNested: call !== undefined,
-    });
+    return this.#suspension.watch(name, outcome, { isWait: kind in WAITING_METHODS, retries, call });
   }
 
   /** Each attempt of a call reaches its steps again. It waits for a step that an earlier attempt has begun, which must not commit twice. */
@@ -222,21 +203,22 @@ export class Steps implements KnownSteps {
     const isRepeated = earlier?.call.name === call.name && earlier.call !== call;
     const again = (): Promise<Outcome> => {
       this.#used.delete(String(name));
-      return this.#replayOrRun(name, kind, run, true);
+      return this.#replayOrRun(name, kind, run, call);
     };
-    const outcome = isRepeated ? earlier.outcome.then(again, again) : this.#replayOrRun(name, kind, run, true);
+    const outcome = isRepeated ? earlier.outcome.then(again, again) : this.#replayOrRun(name, kind, run, call);
     if (isRepeated || !earlier) this.#nested.set(name, { call, outcome });
     return outcome;
   }
 
-  async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, isNested: boolean): Promise<Outcome> {
+  async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, call?: Call): Promise<Outcome> {
+    const isNested = call !== undefined;
     const name = checkStepName(given, this.#used);
     if (kind in WAITING_METHODS) requireOutsideCall(this.#host, `job.${WAITING_METHODS[kind]}("${name}")`);
     // A stored step that this attempt refuses may still be the fallback of a failure, so it does not count as reached.
     if (this.#suspension.state === "ending" || this.#host.whyNotRunning()) this.#used.delete(name);
     if (this.#suspension.state === "ending")
       throw new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
-    if (!isNested && !this.#host.whyNotRunning()) this.#suspension.noteProgress(name);
+    if (!this.#host.whyNotRunning()) this.received.noteProgress(name, call);
     if (this.#completing.size > 0) await Promise.allSettled(this.#completing);
     const reason = this.#host.whyNotRunning();
     if (reason) throw new AyesError("declined", reason);
@@ -244,7 +226,10 @@ export class Steps implements KnownSteps {
       const reached = await this.#journal.reach(name, kind, isNested);
       // An earlier attempt of the enclosing call may have received the value already.
       if (isNested) await this.#journal.readValues([reached.row]);
-      return isFinal(reached.row) ? this.#journal.outcomeOf(reached.row) : await run(reached);
+      const { row } = reached;
+      if (hasFailed(row) && !row.thrown && row.followedBy)
+        this.#host.reports.repeatedStep(this.#host.job, name, row.followedBy);
+      return isFinal(reached.row) ? this.#journal.outcomeOf(row) : await run(reached);
     } catch (error) {
       this.#journal.order.forget(name);
       throw error;

@@ -9,11 +9,12 @@ import { compact } from "../../../support/defined-properties.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import type { StepError } from "../../job-store.js";
 import { DAY_MS } from "../../policy.js";
-import { causesIn, handledChildren } from "../failures.js";
+import { handledChildren } from "../failures.js";
 import { freeGroups, type Transit } from "../teardown.js";
-import type { Moment } from "./dry-runs.js";
+import type { Call } from "./call.js";
 import { CHILD_CHECK_MS, type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
 import type { Journal } from "./journal.js";
+import type { ReceivedFailures } from "./received-failures.js";
 
 /** How long the suspension waits for work of the handler that is not a step, such as a query after a race or in a `finally` block. */
 const OTHER_WORK_MS = 5000;
@@ -21,26 +22,19 @@ const MIN_LINGER_MS = 500;
 /** When a job that could not free the group of a failed child tries again. */
 const FREEING_RETRY_MS = 5000;
 
-/** `retries` is set for a step or call with the option `retry`. */
-export type Traits = { isWait: boolean; retries: boolean; isNested: boolean };
-/** `isForgotten` is set when only Ayes awaits the step. After its failure, `next` says that another step has begun, and how soon. */
-type Step = Traits & {
-  name: unknown;
-  promise: NoticingPromise<unknown>;
-  isForgotten?: true;
-  next?: "at-once" | "later";
-};
+/** `retries` is set for a step or call with the option `retry`, and `call` for a step within a call. */
+export type Traits = { isWait: boolean; retries: boolean; call: Call | undefined };
+/** `isForgotten` is set when only Ayes awaits the step. */
+export type Step = Traits & { name: unknown; promise: NoticingPromise<unknown>; isForgotten?: true };
 
 export class Suspension {
   state: "running" | "suspended" | "ending" = "running";
-  /** What the handler has begun and received, in that order. */
-  readonly trace: Moment[] = [];
   readonly #host: StepHost;
   readonly #journal: Journal;
   /** The steps whose promises have not settled. Those that wait for a time, an event or a child are also paused. */
   readonly #open = new Set<Step>();
   readonly #paused = new Map<unknown, Pause>();
-  readonly #failed = new Map<Step, Outcome & { error: unknown }>();
+  readonly #failures: ReceivedFailures;
   readonly #backoffs = new Set<NodeJS.Timeout>();
   /** The latest failure of each step that is in its backoff. */
   readonly #stepErrors = new Map<unknown, StepError>();
@@ -51,14 +45,13 @@ export class Suspension {
   #busyBranches = 0;
   /** Is set while the handler reacts to a step that has settled. */
   #reaction: { awaitsStep: boolean } | undefined;
-  /** The failed step whose rejection has caused the microtasks that are running. */
-  #rejecting: Step | undefined;
   /** When a step has last begun or settled, by `performance.now()`. */
   #activeAt = 0;
   #timer: NodeJS.Timeout | undefined;
   #hasGoneOn = false;
 
-  constructor(host: StepHost, journal: Journal) {
+  constructor(host: StepHost, journal: Journal, failures: ReceivedFailures) {
+    this.#failures = failures;
     this.#host = host;
     this.#journal = journal;
   }
@@ -71,8 +64,7 @@ export class Suspension {
     const promise = new NoticingPromise<unknown>((resolve, reject) => {
       const onOutcome = (outcome: Outcome): void =>
         this.#journal.order.settle(outcome.row, () => {
-          if ("error" in outcome) this.#noteFailure(step, outcome);
-          if (!step.isNested) this.trace.push({ name, outcome: "error" in outcome ? outcome : { row: outcome.row } });
+          this.#failures.noteOutcome(step, outcome);
           this.#settle(step, () => ("error" in outcome ? reject(outcome.error) : resolve(outcome.value)));
         });
       work.then(onOutcome, (error: unknown) => onOutcome({ error }));
@@ -87,12 +79,6 @@ export class Suspension {
       this.#check();
     };
     return promise;
-  }
-
-  #noteFailure(step: Step, outcome: Outcome & { error: unknown }): void {
-    this.#failed.set(step, outcome);
-    this.#rejecting = step;
-    queueMicrotask(() => process.nextTick(() => (this.#rejecting = undefined)));
   }
 
   /** A wait that has lost a race looks like a wait that `Promise.all` still needs. Only the handler's reaction tells them apart. */
@@ -121,26 +107,6 @@ export class Suspension {
   resume(name: string): void {
     this.#paused.delete(name);
     this.#stepErrors.delete(name);
-  }
-
-  /** Call this when the handler begins a step, or `job.transaction()` without a name. It has then gone on from the failures that it has awaited. */
-  noteProgress(name?: string): void {
-    this.trace.push({ name });
-    for (const step of this.#failed.keys()) {
-      if (step.promise.isHeard && !step.isForgotten) step.next ??= step === this.#rejecting ? "at-once" : "later";
-    }
-  }
-
-  /** See `SeenFailures`. */
-  get wentOnFrom(): Map<string, boolean> {
-    return new Map([...this.#failed.keys()].map(({ name, next }) => [String(name), next !== undefined]));
-  }
-
-  /** The final failures after which a step has begun that may belong to another branch. A call that is being undone cannot be reopened. */
-  get doubtful(): string[] {
-    return [...this.#failed].flatMap(([{ next, isNested }, { row }]) =>
-      next === "later" && !isNested && row?.thrown && !row.undo?.run ? row.name : [],
-    );
   }
 
   /** Resolves when the selected steps and calls that the handler has not awaited have had all their attempts, even if that suspends the job. */
@@ -185,21 +151,12 @@ export class Suspension {
     if (forgotten) await forgotten;
     this.state = "ending";
     if (!this.#isIdle) await this.#ended.promise;
-    return [...this.#failed].flatMap(([step, { error }]) => (!step.promise.isHeard || step.isForgotten ? [error] : []));
+    return this.#failures.all.flatMap(({ step, error }) => (!step.promise.isHeard || step.isForgotten ? [error] : []));
   }
 
   /** Call this when the attempt is over. */
   stop(): void {
     for (const timer of [this.#timer, ...this.#backoffs]) clearTimeout(timer);
-  }
-
-  /** The steps whose final failures this error consists of, in the order of their arrival. */
-  stepsThatThrew(thrown: unknown): string[] {
-    const finals = new Map(
-      [...this.#failed.values()].flatMap(({ row, error }) => (row?.thrown ? [[error, row.name]] : [])),
-    );
-    const found = new Set(causesIn(thrown, (error) => finals.has(error)));
-    return [...finals].flatMap(([error, name]) => (found.has(error) ? name : []));
   }
 
   /** The handler has gone on after the suspension, so it was awaiting other work. The next run waits twice as long as that has taken. */
@@ -240,8 +197,8 @@ export class Suspension {
   #suspend(pauses: Pause[]): void {
     const host = this.#host;
     this.state = "suspended";
-    for (const [{ promise }, { row, error }] of this.#failed) {
-      if (promise.isHeard) continue;
+    for (const { step, row, error } of this.#failures.all) {
+      if (step.promise.isHeard) continue;
       // The awaited event may depend on the failed step. Another attempt repeats that step, unless its failure is final.
       if (!row?.thrown) host.interrupt(error);
       else if (!row.child) host.reports.unawaitedFailure(host.job, messageOf(error));
@@ -254,7 +211,7 @@ export class Suspension {
     const suspend = (maxMs: number = LIMITS.ttlMs): void =>
       host.suspend(Math.max(0, Math.min(maxMs, ...delays)), pauses, latest);
     const { run, known, repair } = this.#journal;
-    const handled = handledChildren(known, repair);
+    const handled = handledChildren(known, { repair, strict: host.strict });
     const commit = (work: Transit): Promise<void> => this.#journal.inTurn((t) => host.sagas.teardowns.within(t, work));
     if (handled.length === 0) suspend();
     else

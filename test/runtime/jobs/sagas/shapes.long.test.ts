@@ -1,6 +1,6 @@
 /** What one retry reopens, for each shape of a handler. These cases do not depend on the engine. */
 
-import { setImmediate, setTimeout } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
 import type { Job } from "../../../../runtime/client.js";
 import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
@@ -59,10 +59,10 @@ async function failed(handler: Handler): Promise<Outage> {
   return s;
 }
 
-function repairs(title: string, repeated: string[], handler: Handler): void {
+function repairs(title: string, repeated: string[], handler: Handler, reopen: string[] = []): void {
   t.test(title, async (t) => {
     const s = await failed(handler);
-    t.equal(await s.queue.retry("a"), true);
+    t.equal(await s.queue.retry("a", { reopen }), true);
     await s.settle();
     t.same([(await s.get()).state, s.repeated.sort(), warningsWith(`${s.name} reopens`)], ["done", repeated, []]);
   });
@@ -97,19 +97,25 @@ for (const [how, end] of Object.entries(ENDINGS)) {
   });
 }
 
-repairs("the steps of other branches handle no failure", ["a!", "c!", "save a!", "save c!"], async (tools) => {
-  // A dry run must get its own copies of the data and of stored values.
-  const names = await tools.job.step("list", () => [...FILES, "x".repeat(2000)]);
-  if ((tools.job.data as string[]).splice(0).length === 0) return;
-  const failures = await convertAll(tools, names.splice(0).slice(0, -1));
-  if (failures.length > 0) tools.job.fail(`${failures.length} files have failed`);
-});
+repairs(
+  "reopen repairs failures that the steps of other branches have followed",
+  ["a!", "c!", "save a!", "save c!"],
+  async (tools) => {
+    const failures = await convertAll(tools);
+    if (failures.length > 0) tools.job.fail(`${failures.length} files have failed`);
+  },
+  ["a!", "c!"],
+);
 
-repairs("nor for an aggregate that is thrown after clean-up", ["a!", "c!", "save a!", "save c!"], async (tools) => {
-  const failures = await convertAll(tools);
-  await cleanUp(tools);
-  if (failures.length > 0) throw new AggregateError(failures);
-});
+repairs(
+  "an aggregate that is thrown after clean-up needs no reopen",
+  ["a!", "c!", "save a!", "save c!"],
+  async (tools) => {
+    const failures = await convertAll(tools);
+    await cleanUp(tools);
+    if (failures.length > 0) throw new AggregateError(failures);
+  },
+);
 
 repairs(
   "a failure that surfaces after the retry is reopened too",
@@ -124,7 +130,7 @@ repairs(
 repairs("a fallback that other work delays keeps its failure", ["c!", "save c!"], async (tools) => {
   const card = tools.part("a!").catch(() => setImmediate().then(() => tools.step("wallet")));
   const [failures] = await Promise.all([convertAll(tools, ["c!", "d"]), card]);
-  if (failures.length > 0) tools.job.fail("a file has failed");
+  if (failures.length > 0) throw new AggregateError(failures);
 });
 
 repairs("so does a fallback that learns of the failure through a variable", ["c!"], async ({ job, part, step }) => {
@@ -153,33 +159,12 @@ repairs("so does a failure that is only reported with a later one", ["b!"], asyn
   await part("b!").catch((error) => Promise.reject(new AggregateError([...errors, error])));
 });
 
-t.test("so does the loser of a race, if the handler is slower in a dry run", async (t) => {
-  let ends = 0;
-  const s = await failed(async ({ job, part }) => {
-    await Promise.any([part("a!"), part("b")]);
-    await part("c!").catch(() => (++ends > 2 ? setTimeout(800) : setImmediate()).then(() => job.fail("not shipped")));
+for (const names of [FILES, ["a!", "b", "c!"]]) {
+  repairs(`a loop over ${names} that throws its errors at the end is repaired`, ["a!", "c!"], async ({ part }) => {
+    const errors: unknown[] = [];
+    for (const name of names) await part(name).catch((error) => errors.push(error));
+    if (errors.length > 0) throw new AggregateError(errors);
   });
-  await s.queue.retry("a");
-  await s.settle();
-  t.same([(await s.get()).state, s.repeated], ["done", ["c!"]]);
-});
-
-for (const cleansUp of [false, true]) {
-  t.test(
-    `so does a member of an aggregate that has a fallback, ${cleansUp ? "with" : "without"} clean-up`,
-    async (t) => {
-      const s = await failed(async (tools) => {
-        const errors: unknown[] = [];
-        await tools.part("a!").catch((error) => errors.push(error) && tools.step("other carrier"));
-        await tools.part("b!").catch((error) => errors.push(error) && tools.step("wallet"));
-        if (cleansUp) await cleanUp(tools);
-        if (errors.length > 1) throw new AggregateError(errors);
-      });
-      await s.queue.retry("a");
-      await s.settle();
-      t.same([(await s.get()).state, s.repeated], ["failed", []]);
-    },
-  );
 }
 
 t.test("one retry reopens each step once, if the outage lasts", async (t) => {
@@ -219,7 +204,7 @@ t.test("a retry that reopens nothing says why", async (t) => {
     if (failures.length > 0) tools.job.fail(`${failures.length} files have failed`);
   });
   t.equal(await s.queue.retry("a"), true);
-  t.match(await takeWarning(`${s.name} reopens no step`), /step "a!" and 1 more, because .* as the cause/);
+  t.match(await takeWarning(`${s.name} reopens no step`), /step "a!" and 1 more, because .* reopen/);
   await s.settle();
   t.match(await takeWarning(`${s.name} has failed again`), /step "a!"/);
   t.same([(await s.get()).state, s.repeated], ["failed", []]);

@@ -12,12 +12,15 @@ import { everywhere, type Shared } from "../shops.js";
 import { BOOKKEEPING_CASES } from "./bookkeeping-cases.js";
 import { REPAIR_CASES } from "./repair-cases.js";
 import { Scene } from "./scene.js";
+import { STRICT_CASES } from "./strict-cases.js";
 import { TREE_CASES } from "./tree-cases.js";
 
 const CHILDREN = 1000;
 
 const allCases: Shared = async (t, programs, share) => {
-  for (const [title, run] of share(Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...BOOKKEEPING_CASES })))
+  for (const [title, run] of share(
+    Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...STRICT_CASES, ...BOOKKEEPING_CASES }),
+  ))
     await t.test(title, (t) => run(t, new Scene(programs)));
 };
 

@@ -60,7 +60,7 @@ export const incidentRoutes: readonly Route[] = [
           : checkInteger(deadlineMs, "deadlineMs", 1, LIMITS.deadlineMs);
       const bulk = new BulkRun(jobsIn(cluster), queue, checkChoice(action, BULK_ACTIONS, "action"), filter);
       if (asOf !== undefined) bulk.asOf = checkInteger(asOf, "asOf", 0, Number.MAX_SAFE_INTEGER);
-      if (dryRun) return ok({ count: await bulk.count(), isComplete: true, asOf: bulk.asOf });
+      if (dryRun) return ok({ count: await bulk.count(), isComplete: true, asOf: bulk.asOf, failures: bulk.repeated });
       const signal = disconnectOf(request);
       let deadline = 0;
       const isComplete = await bulk.run(() => {

@@ -9,6 +9,7 @@ import {
   jobOf,
   listing,
   notify,
+  previewRetry,
   queuesOf,
   remove,
   retry,
@@ -17,7 +18,7 @@ import {
 import { overviewOf } from "../../../../jobs/overview.js";
 import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
-import { checkChoice } from "../../../../validation/expectations.js";
+import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
 import { answerToResult, ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
@@ -127,9 +128,13 @@ export const jobRoutes: readonly Route[] = [
     operationId: "retryJobs",
     method: "post",
     path: "/v1/retries",
-    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
-      retried: await retry(cluster, queue, id),
-    })),
+    answer: fromBody(
+      ["queue", "id", "reopen", "dryRun"],
+      async ({ queue, id, reopen, dryRun = false }, { cluster }) => {
+        if (typeof dryRun !== "boolean") throw mustBe("dryRun", "true or false", dryRun);
+        return dryRun ? previewRetry(cluster, queue, id, reopen) : { retried: await retry(cluster, queue, id, reopen) };
+      },
+    ),
   },
   {
     operationId: "runJobNow",

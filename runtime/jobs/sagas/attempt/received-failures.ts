@@ -1,0 +1,76 @@
+/** The failures that the handler has received in one attempt, and the steps that it has begun after each of them. */
+
+import { causesIn, type SeenFailures } from "../failures.js";
+import type { Call } from "./call.js";
+import type { Outcome } from "./host.js";
+import type { Journal } from "./journal.js";
+import type { Step } from "./suspension.js";
+
+/** `next` is the index of the first step that has begun after the handler had awaited the failure. */
+type Failure = Outcome & { step: Step; error: unknown; next?: number };
+/** `trigger` is the step whose outcome has led to this step without any timer or I/O in between. */
+type Begun = { name: string | undefined; trigger: unknown };
+
+export class ReceivedFailures {
+  readonly all: Failure[] = [];
+  readonly #journal: Journal;
+  readonly #begun: Begun[] = [];
+  #trigger: unknown;
+  #thrown: Failure[] = [];
+
+  constructor(journal: Journal) {
+    this.#journal = journal;
+  }
+
+  /** Call this just before the promise of a step settles. */
+  noteOutcome(step: Step, outcome: Outcome): void {
+    if ("error" in outcome) this.all.push({ ...outcome, step });
+    if (this.all.length === 0) return;
+    this.#trigger = step.name;
+    queueMicrotask(() => process.nextTick(() => (this.#trigger = undefined)));
+  }
+
+  /** Call this when a step begins, or `job.transaction()` without a name. A step within a call follows only the failures in that call. */
+  noteProgress(name?: string, call?: Call): void {
+    const awaited = this.all.filter(({ step }) => step.promise.isHeard && !step.isForgotten);
+    if (name !== undefined)
+      this.#journal.markFollowed(
+        awaited.flatMap(({ step, row, error }) => (row && step.call === call ? { row, error, followedBy: name } : [])),
+      );
+    if (call) return;
+    for (const failure of awaited) failure.next ??= this.#begun.length;
+    this.#begun.push({ name, trigger: this.#trigger });
+  }
+
+  /** Returns whether the error that has ended the handler consists of failures that every replay will throw. */
+  blame(thrown: unknown): boolean {
+    const stored = this.all.filter(({ row }) => row && this.#journal.rowOf(row.name)?.thrown);
+    const errors = new Set(stored.map(({ error }) => error));
+    const found = new Set(causesIn(thrown, (error) => errors.has(error)));
+    this.#thrown = stored.filter(({ error }) => found.has(error));
+    return this.#thrown.length > 0;
+  }
+
+  /** If the error is the stored copy of a step's error, returns the original, which has its class and its stack. */
+  originalOf(thrown: unknown): unknown {
+    return this.all.find(({ error }) => error === thrown)?.original ?? thrown;
+  }
+
+  summary(): Pick<SeenFailures, "thrown" | "wentOn"> {
+    const thrown = this.#thrown.map(({ step }) => String(step.name));
+    const cleanUp = new Set<unknown>(thrown);
+    for (const { name, trigger } of this.#begun) if (name && cleanUp.has(trigger)) cleanUp.add(name);
+    const lastOther = this.#begun.findLastIndex(({ name }) => !cleanUp.has(name));
+    const last = this.#thrown.at(-1);
+    const lastIndex = last ? this.all.indexOf(last) : this.all.length;
+    const hasGoneOn = (failure: Failure, index: number): boolean => {
+      const { next, step } = failure;
+      if (next === undefined) return false;
+      if (!this.#thrown.includes(failure)) return index < lastIndex || next <= lastOther || !!failure.row?.undo?.run;
+      // An aggregate may only report a failure that has had its fallback. If the retry throws it again, `missedFailures` reopens it.
+      const { name = "", trigger } = this.#begun[next] as Begun;
+      return last?.next === undefined && trigger === step.name && !thrown.includes(name);
+    };
+    return { thrown, wentOn: new Map(this.all.map((one, index) => [String(one.step.name), hasGoneOn(one, index)])) };
+  }
+}

@@ -1,0 +1,100 @@
+/** What a retry of a dead-lettered saga would do with the failures that other steps have followed, in the saga and in its children. */
+
+import { AyesError } from "../../api/errors.js";
+import type { FollowedFailure } from "../../api/sagas.js";
+import type { JobStore, KeyAccess } from "../job-store.js";
+import { nameOf } from "../reports.js";
+import { type Child, locateChildren } from "./children.js";
+import { followerOf, hasFailed, repairOf } from "./failures.js";
+import { type Head, type JobName, parentStepOf, type Repair, readHeads, readSteps, type StepRow } from "./layout.js";
+
+type Source = { keys: KeyAccess; store: JobStore };
+type Saga = JobName & { head: Head | undefined };
+
+export type RetryPlan = {
+  failures: FollowedFailure[];
+  /** The lists that must be stored before the retry, because `reopen` has extended them. */
+  repairs: (JobName & { repair: Repair })[];
+  /** Why the retry cannot help, and the names that `reopen` would need. */
+  refusal?: { cause: FollowedFailure; steps: string[] };
+};
+
+/** A child that is named in `reopen` also reopens the failures that have ended it, which the value `"thrown"` selects. */
+export async function planRetry(
+  source: Source,
+  saga: Saga,
+  reopen: readonly string[] | "thrown" = [],
+): Promise<RetryPlan> {
+  const { queue, id, head } = saga;
+  const steps = head?.state === "open" ? await readSteps(source.keys, head.run) : [];
+  const repair = head?.repair ?? repairOf(steps, {});
+  const thrown = steps.filter(({ order }) => repair.thrown?.includes(order));
+  const named = reopen === "thrown" ? thrown : reopen.map((name) => failureNamed(saga, steps, name));
+  const orders = new Set([...repair.orders, ...named.map(({ order }) => order)]);
+  if (!head) return { failures: [], repairs: [] };
+  const repairs: RetryPlan["repairs"] =
+    named.length > 0 ? [{ queue, id, repair: { ...repair, orders: [...orders] } }] : [];
+  const failures = steps.flatMap((row) => {
+    const followedBy = !row.undo?.run && followerOf(row, steps, head);
+    return followedBy ? { queue, id, step: row.name, followedBy, runsAgain: orders.has(row.order) || !row.thrown } : [];
+  });
+  const causes = new Map(failures.flatMap((one) => (one.runsAgain ? [] : [[one.step, one]])));
+
+  const reopened = steps.filter(({ order }) => orders.has(order));
+  for (const child of (await locateChildren(source, head.run, reopened)).filter(isFailedSaga)) {
+    const below = await planRetry(source, child, named.includes(child.row) ? "thrown" : []);
+    const cause = below.refusal?.cause;
+    if (cause) causes.set(child.row.name, cause);
+    failures.push(
+      ...(cause
+        ? [{ ...cause, queue, id, step: child.row.name }]
+        : below.failures.filter(({ runsAgain }) => runsAgain)),
+    );
+    repairs.push(...below.repairs);
+  }
+
+  // One member of an aggregate that runs again may be all that the handler needs.
+  const names = thrown.map(({ name }) => name);
+  const cause = named.length === 0 && names.every((name) => causes.has(name)) && causes.get(names[0] ?? "");
+  return { failures, repairs, ...(cause && { refusal: { cause, steps: names } }) };
+}
+
+function isFailedSaga({ newest, head }: Child): boolean {
+  return newest?.state === "failed" && head?.sentAt === newest.sentAt;
+}
+
+/** The children among these jobs whose parents have begun another step after their failures, as steps of those parents. */
+export async function followedInParents(keys: KeyAccess, jobs: readonly JobName[]): Promise<FollowedFailure[]> {
+  const names = jobs.flatMap(({ id }) => parentStepOf(id) ?? []);
+  const failures: FollowedFailure[] = [];
+  for (const run of new Set(names.map((name) => name.run))) {
+    const steps = await readSteps(keys, run);
+    const rows = steps.filter(({ order }) => names.some((name) => name.run === run && name.order === order));
+    const parent = rows[0]?.child?.parent;
+    const [head] = parent ? await readHeads(keys, [parent]) : [];
+    for (const row of rows) {
+      const followedBy = head?.state === "open" && followerOf(row, steps, head);
+      if (parent && followedBy) failures.push({ ...parent, step: row.name, followedBy, runsAgain: true });
+    }
+  }
+  return failures;
+}
+
+export function refusedRetry(job: JobName, { cause, steps }: NonNullable<RetryPlan["refusal"]>): AyesError {
+  const owner = cause.id === job.id ? "" : ` in its child "${steps[0]}"`;
+  const detail = `${nameOf(job)} was not retried, because step "${cause.step}"${owner} has failed, and step "${cause.followedBy}" has begun after that. The failure is final unless the option reopen names "${steps[0]}"`;
+  const next = `check what the later step has done. If it is safe to run the failed step again, retry with reopen: ${JSON.stringify(steps.slice(0, 20))} (--reopen on the command line). Otherwise cancel the job`;
+  return new AyesError("invalid", detail, { next });
+}
+
+function failureNamed(job: JobName, steps: readonly StepRow[], name: string): StepRow {
+  const failed = steps.filter(hasFailed);
+  const row = failed.find((one) => one.name === name);
+  if (row && !row.undo?.run) return row;
+  const reason = row
+    ? `its call "${name}" has been undone by undoIfFailed`
+    : `it has no failed step "${name}" to reopen`;
+  const names = failed.flatMap((one) => (one.undo?.run ? [] : `"${one.name}"`)).slice(0, 20);
+  const next = names.length > 0 ? `choose from these steps: ${names.join(", ")}` : "retry it without reopen";
+  throw new AyesError("invalid", `${nameOf(job)} was not retried, because ${reason}`, { next });
+}
