@@ -135,17 +135,18 @@ async function childsErrorIsShownOnce(t: Test, visit: Visit, app: Store): Promis
 }
 
 async function followedFailureIsShown(t: Test, visit: Visit, app: Store, strict: boolean): Promise<void> {
-const orders = app.queue(`orders-${strict}`);
-const id = await orders.send(null);
-const drain = (ship: () => unknown) => orders.drain((job) => job.call("ship", ship).finally(() => job.call("tell", () => 1)), { strict, maxAttempts: 1 });
-await drain(() => Promise.reject(new Error("down")));
-await visit.open(`jobs/${orders.name}?job=${id}`);
-await visit.page.getByRole("button", { name: `Retry ${id}` }).click();
-await visit.see("dialog", strict ? /Reopen step "ship".*"tell"/ : /"ship".*will run again.*"tell"/);
-if (strict) await visit.page.locator("dialog input").check();
-await visit.page.locator("dialog [type=submit]").click();
-await visit.page.locator("dialog[open]").waitFor({ state: "detached" });
-t.same(await drain(() => 1), { done: 1, failed: 0 });
+  const orders = app.queue(`orders-${strict}`);
+  const id = await orders.send(null);
+  const drain = (ship: () => unknown) =>
+    orders.drain((job) => job.call("ship", ship).finally(() => job.call("tell", () => 1)), { strict, maxAttempts: 1 });
+  await drain(() => Promise.reject(new Error("down")));
+  await visit.open(`jobs/${orders.name}?job=${id}`);
+  await visit.page.getByRole("button", { name: `Retry ${id}` }).click();
+  await visit.see("dialog", strict ? /Reopen step "ship".*"tell"/ : /"ship".*will run again.*"tell"/);
+  if (strict) await visit.page.locator("dialog input").check();
+  await visit.page.locator("dialog [type=submit]").click();
+  await visit.page.locator("dialog[open]").waitFor({ state: "detached" });
+  t.same(await drain(() => 1), { done: 1, failed: 0 });
 }
 
 const browser = await browserFor(t);
@@ -176,7 +177,7 @@ if (browser) {
     await sagaIsCleared(visit);
     await childIsShown(visit, app);
     await childsErrorIsShownOnce(t, visit, app);
-for (const strict of [false, true]) await followedFailureIsShown(t, visit, app, strict);
+    for (const strict of [false, true]) await followedFailureIsShown(t, visit, app, strict);
     t.same([(await app.get("stock")).value, payments.charges.size], [8, 0], "all is undone");
     t.same([...visit.wrongs, ...reader.wrongs], []);
   });

@@ -264,12 +264,17 @@ t.test("states, sagas and mistyped queues", async (t) => {
   t.match((await type(`get restock ${undo}`)).out, /^undoes\tstep reserve of job order in queue checkout$/m);
   t.match(await type("retry checkout"), { code: 0, err: /1 failed job cannot be retried, because .* compensation/ });
 
-await app.send("orders", null, { id: "refunded" });
-await app.queue("orders").drain((job) => job.call("ship", () => Promise.reject(new Error("down"))).finally(() => job.call("refund", () => 1)), { strict: true });
-t.match(await type("retry orders refunded"), { code: 2, err: /"ship".*"refund".*--reopen/s });
-t.match(await type("retry orders --reopen ship"), { code: 2, err: /requires the ID/ });
-t.same(await factsOf("retry orders"), { retried: 0, skipped: 1 });
-t.same(await factsOf("retry orders refunded --reopen ship"), { retried: 1 });
+  await app.send("orders", null, { id: "refunded" });
+  await app
+    .queue("orders")
+    .drain(
+      (job) => job.call("ship", () => Promise.reject(new Error("down"))).finally(() => job.call("refund", () => 1)),
+      { strict: true },
+    );
+  t.match(await type("retry orders refunded"), { code: 2, err: /"ship".*"refund".*--reopen/s });
+  t.match(await type("retry orders --reopen ship"), { code: 2, err: /requires the ID/ });
+  t.same(await factsOf("retry orders"), { retried: 0, skipped: 1 });
+  t.same(await factsOf("retry orders refunded --reopen ship"), { retried: 1 });
 
   for (const group of ["ann", "ann", "bob"]) await app.send("news", null, { group, delayMs: 1e9 });
   for (const wrong of ["remove news --state waiting", "remove news --all --grup ann", "cancel news x --group ann"])

@@ -160,6 +160,15 @@ rejects("saga", "a success without a step", (s, isBad) =>
     .commit("a", isBad ? "other" : "s")
     .succeed("a"),
 );
+rejects("final-failure", "a success after a refund, with strict", (s, isStrict) => {
+  s.send(plan("a")).claim("a").note("a", { type: "saga-started", token: "a", id: "x", isStrict });
+  s.note("a", { type: "went-on", action: "refund", failed: ["ship"], unhandled: [] });
+  for (const action of ["refund", "ship"]) s.note("a", { type: "settled", action }).start("a");
+});
+rejects("resources", "a handler that is abandoned", (s, isBad) => {
+  s.send({ ...plan("a"), holds: true }).start("a");
+  if (!isBad) s.note("a", { type: "released" });
+});
 rejects("idempotency-key", "another key in a retry", (s, isBad) => {
   s.send(plan("a"));
   for (const key of ["1", isBad ? "2" : "1"]) s.start("a").note("a", { type: "asked", action: "card", key });
