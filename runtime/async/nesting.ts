@@ -10,6 +10,9 @@ const running = new Set<Scope>();
 export class Scope {
   /** Is called when this run has decided the outcome of its transaction. It is never called for a run that is discarded. */
   onFinal: (() => void) | undefined;
+  /** The id of the transaction if it can have several participants, and whether a job was inserted through the handle of one of them. */
+  txn: string | undefined;
+  hasInsertedJobs = false;
 
   run<T>(work: () => T): T {
     running.add(this);

@@ -11,6 +11,7 @@ import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
 import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import type { Branches } from "../participants/branches.js";
 import type { KeyBranch } from "../participants/database/adapter.js";
 import type { QueueStats, QueueStatus } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
@@ -153,6 +154,7 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
   readonly snapshot?: KeyAccess["snapshot"];
   /** Calls `callback` when this attempt has ended, whether it has committed or not. */
   afterAttempt?(callback: () => void): void;
+  readonly branches?: Branches | undefined;
   /** The function's branch in this database, if it has joined that database. */
   branchIn?(database: string): KeyBranch | undefined;
 };
@@ -223,7 +225,7 @@ export type NewJob = {
   /** At most one of the two is set. */
   delayMs: number | undefined;
   at: number | undefined;
-  /** The context of the span that sends the job, in the form of W3C Trace Context. */
+  /** The context of the span that sends the job, in the form of W3C Trace Context. See also `commits/origin.ts`. */
   traceparent?: string | undefined;
   /** For an event of the application: the id of the job that it is for. See `addressing`. */
   recipient?: string | undefined;

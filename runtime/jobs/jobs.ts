@@ -88,6 +88,8 @@ export class Jobs implements JobSink {
       // A script that cancels or replaces a parent and then closes may be the only process that knows of it.
       if (sagas.isBusy) await within(CATCH_UP_MS, sagas.catchUp());
       sagas.close();
+      const confirming = sagas.commits.close();
+      if (confirming) await confirming;
       const closing = internal.isBusy ? internal.ended().then(() => store.close()) : store.close();
       // Without workers nothing is left to write, and the engine refuses further calls from this moment on.
       if (this.workers.hasStarted) await closing;

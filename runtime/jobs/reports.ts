@@ -14,6 +14,8 @@ export class JobReports {
   readonly outages: Outages = new Outages((says) => this.#report("background-failed", says));
   readonly meter: AttemptMeter;
   readonly #log: Log | undefined;
+  /** By queue, when a job that waits for a commit was last reported. */
+  readonly #pendingAt = new Map<string, number>();
 
   constructor(log: Log | undefined, meter: AttemptMeter) {
     this.meter = meter;
@@ -65,6 +67,14 @@ export class JobReports {
   repeatedStep(job: Reported, name: string, later: string): void {
     const says = `the failed step "${name}" of ${nameOf(job)} runs again, although step "${later}" has begun after its failure. If "${later}" was a fallback or a refund, check the job's effects. With the worker option strict: true, only a retry with reopen repeats such a step`;
     this.#report("job-step-repeated", says, job);
+  }
+
+  /** It reports at most one job of a queue in a minute. */
+  pendingCommit(job: Reported, { txn, databases }: { txn: string; databases: readonly string[] }): void {
+    if (Date.now() - (this.#pendingAt.get(job.queue) ?? 0) < 60_000) return;
+    this.#pendingAt.set(job.queue, Date.now());
+    const says = `${nameOf(job)} is waiting for "${databases[0]}" to commit the transaction ${txn}. Check that this database is reachable, and that a running process has joined it under that name`;
+    this.#report("job-commit-pending", says, job);
   }
 
   keptChild(job: Reported, name: string): void {

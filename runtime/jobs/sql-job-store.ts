@@ -5,7 +5,9 @@
 
 import type { FunctionResult } from "../api/transactions.js";
 import { Rounds } from "../async/background-loop.js";
+import { currentScope } from "../async/nesting.js";
 import type { Outages } from "../diagnostics/outages.js";
+import { withTransaction } from "./commits/origin.js";
 import type {
   ClaimedJob,
   Ending,
@@ -121,6 +123,10 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
   }
 
   sendIn(...given: Parameters<JobWriter["sendIn"]>): Promise<void> | undefined {
+    // Within a transaction function, the object can be the handle of `t.join`.
+    const scope = currentScope();
+    if (scope) scope.hasInsertedJobs = true;
+    for (const job of given[1]) job.traceparent = withTransaction(job.traceparent, scope?.txn);
     return this.#table.sendIn(...given);
   }
 

@@ -21,7 +21,7 @@ import { outcomeOf } from "./observability/attempt-meter.js";
 import { attemptsFor, crashOf, DAY_MS, DEFAULT_POLICY, deadLetterOf, failureOf } from "./policy.js";
 import { checkProgress, writeProgress } from "./progress.js";
 import { undoingOf } from "./sagas/inspection.js";
-import { isChild } from "./sagas/layout.js";
+import { mayBeRefused } from "./sagas/sagas.js";
 import { ScheduleTimer } from "./schedule-timer.js";
 import { checkOnFailure, checkPolicy, checkQueue, refuseForUploads } from "./validation.js";
 
@@ -126,9 +126,9 @@ async function poll(served: Jobs, request: Request, gone: AbortSignal): Promise<
   return { jobs: [], nextMs: 0 };
 }
 
-/** Cancels the children whose parents have ended, and returns the other jobs. */
+/** Cancels the children whose parents have ended, delays the jobs whose transactions are still committing, and returns the other jobs. */
 async function admitted(sagas: Jobs["sagas"], jobs: ClaimedJob[]): Promise<ClaimedJob[]> {
-  const checked = jobs.filter(isChild).map((job) => sagas.refusalOf(job, DEFAULT_POLICY.keepMs));
+  const checked = jobs.filter(mayBeRefused).map((job) => sagas.refusalOf(job, DEFAULT_POLICY.keepMs));
   const refusals = (await Promise.all(checked)).filter((refusal) => refusal !== undefined);
   if (refusals.length > 0) await sagas.finish(refusals);
   return jobs.filter((job) => !refusals.some((refusal) => refusal.job === job));

@@ -38,6 +38,8 @@ export class Branches {
   readonly #leftMs: () => number;
   readonly #startedAt = performance.now();
   readonly txn: string;
+  /** Whether every participant has acknowledged the commit. */
+  isCommitted = false;
   readonly #joined = new Map<string, Joined>();
   /** The branches that vote, which are all but that of the deciding database. */
   readonly #voting = new Map<string, AnyBranch<unknown>>();
@@ -192,6 +194,7 @@ export class Branches {
     return new TwoPhaseCommit(txn, [...this.#votersWith(keys), ...folders], {
       afterVotes: () => requireAllSent(this.#begun, (name) => coordinator.labelOf(name)),
       afterEnd: (outcome, prepared) => {
+        this.isCommitted = outcome === "committed";
         coordinator.ended(txn, outcome, coordinator.judgesOf(prepared, this.#deciding?.member));
         coordinator.tell(txn, this.#steps);
         return this.#deciding?.end();

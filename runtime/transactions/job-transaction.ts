@@ -2,7 +2,9 @@
 
 import { LIMITS } from "../api/limits.js";
 import type { KeyOperation } from "../api/store.js";
+import { currentScope } from "../async/nesting.js";
 import type { Engine } from "../engines/engine.js";
+import { pendingTxn } from "../jobs/commits/pending-commits.js";
 import type { JobSink } from "../jobs/job-draft.js";
 import type { JobTransaction } from "../jobs/job-store.js";
 import type { Branches } from "../participants/branches.js";
@@ -19,7 +21,9 @@ export function writeJobs(
   branches: Branches | undefined,
 ): Promise<void> | undefined {
   const draft = attempt.jobDraft;
-  return draft.isEmpty ? undefined : draft.write(jobs, jobTransactionOf(attempt, engine, branches));
+  return draft.isEmpty && !(pendingTxn(branches) && currentScope()?.hasInsertedJobs)
+    ? undefined
+    : draft.write(jobs, jobTransactionOf(attempt, engine, branches));
 }
 
 export function jobTransactionOf(attempt: Attempt, engine: Engine, branches: Branches | undefined): JobTransaction {
@@ -35,6 +39,7 @@ export function jobTransactionOf(attempt: Attempt, engine: Engine, branches: Bra
     commitAsRows: (rows) => draft.addRows(rows),
     afterAttempt: (callback) => draft.onEnd(callback),
     hasRoomFor: (writes) => hasRoomFor(attempt, engine, writes),
+    branches,
     branchIn: (database) => (branches?.isOpen ? branches.keyBranchIn(database) : undefined),
   };
 }

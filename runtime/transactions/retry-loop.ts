@@ -124,6 +124,8 @@ class Run {
       return found ?? this.#ask(query, replica);
     };
     this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
+    const { branches } = enlisted;
+    if (branches && branches.coordinator.members.length > 1) this.#scope.txn = branches.txn;
     this.#attempt.jobDraft.sink = shared.jobs;
   }
 

@@ -107,7 +107,7 @@ export class EngineStore extends ReadMethods implements Store {
 
   constructor(engine: Engine, { ordersWrites = false, log, meter, dashboard }: StoreOptions = {}) {
     super();
-    const { count, maxLockedKeys } = engine.capabilities;
+    const { count, maxLockedKeys, participants } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
     this.#writeOrder = new WriteOrder(engine, ordersWrites);
@@ -120,6 +120,7 @@ export class EngineStore extends ReadMethods implements Store {
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
     this.isCluster = "admin" in engine;
     this.jobs = new Jobs(this, engine.capabilities.jobStore, log, meter);
+    if (participants) this.jobs.sagas.commits.recoverWith(participants);
     this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);
     this.#parts = { engine, jobs: this.jobs, tally: this.#metrics?.tally };
   }

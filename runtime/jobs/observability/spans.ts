@@ -12,7 +12,7 @@ import type { ClaimedJob, Ending, NewJob } from "../job-store.js";
 import { outcomeOf } from "./attempt-meter.js";
 
 /** The header `traceparent` of W3C Trace Context. */
-const TRACEPARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
+const TRACEPARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(?: |$)/;
 
 export class JobSpan {
   readonly #api: Api;

@@ -6,6 +6,7 @@
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { truncate } from "../../support/thrown-values.js";
+import { pendingTxn } from "../commits/pending-commits.js";
 import type { ClaimedJob, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess, Located } from "../job-store.js";
 import { BATCH_SIZE, chunksOf, commit, inBatches, readAll } from "../key-requests.js";
 import { errorOfJob } from "../outcomes.js";
@@ -52,7 +53,8 @@ export async function reportToParent(t: JobTransaction, change: JobChange): Prom
   // A result is final. A failure is replaced if the child is retried by hand.
   if (!name || !stored || hasSucceeded(stored)) return [];
   const unstartedAt = unstartedAfter(change, stored.child);
-  const row = withEnd(t, name.run, { ...stored, child: { ...stored.child, unstartedAt } }, endBy(change));
+  const txn = pendingTxn(t.branches);
+  const row = withEnd(t, name.run, { ...stored, txn, child: { ...stored.child, unstartedAt } }, endBy(change));
   // A failure that the handler has seen stays in its replays, until a retry of the parent reopens it.
   const { state, thrown, error, child } = stored;
   t.put<StepRow>(stepKey(name), state === "waiting" ? row : { ...row, thrown, error });

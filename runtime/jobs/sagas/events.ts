@@ -9,6 +9,7 @@ import type { StoreTransaction } from "../../api/store.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { decodeValue } from "../../encoding/values.js";
+import { transactionsOf } from "../commits/origin.js";
 import { draftOf } from "../job-draft.js";
 import type { JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { BATCH_SIZE, chunksOf, commit } from "../key-requests.js";
@@ -129,7 +130,8 @@ export async function undeliveredEvents(
     const [recipient, ...records] = await store.reader.get(job.queue, [job.id, ...ids]);
     for (const record of records) {
       const event = record && (decodeValue(record.data) as JobEvent);
-      if (event && !wasForEarlierJob({ event, sentAt: record.sentAt }, recipient)) events.set(event.name, event);
+      if (event && !wasForEarlierJob({ event, sentAt: record.sentAt }, recipient))
+        events.set(event.name, { ...event, txn: transactionsOf(record).at(-1) });
     }
   }
   return events;

@@ -62,10 +62,11 @@ export class InternalJobs {
   }
 
   async #run(job: ClaimedJob): Promise<void> {
-    const { store, reports } = this.#parts;
+    const { store, sagas, reports } = this.#parts;
     try {
-      await this.#perform(job);
-      await store.writer.finish([{ kind: "done", job, keepMs: 0, result: undefined }]);
+      const delay = await sagas.commits.refusalOf(job, 0);
+      if (!delay) await this.#perform(job);
+      await store.writer.finish([delay ?? { kind: "done", job, keepMs: 0, result: undefined }]);
     } catch (error) {
       const failure = failureOf(job, reportOf(error), DEFAULT_POLICY);
       const [isRecorded = false] = await store.writer.finish([failure]).catch(() => []);

@@ -125,6 +125,8 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   followedBy?: string | undefined;
   /** Set if the step has succeeded after the handler had seen it fail. */
   hasRecovered?: true | undefined;
+  /** The transaction of the step, its child or its event, if a database commits after this row. See `PendingCommits`. */
+  txn?: string | undefined;
   /** See `Repair`. */
   repair?: number | undefined;
   child?: ChildState | undefined;

@@ -6,8 +6,11 @@
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import { eachOf } from "../../async/each-of.js";
+import { currentScope } from "../../async/nesting.js";
 import { isRefusal, type Outages } from "../../diagnostics/outages.js";
 import { abortForLostLease } from "../../participants/database/jobs/job-tables.js";
+import { transactionsOf, withTransaction } from "../commits/origin.js";
+import { PendingCommits, pendingTxn } from "../commits/pending-commits.js";
 import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
@@ -52,18 +55,20 @@ type SagaChange = JobChange & Followed & { onStopped?(): void };
 
 export class Sagas {
   readonly operations: Operations;
+  readonly commits: PendingCommits;
   readonly ancestors: Ancestors;
   readonly teardowns: Teardowns;
   readonly replacements: Replacements;
   readonly #store: JobStore;
   readonly #keys: KeyAccess;
-  readonly #reports: JobReports | undefined;
+  readonly #reports: JobReports;
 
-  constructor(store: JobStore, keys: KeyAccess, outages: Outages, reports?: JobReports) {
+  constructor(store: JobStore, keys: KeyAccess, outages: Outages, reports: JobReports) {
     const teardowns = new Teardowns(store, keys, outages);
     this.#store = store;
     this.#keys = keys;
     this.#reports = reports;
+    this.commits = new PendingCommits(keys, reports);
     this.teardowns = teardowns;
     this.replacements = new Replacements({ keys, store, teardowns });
     this.ancestors = new Ancestors({ keys, store, teardowns });
@@ -91,7 +96,7 @@ export class Sagas {
       const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
       t.afterAttempt?.(() => this.replacements.note(jobs));
     }
-    return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.writer.write(t, changes);
+    return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#write(t, changes);
   }
 
   async #writeWithSagas(t: JobTransaction, changes: readonly SagaChange[]): Promise<void> {
@@ -110,7 +115,19 @@ export class Sagas {
       }
     }
     if (sagas.touched.size > 0) t.afterAttempt?.(() => this.teardowns.follow(sagas, changes[0]?.followers));
-    await this.#store.writer.write(t, [...written, ...sagas.changes]);
+    await this.#write(t, [...written, ...sagas.changes]);
+  }
+
+  /** The completion of a plain job causes nothing that would have to wait for the other databases. */
+  #write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
+    const txn = pendingTxn(t.branches);
+    const isPlain = (change: JobChange): boolean => change.kind === "done" && !isChild(change.job);
+    if (txn && t.branches && (currentScope()?.hasInsertedJobs || !changes.every(isPlain))) {
+      this.commits.add(t, t.branches);
+      for (const one of changes)
+        if (one.kind === "send") one.job.traceparent = withTransaction(one.job.traceparent, txn);
+    }
+    return this.#store.writer.write(t, changes);
   }
 
   async #fence(t: JobTransaction, change: SagaChange): Promise<JobChange[]> {
@@ -121,8 +138,10 @@ export class Sagas {
     return abortForLostLease(t);
   }
 
-  /** For a claimed child. Resolves with the ending to write instead of running its handler, if it must not start. */
+  /** Resolves with the ending to write instead of running the handler, if the job must not start. */
   async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
+    const delay = await this.commits.refusalOf(job, keepMs);
+    if (delay || !isChild(job)) return delay;
     return (await this.ancestors.mayRun(job)) ? undefined : { ...stopped({ job, keepMs }), isUnstarted: true };
   }
 
@@ -142,7 +161,7 @@ export class Sagas {
       const [record] = value ? await this.#store.reader.get(queue, [id]) : [];
       if (record?.sentAt !== sentAt || !isReplacement(record)) continue;
       await commit(this.#keys, (t) => t.del(key));
-      for (const { name } of value as Received[]) this.#reports?.droppedEvent(queue, id, name);
+      for (const { name } of value as Received[]) this.#reports.droppedEvent(queue, id, name);
     }
   }
 
@@ -209,6 +228,11 @@ export class Sagas {
     }
     throw refusal;
   }
+}
+
+/** Whether `refusalOf` has anything to check. */
+export function mayBeRefused(job: ClaimedJob): boolean {
+  return isChild(job) || transactionsOf(job).length > 0;
 }
 
 function mayBeNewReplacement(job: ClaimedJob): boolean {

@@ -4,6 +4,7 @@
  */
 
 import { encodeValue } from "../../encoding/values.js";
+import { withTransaction } from "../commits/origin.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
 import { commit, inBatches, scannerOf } from "../key-requests.js";
 import { noteInParent, openRowOf } from "./children.js";
@@ -341,7 +342,8 @@ export class SagaTransitions {
     const data = encodeValue((await readPart(this.#t, partKey(name, "undo"), row.undo.data)) ?? null);
     const undo = { ...row.undo, state: "sent", saga: { queue, id, key: row.key } } as const;
     this.#t.put<StepRow>(stepKey(name), { ...row, undo });
-    this.changes.push({ kind: "send", job: undoJob(name, undo, data, row.until) });
+    const traceparent = withTransaction(undo.traceparent, row.txn);
+    this.changes.push({ kind: "send", job: undoJob(name, { ...undo, traceparent }, data, row.until) });
     return true;
   }
 }

@@ -19,8 +19,7 @@ import { type AttemptOutcome, outcomeOf, type QueueMeter } from "../observabilit
 import type { Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import type { InternalJobs } from "../sagas/internal-jobs.js";
-import { isChild } from "../sagas/layout.js";
-import type { Sagas } from "../sagas/sagas.js";
+import { mayBeRefused, type Sagas } from "../sagas/sagas.js";
 import { ScheduleTimer } from "../schedule-timer.js";
 import type { Task } from "../validation.js";
 import { removeDeadLetters } from "./dead-letters.js";
@@ -113,7 +112,7 @@ export class Worker {
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
     );
     this.#admitting = reports.outages.loop(
-      `children of queue ${queue} cannot start, because their parents cannot be read`,
+      `jobs of queue ${queue} cannot start, because their parents or transactions cannot be read`,
     );
     this.#recorder = new Recorder(shared.sagas, shared.writes, this.#recording);
     this.#recorder.mayGiveUp = isDraining;
@@ -279,7 +278,7 @@ export class Worker {
     const slot = this.#slots.take();
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
     if (this.#checking) await this.#checking;
-    const refusal = hasSlot && isChild(claimed) ? await this.#refusalOf(claimed) : undefined;
+    const refusal = hasSlot && mayBeRefused(claimed) ? await this.#refusalOf(claimed) : undefined;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && !refusal && job.isHeld && !this.#isHandingBack;
@@ -300,7 +299,7 @@ export class Worker {
     if (this.#needsSlot || this.#isWithheld || this.#isDraining) this.#claiming.wake();
   }
 
-  /** A child whose ancestors cannot be read waits again without using an attempt. */
+  /** A job that cannot be checked waits again without using an attempt. */
   async #refusalOf(job: ClaimedJob): Promise<Ending | undefined> {
     const [{ keepMs }, startedAt] = [this.task.policy, performance.now()];
     try {

@@ -18,6 +18,8 @@ import type {
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
+import { AttemptMeter } from "../../../runtime/jobs/observability/attempt-meter.js";
+import { JobReports } from "../../../runtime/jobs/reports.js";
 import { Sagas } from "../../../runtime/jobs/sagas/sagas.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
 import type { Test } from "../../tap.js";
@@ -47,7 +49,7 @@ export class Processes {
         this.#stores.push(store);
         return flatStore({
           store,
-          sagas: new Sagas(store, keys, outages),
+          sagas: new Sagas(store, keys, outages, new JobReports(undefined, new AttemptMeter())),
           internal: keys.jobs.internal,
           stats: keys.jobs.stats,
           keepMsOf: (queue) => keys.jobs.keepMsOf(queue),

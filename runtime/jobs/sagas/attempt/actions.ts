@@ -5,7 +5,9 @@ import { AyesError } from "../../../api/errors.js";
 import type { StoreTransaction } from "../../../api/store.js";
 import { Semaphore } from "../../../async/semaphore.js";
 import { encodePayload } from "../../../encoding/payloads.js";
+import type { Branches } from "../../../participants/branches.js";
 import { isInstance, messageOf, reportOf } from "../../../support/thrown-values.js";
+import { pendingTxn } from "../../commits/pending-commits.js";
 import { isTooLarge } from "../../key-requests.js";
 import { inStepSpan } from "../../observability/spans.js";
 import { idempotencyKey, type StepRow } from "../layout.js";
@@ -109,7 +111,8 @@ export class Actions {
     const run = async (t: StoreTransaction): Promise<StepRow> => {
       journal.order.release(reached.row.name);
       const value = encoded(await work(t), reached.row);
-      return journal.write(t, { ...journal.settled(reached, "done"), error: undefined, pivot }, { value, undo });
+      const txn = pendingTxn((t as { openBranches?: Branches }).openBranches);
+      return journal.write(t, { ...journal.settled(reached, "done"), error: undefined, txn, pivot }, { value, undo });
     };
     try {
       return await journal.commit(run, options);

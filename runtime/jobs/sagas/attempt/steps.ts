@@ -226,14 +226,22 @@ export class Steps implements KnownSteps {
       const reached = await this.#journal.reach(name, kind, isNested);
       // An earlier attempt of the enclosing call may have received the value already.
       if (isNested) await this.#journal.readValues([reached.row]);
-      const { row } = reached;
-      if (hasFailed(row) && !row.thrown && row.followedBy)
-        this.#host.reports.repeatedStep(this.#host.job, name, row.followedBy);
-      return isFinal(reached.row) ? this.#journal.outcomeOf(row) : await run(reached);
+      return await this.#outcomeOf(reached, run);
     } catch (error) {
       this.#journal.order.forget(name);
       throw error;
     }
+  }
+
+  async #outcomeOf(reached: Reached, run: Run): Promise<Outcome> {
+    const [host, { row }] = [this.#host, reached];
+    if (hasFailed(row) && !row.thrown && row.followedBy) host.reports.repeatedStep(host.job, row.name, row.followedBy);
+    const outcome = isFinal(reached.row) ? this.#journal.outcomeOf(row) : await run(reached);
+    if (!outcome.row?.txn) return outcome;
+    // The next step must see the rows of this one.
+    const waiting = host.sagas.commits.wait(host.job, [outcome.row.txn], () => !host.whyNotRunning());
+    if (await waiting.catch((error: unknown) => this.#journal.interrupt(error))) return outcome;
+    throw new AyesError("declined", host.whyNotRunning());
   }
 }
 

@@ -184,9 +184,8 @@ export class Waits {
   #writeEnd(t: StoreTransaction, wait: Wait, event: Received | undefined): StepRow {
     const journal = this.#journal;
     if (wait.row.kind === "sleep") return journal.write(t, journal.settled(wait, "done"));
-    return journal.write(t, journal.settled(wait, event ? "done" : "timed-out"), {
-      value: event && encodeValue(event.value),
-    });
+    const row = journal.settled(wait, event ? "done" : "timed-out");
+    return journal.write(t, { ...row, txn: event?.txn }, { value: event && encodeValue(event.value) });
   }
 
   /** An early event of the application can have the name of a child, and does not end it. */

@@ -1,0 +1,153 @@
+/**
+ * Keeps a job from starting while a database of its transaction is still prepared. Such a transaction writes a hidden key with the names of
+ * those databases, and its process deletes the key after the second phase. After a crash, any process that has the databases does that.
+ * A worker only reads the key, so it needs none of them.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { Rounds } from "../../async/background-loop.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import { hiddenKey } from "../../encoding/hidden-keys.js";
+import type { Branches } from "../../participants/branches.js";
+import type { Coordinator } from "../../participants/coordinator.js";
+import { listPrepared } from "../../participants/method-names.js";
+import type { ClaimedJob, Ending, JobTransaction, KeyAccess } from "../job-store.js";
+import { BATCH_SIZE, commit, entriesOf, inBatches, readAll } from "../key-requests.js";
+import type { JobReports } from "../reports.js";
+import { transactionsOf } from "./origin.js";
+
+/** How long a claim waits before it hands its job back, and how long that job is then delayed. */
+const WAIT_MS = 2000;
+const DELAY = { leastMs: 500, mostMs: 10_000 };
+/** How often a process with participants checks for keys that others have left behind. */
+const SCAN_MS = 2000;
+const ANSWER_MS = 5000;
+
+type Pending = { txn: string; databases: string[]; at: number };
+
+/** The participants that commit after the jobs of this transaction have become visible. */
+function lateDatabases(branches: Branches | undefined): string[] {
+  return branches?.voters.filter((name) => name !== branches.coordinator.keyHolder?.name) ?? [];
+}
+
+export function pendingTxn(branches: Branches | undefined): string | undefined {
+  return lateDatabases(branches).length > 0 ? branches?.txn : undefined;
+}
+
+export class PendingCommits {
+  readonly #keys: KeyAccess;
+  readonly #reports: JobReports;
+  readonly #deleting: Rounds;
+  #scanning: Rounds | undefined;
+  /** The transactions of this process that have committed everywhere, until their keys are deleted. */
+  readonly #finished = new Set<string>();
+  /** The transactions that the previous scan has found. Newer ones are left to their own processes. */
+  #found = new Set<string>();
+
+  constructor(keys: KeyAccess, reports: JobReports) {
+    this.#keys = keys;
+    this.#reports = reports;
+    this.#deleting = this.#loop(() => this.#deleteFinished());
+  }
+
+  /** Call this before a transaction with jobs commits. */
+  add(t: JobTransaction, branches: Branches): void {
+    const { txn } = branches;
+    t.put<Pending>(keyOf(txn), { txn, databases: lateDatabases(branches), at: Date.now() });
+    t.afterAttempt?.(() => {
+      if (!branches.isCommitted) return;
+      this.#finished.add(txn);
+      this.#deleting.wake(0);
+    });
+  }
+
+  /** Resolves with undefined when the job may start, or with an ending that delays it without using an attempt. */
+  async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
+    // A job that has waited before must not hold up other jobs again.
+    const ageMs = job.startedAt - job.sentAt;
+    const until = performance.now() + (job.hasHistory && ageMs > WAIT_MS ? 0 : Math.min(WAIT_MS, job.leaseMs / 2));
+    if (await this.wait(job, transactionsOf(job), () => performance.now() < until)) return undefined;
+    const delayMs = Math.round(Math.min(DELAY.mostMs, Math.max(DELAY.leastMs, ageMs / 4)));
+    return { kind: "released", job, keepMs, delayMs, isUnstarted: true };
+  }
+
+  /** Resolves with true when these transactions have committed everywhere, or with false when `mayWait` returns false before that. */
+  async wait(job: ClaimedJob, txns: readonly string[], mayWait: () => boolean): Promise<boolean> {
+    for (let backoffMs = 2; ; backoffMs = Math.min(200, 2 * backoffMs)) {
+      const stored = await readAll(this.#keys, txns.filter((txn) => !this.#finished.has(txn)).map(keyOf));
+      const pending = stored.find(({ value }) => value !== undefined)?.value as Pending | undefined;
+      if (pending && Date.now() - pending.at > ANSWER_MS) this.#reports.pendingCommit(job, pending);
+      if (!pending || !mayWait()) return !pending;
+      await sleep(backoffMs);
+    }
+  }
+
+  /** Starts to check for the keys of transactions that a crash or an outage has left to recovery. */
+  recoverWith(participants: Coordinator): void {
+    this.#scanning = this.#loop(() => this.#scan(participants), SCAN_MS);
+    this.#scanning.wake(SCAN_MS);
+  }
+
+  /** Returns undefined if no key is left to delete. */
+  close(): Promise<unknown> | undefined {
+    void this.#scanning?.close();
+    const closing = this.#deleting.close();
+    if (this.#finished.size === 0) return undefined;
+    // After a failure, the scan of another process deletes the keys.
+    return within(
+      ANSWER_MS,
+      closing.then(() => this.#deleteFinished()),
+    ).catch(() => undefined);
+  }
+
+  #loop(work: () => Promise<void>, intervalMs?: number): Rounds {
+    const health = this.#reports.outages.loop("the jobs of transactions with several databases may be delayed");
+    return new Rounds(() =>
+      work().then(
+        () => {
+          health.reset();
+          return intervalMs;
+        },
+        (error: unknown) => health.failed(error),
+      ),
+    );
+  }
+
+  #deleteFinished(): Promise<void> {
+    return inBatches([...this.#finished], BATCH_SIZE, async (txns) => {
+      await commit(this.#keys, (t) => void txns.map((txn) => t.del(keyOf(txn))));
+      for (const txn of txns) this.#finished.delete(txn);
+    });
+  }
+
+  /** A key exists only after the decision to commit, so a database that no longer lists its transaction as prepared has committed. */
+  async #scan({ members, keyHolder }: Coordinator): Promise<void> {
+    const voters = members.filter((member) => member.decides === false && member !== keyHolder);
+    if (voters.length === 0) return;
+    const all: Pending[] = [];
+    for await (const { value } of entriesOf<Pending>(this.#keys, { prefix: hiddenKey(["committing"]) }))
+      all.push(value);
+    const left = all.filter(({ txn }) => this.#found.has(txn));
+    this.#found = new Set(all.map(({ txn }) => txn));
+    for (const { name, asParticipant } of voters) {
+      const own = left.filter(({ databases }) => databases.includes(name));
+      // Recovery reports a database that does not respond.
+      const prepared = own.length > 0 && (await within(ANSWER_MS, listPrepared(asParticipant)).catch(() => undefined));
+      if (!prepared || prepared === TIMED_OUT) continue;
+      for (const { txn } of own) if (!prepared.some((branch) => branch.txn === txn)) await this.#confirm(txn, name);
+    }
+  }
+
+  #confirm(txn: string, database: string): Promise<void> {
+    return commit(this.#keys, async (t) => {
+      const { value } = await t.get<Pending>(keyOf(txn));
+      const databases = value?.databases.filter((name) => name !== database) ?? [];
+      if (value && databases.length > 0) t.put<Pending>(keyOf(txn), { ...value, databases });
+      else t.del(keyOf(txn));
+    });
+  }
+}
+
+function keyOf(txn: string): string {
+  return hiddenKey(["committing", txn]);
+}

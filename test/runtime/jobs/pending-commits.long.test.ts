@@ -1,0 +1,80 @@
+/** Nothing that a transaction has caused starts before all of its participants have committed, even in a process that has none of them. */
+
+import { until } from "../../../cli/terminal/polling.js";
+import { type Job, type StoreTransaction, sqlite } from "../../../runtime/client.js";
+import { join, open } from "../../fixture.js";
+import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
+import { type Entries, PlainStore } from "../participants/memory-participant.js";
+import { takeWarning } from "./warnings.js";
+
+const ONCE = { maxAttempts: 1 };
+
+/** A participant that stays prepared until `recover` is called. */
+class Stock extends PlainStore {
+  readonly seen: Record<string, boolean> = {};
+
+  constructor() {
+    super();
+    this.trouble.set("end", () => Promise.reject(new Error("down")));
+  }
+
+  async write(t: unknown, name: string): Promise<void> {
+    (await (t as { join(name: string): Promise<Entries> }).join("stock")).set(name, 1);
+  }
+
+  read(name: string): void {
+    this.seen[name] = this.committed.has(name);
+  }
+
+  async recover(queue: string): Promise<void> {
+    await takeWarning(`${queue} is waiting for "stock"`);
+    this.trouble.clear();
+  }
+}
+
+t.jobs = 2;
+
+t.test("a worker without the database waits for recovery in another process", { skip: NO_SQLITE }, async (t) => {
+  const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];
+  const db = () => sqlite(() => openSqlite(file));
+  await using sender = await join({ db: db(), stock });
+  await using worker = await join({ db: db() });
+  await worker.queue("labels").send(null, { delayMs: 1e9 });
+  await sender.transaction((t) => stock.write(t, "sent").then(() => t.send("labels", "sent")));
+  await sender.transaction(async (t) => {
+    await sender.queue("labels").send("inserted", { transaction: await t.join("db") });
+    await stock.write(t, "inserted");
+  });
+  await sender.close();
+  worker.work<string>("labels", ({ data }) => stock.read(data), ONCE);
+  await stock.recover("labels");
+  await using _successor = await join({ db: db(), stock });
+  await until("both jobs have run", () => Object.keys(stock.seen).length === 2);
+  t.same(stock.seen, { sent: true, inserted: true });
+});
+
+t.test("steps, parents, compensations and waits do too", async (t) => {
+  const stock = new Stock();
+  await using app = await open({ temporary: true, replicas: 1, stores: { stock } });
+  const write = (name: string) => (t: StoreTransaction) => stock.write(t, name);
+  const sagas: Record<string, (job: Job) => Promise<unknown>> = {
+    step: (job) => job.step("write", write("step")),
+    // The sleeps resume these jobs before any event has been delivered.
+    child: (job) => Promise.all([job.child("write", "parts", null), job.sleep("resume", 1500)]),
+    event: (job) => job.waitFor("written", { timeoutMs: 0 }),
+    undo: (job) => job.step("write", write("undo"), { undo: { queue: "undos" } }).then(() => job.waitFor("never")),
+  };
+  const queue = app.queue("sagas");
+  for (const id of Object.keys(sagas)) await queue.send(null, { id });
+  await app.transaction((t) => stock.write(t, "event").then(() => t.notify("sagas", "event", "written")));
+  app.work("parts", (job) => job.transaction(write("child")), ONCE);
+  app.work("undos", () => stock.read("undo"), ONCE);
+  queue.work((job) => sagas[job.id]?.(job).then(() => stock.read(job.id)), ONCE);
+  await until("the step has been decided", async () => (await queue.get("undo"))?.steps !== undefined);
+  await queue.cancel("undo");
+  await stock.recover("sagas");
+  await until("all have run", () => Object.keys(stock.seen).length === 4);
+  t.same(stock.seen, { step: true, child: true, event: true, undo: true });
+});
