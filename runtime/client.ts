@@ -82,6 +82,7 @@ export { pglite } from "./participants/postgres/drivers/pglite.js";
 export { postgres } from "./participants/postgres/index.js";
 export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
+export { customStorage } from "./uploads/custom.js";
 export { disk } from "./uploads/disk.js";
 export { s3 } from "./uploads/s3.js";
 

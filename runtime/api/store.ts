@@ -33,7 +33,7 @@ import type {
 } from "./reads.js";
 import type { Committed, ThrowingCollection } from "./throwing.js";
 import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
-import type { UploadStorage, Uploads } from "./uploads/uploads.js";
+import type { UploadStorage, Uploads, UploadsOptions } from "./uploads/uploads.js";
 import type { Watching } from "./watches.js";
 
 /**
@@ -170,7 +170,7 @@ export interface Store<Joined = NoStores>
    * Returns the calls that commit files in `s3(client, { bucket })` or `disk(folder)` together with rows. All processes must give a
    * name the same storage. From now on, this process also deletes the files that no commit has kept.
    */
-  uploads(name: string, storage: UploadStorage): Uploads;
+  uploads(name: string, storage: UploadStorage, options?: UploadsOptions): Uploads;
   /**
    * Returns a Fetch-style handler that serves the dashboard, its HTTP API and `/metrics` below `base`. **It does not
    * authenticate anyone**, so put it behind your own login. It refuses cross-site requests.

@@ -91,15 +91,21 @@ export class JobDraft {
     this.addUndoable({ kind: "cancel", queue: name, id: checkJobId(id) });
   }
 
-  /** The withdrawal takes its place at once, and is dropped if `check` rejects. That check cannot see the earlier changes. */
-  async withdraw(withdrawal: Withdrawal, check: () => Promise<void>, hasKeyWrites: () => boolean): Promise<void> {
+  /** The withdrawal and the `sends` take their place at once, and are dropped if `check` rejects. That check cannot see the earlier changes. */
+  async withdraw(
+    withdrawal: Withdrawal,
+    sends: readonly JobChange[],
+    check: () => Promise<void>,
+    hasKeyWrites: () => boolean,
+  ): Promise<void> {
     if (this.#changes.some((one) => !this.#undone.has(one) && touches(one, withdrawal))) throw withdrawal.refusal();
-    this.addUndoable(withdrawal, hasKeyWrites);
+    const start = this.#changes.length;
     this.#unchecked += 1;
     try {
+      for (const change of [withdrawal, ...sends]) this.addUndoable(change, hasKeyWrites);
       await check();
     } catch (error) {
-      this.#undone.add(withdrawal);
+      for (const change of [withdrawal, ...sends]) if (this.#changes.includes(change, start)) this.#undone.add(change);
       throw error;
     } finally {
       this.#unchecked -= 1;
@@ -168,7 +174,7 @@ export class JobDraft {
     if (this.#isAmbiguous) throw ambiguousRollback();
     if (this.#unchecked > 0) {
       const detail = "the transaction function returned before uploads.keep() had finished. Nothing was written";
-      throw new AyesError("invalid", detail, { next: "await the call" });
+      throw new AyesError("invalid", detail, { next: "await each call of keep() and replace()" });
     }
     if (this.#named.length > 0)
       this.onEnd((ended) => "outcome" in ended && ended.outcome === "committed" && sink.meter.noteSent(this.#named));

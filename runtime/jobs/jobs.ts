@@ -35,6 +35,7 @@ export class Jobs implements JobSink {
   readonly meter: AttemptMeter;
   readonly stats: StatsReader;
   readonly reports: JobReports;
+  readonly log: Log | undefined;
   readonly #background = new Map<string, Background>();
   #isClosed = false;
 
@@ -56,6 +57,7 @@ export class Jobs implements JobSink {
     this.store = store;
     this.meter = meter;
     this.reports = reports;
+    this.log = log;
     this.stats = new StatsReader(() => store.reader.stats(), keys);
     this.results = new Results(store, reports);
     this.workers = new Workers({

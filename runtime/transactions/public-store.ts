@@ -83,10 +83,12 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
       drain: (handler, options) => made.drain(publicHandler(handler, commits), options as WorkOptions),
     });
   };
-  const uploads: Method = (name, storage) => {
-    const made = store.uploads(name as string, storage as UploadStorage);
+  const uploads: Method = (name, storage, settings) => {
+    const made = store.uploads(name as string, storage as UploadStorage, settings as object);
     return facadeOf(made, {
       keep: (key, options) => commits.watched("uploads.keep", made.keep(key as string, options as object)),
+      replace: (before, after, options) =>
+        commits.watched("uploads.replace", made.replace(before as string, after as string, options as object)),
       delete: (key, options) => commits.watched("uploads.delete", made.delete(key as string, options as object)),
     });
   };

@@ -37,7 +37,7 @@ import type {
   Transaction,
   TransactionFunction,
 } from "../api/transactions.js";
-import type { UploadStorage, Uploads } from "../api/uploads/uploads.js";
+import type { UploadStorage, Uploads, UploadsOptions } from "../api/uploads/uploads.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
@@ -246,8 +246,8 @@ export class EngineStore extends ReadMethods implements Store {
     return queue;
   }
 
-  uploads(name: string, storage: UploadStorage): Uploads {
-    return new StoreUploads(this.#engine, this.jobs, name, storage);
+  uploads(name: string, storage: UploadStorage, options?: UploadsOptions): Uploads {
+    return new StoreUploads(this.#engine, this.jobs, name, storage, options);
   }
 
   send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<FunctionResult<string>> {

@@ -1,24 +1,26 @@
 /** Implements `Uploads`: checks the arguments of each call, and adds its change to the transaction that the caller has named. */
 
+import { randomBytes } from "node:crypto";
 import { AyesError } from "../api/errors.js";
 import type { FileSource } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
-import type { Swept, Uploads } from "../api/uploads/uploads.js";
+import type { BlobLike, Swept, Uploads } from "../api/uploads/uploads.js";
 import { checkSignal } from "../async/abort-signals.js";
+import { within } from "../async/deadline.js";
 import { handled } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
 import { Source } from "../encoding/source.js";
 import type { Engine } from "../engines/engine.js";
 import type { JobDraft } from "../jobs/job-draft.js";
-import type { Withdrawal } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { DAY_MS } from "../jobs/policy.js";
 import { checkDuration } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
 import { tryOr } from "../support/thrown-values.js";
-import { commitChanges, Deletions } from "../uploads/deletions.js";
+import { commitChanges, Deletions, deletionIn, queueOf, type Send } from "../uploads/deletions.js";
+import { Keeping } from "../uploads/keeping.js";
 import { Provisional } from "../uploads/provisional.js";
-import { checkPortableKey, inTime, Storage, storageFailure } from "../uploads/storage.js";
+import { Storage, storageFailure } from "../uploads/storage.js";
 import { Sweeper } from "../uploads/sweeper.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkType } from "../validation/file-operations.js";
@@ -28,6 +30,10 @@ import { Attempt } from "./attempt.js";
 import { jobTransactionOf } from "./job-transaction.js";
 
 const MIN_EXPIRES_MS = 1000;
+const CHANGED_KEYS = 1000;
+const FIRST_CHECK_MS = 5000;
+const OF_RESERVE = ["expiresMs", "maxBytes"];
+const randomId = (): string => randomBytes(16).toString("hex");
 
 export class StoreUploads implements Uploads {
   readonly name: string;
@@ -36,35 +42,47 @@ export class StoreUploads implements Uploads {
   readonly #storage: Storage;
   readonly #deletions: Deletions;
   readonly #sweeper: Sweeper;
+  readonly #newId: () => unknown;
 
   /** The calls with one name share a sweeper, because an application may make that call for each request. */
-  constructor(engine: Engine, jobs: Jobs, name: unknown, storage: unknown) {
-    const deletions = new Deletions(name);
+  constructor(engine: Engine, jobs: Jobs, name: string, storage: unknown, options: unknown = {}) {
+    const queue = queueOf(name);
     if (!(storage instanceof Storage))
-      throw new AyesError("invalid", "the second argument of uploads() must be the result of s3() or disk()");
+      throw new AyesError(
+        "invalid",
+        "the second argument of uploads() must be the result of s3(), disk() or customStorage()",
+      );
+    const { newId = randomId } = requireObject(options, "the options of uploads()", ["newId"]);
+    if (typeof newId !== "function") throw mustBe("newId", "a function such as randomUUID", newId);
     const { participants } = engine.capabilities;
-    this.#sweeper = jobs.background(deletions.queue, () => new Sweeper(jobs, deletions, storage, participants));
-    const { label } = this.#sweeper.storage;
-    if (label !== storage.label) {
-      const detail = `the uploads "${name}" are stored in ${label}, so they cannot also use ${storage.label}`;
-      throw new AyesError("invalid", detail, { next: "give each storage a name of its own" });
-    }
-    this.name = deletions.name;
+    this.#sweeper = jobs.background(queue, () => new Sweeper(jobs, name, storage, participants));
+    this.name = name;
     this.#engine = engine;
     this.#jobs = jobs;
-    this.#storage = storage;
-    this.#deletions = deletions;
+    // The method of the global `crypto` throws without its object.
+    this.#newId = () => (newId === globalThis.crypto?.randomUUID ? crypto.randomUUID() : newId());
+    this.#storage = this.#sweeper.storages.add(name, storage);
+    this.#deletions = new Deletions(name, this.#storage);
     jobs.store.prepare();
   }
 
-  async write(keyOf: unknown, given: FileSource, options: unknown = {}): Promise<{ key: string; size: number }> {
-    const source = Source.of(given);
+  async write(keyOf: unknown, given: FileSource | BlobLike, options: unknown = {}): ReturnType<Uploads["write"]> {
+    const blob = isBlob(given) ? given : undefined;
+    const source = Source.of((blob?.stream() ?? given) as FileSource);
     try {
-      const { type, signal, expiresMs } = requireObject(options, "the options", ["type", "expiresMs", "signal"]);
-      const file = this.#provisional("write", keyOf, expiresMs);
-      const checkedType = type === undefined ? undefined : checkType(type);
-      const size = await file.write(source, checkedType, signal === undefined ? undefined : checkSignal(signal));
-      return { key: file.key, size };
+      const fields = [...OF_RESERVE, "type", "signal", "parameters"];
+      const { type = "", signal, parameters = {}, ...terms } = requireObject(options, "the options", fields);
+      const file = this.#provisional("write", keyOf, terms);
+      const headers = {
+        type: type === "" ? undefined : checkType(type),
+        ownType: blob && tryOr(undefined, () => checkType(blob.type)),
+        parameters: { ...requireObject(parameters, "parameters") },
+      };
+      this.#storage.checkWrite?.(headers.parameters);
+      file.requireFit(blob?.size ?? 0);
+      await this.#prepare();
+      const size = await file.write(source, headers, signal === undefined ? undefined : checkSignal(signal));
+      return { id: file.id, key: file.key, size };
     } catch (error) {
       this.#sweeper.expect();
       throw error;
@@ -73,65 +91,123 @@ export class StoreUploads implements Uploads {
     }
   }
 
-  async reserve(keyOf: unknown, options: unknown = {}): Promise<{ key: string }> {
-    const file = this.#provisional("reserve", keyOf, requireObject(options, "the options", ["expiresMs"]).expiresMs);
+  async reserve(keyOf: unknown, options: unknown = {}): ReturnType<Uploads["reserve"]> {
+    const file = this.#provisional("reserve", keyOf, requireObject(options, "the options", OF_RESERVE));
+    await this.#prepare();
+    await this.#storage.prepare?.(file.key).catch((error: unknown) => {
+      throw storageFailure(this.#storage, "reserve", file.key, error);
+    });
     await file.reserve();
-    return { key: file.key };
+    return { id: file.id, key: file.key };
   }
 
-  #provisional(call: string, keyOf: unknown, expiresMs: unknown = DAY_MS): Provisional {
+  #provisional(call: string, keyOf: unknown, { expiresMs = DAY_MS, maxBytes }: Record<string, unknown>): Provisional {
     requireOwnCommit(call, "call it before the transaction, and call keep() inside");
-    const parts = { keys: this.#jobs.keys, storage: this.#storage, deletions: this.#deletions };
-    return new Provisional(parts, keyOf, checkInteger(expiresMs, "expiresMs", MIN_EXPIRES_MS, LIMITS.ttlMs));
+    const { closing, newKeys } = this.#sweeper;
+    const parts = { keys: this.#jobs.keys, storage: this.#storage, deletions: this.#deletions, closing };
+    const file = new Provisional(parts, keyOf, {
+      id: this.#newId(),
+      expiresMs: checkInteger(expiresMs, "expiresMs", MIN_EXPIRES_MS, LIMITS.ttlMs),
+      maxBytes: maxBytes === undefined ? undefined : checkInteger(maxBytes, "maxBytes", 0, Number.MAX_SAFE_INTEGER),
+    });
+    if (newKeys.get(file.key)) throw mustBe("the result of newId", "a new id for each call", file.id);
+    newKeys.set(file.key, true);
+    return file;
   }
 
-  /** A file that exists before its jobs are withdrawn still exists afterwards, because only a claim of those jobs leads to a deletion. */
+  /** The commit that follows reports a database that is unavailable, and the sweeper repeats a check that has failed. */
+  async #prepare(): Promise<void> {
+    await this.#storage.identify();
+    await within(FIRST_CHECK_MS, this.#sweeper.firstCheck.get()).catch(() => undefined);
+  }
+
   keep(key: unknown, options: unknown = {}): Promise<void> {
     return this.#call("keep", options, [], ({ transaction }) => {
       if (typeof key !== "string") throw mustBe("the key of a file", "a string", key);
-      const withdrawal = this.#deletions.withdrawal(key);
-      if (!tryOr(false, () => this.#storage.checkKey(checkPortableKey(key)))) throw withdrawal.refusal();
-      if (transaction instanceof Attempt) return this.#keepIn(transaction, key, withdrawal);
-      const { keys, store } = this.#jobs;
-      if (transaction === undefined)
-        return this.#requireFile(key, withdrawal).then(() => commitChanges(keys, withdrawal));
-      if (!isSynchronous(transaction))
-        return store.writer.withdrawIn(transaction, withdrawal, [], handled(this.#requireFile(key, withdrawal)));
-      if (!this.#storage.confirmNow(key)) throw withdrawal.refusal();
-      return store.writer.withdrawIn(transaction, withdrawal, []);
+      return this.#change(transaction, [key], []);
     });
-  }
-
-  /** The commit decides. The earlier check of the jobs lets the function catch the refusal. */
-  #keepIn(t: Attempt, key: string, withdrawal: Withdrawal): Promise<void> {
-    const view = jobTransactionOf(t, this.#engine, t.openBranches);
-    const check = async (): Promise<void> => {
-      if (!(await this.#jobs.store.writer.mayWithdraw(view, withdrawal))) throw withdrawal.refusal();
-      await this.#requireFile(key, withdrawal);
-    };
-    return this.#draftOf(t).withdraw(withdrawal, check, () => t.size.writes > 0);
-  }
-
-  async #requireFile(key: string, { refusal }: Withdrawal): Promise<void> {
-    const exists = await inTime((signal) => this.#storage.confirm(key, signal)).catch((error: unknown) => {
-      throw storageFailure(this.#storage, "keep", key, error);
-    });
-    if (!exists) throw refusal();
   }
 
   delete(key: unknown, options: unknown = {}): Promise<void> {
-    return this.#call("delete", options, ["delayMs"], ({ transaction, delayMs = 0 }) => {
-      if (key === null || key === undefined) return undefined;
-      const branches = transaction instanceof Attempt ? transaction.openBranches : undefined;
-      const send = this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs"), branches);
-      const expect = (): undefined => void this.#sweeper.expect();
-      if (transaction === undefined) return commitChanges(this.#jobs.keys, send).then(expect);
-      if (!(transaction instanceof Attempt))
-        return this.#jobs.store.writer.sendIn(transaction, [send.job])?.then(expect) ?? expect();
-      this.#draftOf(transaction).addUndoable(send);
-      transaction.jobDraft.onEnd(expect);
-      return undefined;
+    return this.#call("delete", options, ["delayMs"], ({ transaction, delayMs = 0 }) =>
+      this.#change(transaction, [], [...keysIn([key])], delayMs),
+    );
+  }
+
+  replace(before: unknown, after: unknown, options: unknown = {}): Promise<void> {
+    return this.#call("replace", options, [], ({ transaction }) => {
+      const [old, fresh] = [keysIn([before].flat()), keysIn([after].flat())];
+      const [kept, deleted] = [[...fresh].filter((key) => !old.has(key)), [...old].filter((key) => !fresh.has(key))];
+      if (kept.length + deleted.length <= CHANGED_KEYS) return this.#change(transaction, kept, deleted);
+      const detail = `one call of replace() can keep and delete at most ${CHANGED_KEYS} files. Nothing was written`;
+      throw new AyesError("too-large", detail, { next: "make several calls in the transaction" });
     });
+  }
+
+  /** The transaction gets the change before this waits for anything, because the transaction can end during a wait. */
+  #change(transaction: unknown, kept: string[], deleted: string[], delayMs: unknown = 0): Promise<void> | undefined {
+    if (kept.length + deleted.length === 0) return undefined;
+    const branches = transaction instanceof Attempt ? transaction.openBranches : undefined;
+    const sends = deleted.map((key) =>
+      this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs"), branches),
+    );
+    const keeping = kept.length > 0 ? new Keeping(this.#deletions, kept) : undefined;
+    const expect = (): undefined => void (sends.length > 0 && this.#sweeper.expect());
+    if (transaction === undefined) return this.#commit(keeping, sends).then(expect);
+    if (!(transaction instanceof Attempt))
+      return this.#inApplication(transaction, keeping, sends)?.then(expect) ?? expect();
+    this.#draftOf(transaction).onEnd(expect);
+    return this.#inFunction(transaction, keeping, sends);
+  }
+
+  async #commit(keeping: Keeping | undefined, sends: readonly Send[]): Promise<void> {
+    await Promise.all([keeping?.confirm(), this.#prepare()]);
+    await commitChanges(this.#jobs.keys, ...(keeping ? [keeping.withdrawal] : []), ...sends);
+  }
+
+  #inApplication(
+    transaction: unknown,
+    keeping: Keeping | undefined,
+    sends: readonly Send[],
+  ): Promise<void> | undefined {
+    const [{ writer }, jobs] = [this.#jobs.store, sends.map(({ job }) => job)];
+    let ready: Promise<unknown> | undefined;
+    if (isSynchronous(transaction)) keeping?.confirmNow();
+    else if (keeping || this.#storage.id === undefined)
+      ready = handled(Promise.all([keeping?.confirm(), this.#storage.identify()]));
+    return keeping
+      ? writer.withdrawIn(transaction, keeping.withdrawal, jobs, ready)
+      : writer.sendIn(transaction, jobs, ready);
+  }
+
+  /** The commit decides. The earlier check of the jobs lets the function catch the refusal. */
+  async #inFunction(t: Attempt, keeping: Keeping | undefined, sends: readonly Send[]): Promise<void> {
+    if (!keeping) {
+      for (const send of sends) t.jobDraft.addUndoable(send);
+      // The deletions are part of the transaction now, so the call must not reject. Without an id, they name the label.
+      return void (await this.#storage.identify()?.catch(() => undefined));
+    }
+    const [view, { withdrawal }] = [jobTransactionOf(t, this.#engine, t.openBranches), keeping];
+    const check = async (): Promise<void> => {
+      if (!(await this.#jobs.store.writer.mayWithdraw(view, withdrawal))) throw withdrawal.refusal();
+      await keeping.confirm();
+    };
+    await t.jobDraft.withdraw(withdrawal, sends, check, () => t.size.writes > 0);
+  }
+
+  async discard(given: unknown): Promise<boolean> {
+    requireOwnCommit("discard", "call it after the transaction");
+    const { queue, ids } = this.#deletions.withdrawal([...keysIn([given])], ["not-kept"]);
+    const [job] = ids.length > 0 ? await this.#jobs.store.reader.get(queue, ids) : [];
+    if (job?.state !== "waiting") return false;
+    try {
+      await commitChanges(this.#jobs.keys, ...this.#deletions.ofDiscarded(deletionIn(job)));
+    } catch (error) {
+      if (error instanceof AyesError && error.code === "not-found") return false;
+      throw error;
+    }
+    this.#sweeper.expect();
+    return true;
   }
 
   async sweep(): Promise<Swept> {
@@ -160,6 +236,18 @@ export class StoreUploads implements Uploads {
     if (t.jobDraft.sink === this.#jobs) return t.jobDraft;
     throw new AyesError("invalid", "the transaction belongs to another client than these uploads. Nothing was written");
   }
+}
+
+/** Forms deliver an empty string for a field without a file. */
+function keysIn(given: readonly unknown[]): Set<string> {
+  const keys = given.filter((key) => (key ?? "") !== "");
+  for (const key of keys) if (typeof key !== "string") throw mustBe("the key of a file", "a string", key);
+  return new Set(keys as string[]);
+}
+
+/** Form parsers have classes of their own for a `File`. */
+function isBlob(given: unknown): given is BlobLike {
+  return typeof Object(given).stream === "function" && typeof Object(given).size === "number";
 }
 
 function requireOwnCommit(call: string, next: string): void {

@@ -1,14 +1,15 @@
 /** Keeps uploads in a folder. A file is written under another name, flushed and renamed, so that a key never names half a file. */
 
 import { createHash } from "node:crypto";
-import { lstatSync, mkdirSync, type Stats, statSync } from "node:fs";
-import { mkdir, rename, unlink, writeFile } from "node:fs/promises";
+import { lstatSync, mkdirSync, type Stats } from "node:fs";
+import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { fileFlushed, flushFile, flushFolder, folderFlushed } from "../../storage/system.js";
+import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile } from "../../storage/system.js";
 import { AyesError } from "../api/errors.js";
 import type { UploadStorage } from "../api/uploads/uploads.js";
-import { messageOf, propertyOf } from "../support/thrown-values.js";
+import { messageOf, propertyOf, tryOr } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
+import { idsOf, MARK, markFolder } from "./folder-mark.js";
 import { type Content, checkPortableKey, Storage } from "./storage.js";
 
 /** Stores uploads in a folder, which it creates if necessary. The key of a file is its path within that folder. */
@@ -24,59 +25,100 @@ export function disk(folder: string): UploadStorage {
   return new DiskStorage(root);
 }
 
+/** Only Windows needs the right to write a file in order to flush it. Elsewhere a file is flushed like a folder. */
+const [flushExisting, existingFlushed] =
+  process.platform === "win32" ? [flushFile, fileFlushed] : [flushFolder, folderFlushed];
+
 /** `folders` lead from the root to the file. */
 type Place = { file: string; partial: string; folders: string[] };
 
 class DiskStorage extends Storage {
   readonly label: string;
+  id: string | undefined;
   readonly #root: string;
 
   constructor(root: string) {
     super();
     this.#root = root;
     this.label = `folder ${root}`;
+    // A process may start with a folder that it can only read. Its first write reports that.
+    this.id = tryOr(undefined, () => markFolder(root));
+  }
+
+  override answersTo(id: string): boolean {
+    return id === this.id || tryOr(false, () => idsOf(this.#root).includes(id));
+  }
+
+  /** A call of `disk` while the volume is not mounted has marked the empty mount point. */
+  override followedBy(): Storage {
+    return this;
+  }
+
+  override async prepare(key: string): Promise<void> {
+    this.#requireMark();
+    await mkdir(dirname(this.#placeOf(key).file), { recursive: true });
   }
 
   checkKey(given: unknown): string {
     const key = checkPortableKey(given);
+    if (key.toLowerCase() === MARK)
+      throw mustBe("the key of a file", "another name than that of the folder's mark", key);
     this.#placeOf(key);
     return key;
   }
 
   async write(key: string, { chunks }: Content, signal: AbortSignal): Promise<void> {
     const { file, partial, folders } = this.#placeOf(key);
-    await mkdir(dirname(file), { recursive: true });
+    await this.prepare(key);
     await writeFile(partial, chunks, { flag: "wx" });
     await fileFlushed(partial);
     signal.throwIfAborted();
-    await rename(partial, file);
+    replaceFile(partial, file);
     // Another write may have created one of the folders, and not have flushed it yet.
     await Promise.all(folders.map(folderFlushed));
+    this.#requireMark();
   }
 
-  async confirm(key: string): Promise<boolean> {
+  async confirm(key: string): Promise<number | undefined> {
     const { file, folders } = this.#placeOf(key);
-    if (!entryAt(file)?.isFile()) return false;
-    await Promise.all([fileFlushed(file), ...folders.map(folderFlushed)]);
-    return true;
+    const size = this.#sizeOf(file);
+    if (size !== undefined) await Promise.all([existingFlushed(file), ...folders.map(folderFlushed)]);
+    return size;
   }
 
-  confirmNow(key: string): boolean {
+  override confirmNow(key: string): number | undefined {
     const { file, folders } = this.#placeOf(key);
-    if (!entryAt(file)?.isFile()) return false;
-    flushFile(file);
+    const size = this.#sizeOf(file);
+    if (size === undefined) return undefined;
+    flushExisting(file);
     for (const folder of folders) flushFolder(folder);
-    return true;
+    return size;
+  }
+
+  #sizeOf(file: string): number | undefined {
+    this.#requireMark();
+    const entry = entryAt(file);
+    this.#requireMark();
+    return entry?.isFile() ? entry.size : undefined;
+  }
+
+  /** A volume can come or go during an operation, so this check both precedes and follows each one. */
+  #requireMark(): void {
+    this.id ??= markFolder(this.#root);
+    if (entryAt(join(this.#root, MARK)) && idsOf(this.#root).includes(this.id ?? "")) return;
+    throw new Error(
+      `its file ${MARK} is missing or has changed. Mount its volume, or restart the application if the folder was replaced`,
+    );
   }
 
   /** The partial file goes first, because a write could still rename it. */
   async delete(key: string): Promise<void> {
     const { file, partial } = this.#placeOf(key);
-    // A file is not deleted just because its volume is not mounted.
-    statSync(this.#root);
+    this.#requireMark();
     await unlink(partial).catch(unlessMissing);
     await unlink(file).catch(unlessMissing);
     await folderFlushed(dirname(file)).catch(unlessMissing);
+    this.#requireMark();
   }
 
   /** A symbolic link on the way could lead out of the root. */

@@ -1,6 +1,5 @@
 /** Makes a provisional file: commits its deletions first, and then writes its bytes while it keeps postponing them. */
 
-import { randomBytes } from "node:crypto";
 import { AyesError } from "../api/errors.js";
 import { UPLOAD_IDLE_MS } from "../api/limits.js";
 import { unlessAborted } from "../async/abort-signals.js";
@@ -9,18 +8,21 @@ import type { Source } from "../encoding/source.js";
 import type { JobChange, KeyAccess } from "../jobs/job-store.js";
 import { mustBe } from "../validation/expectations.js";
 import { commitChanges, type Deletions } from "./deletions.js";
-import { checkPortableKey, type Storage, storageFailure, untilAborted } from "./storage.js";
+import { checkPortableKey, type Headers, type Storage, storageFailure, tooLarge, untilAborted } from "./storage.js";
 
-const ID_BYTES = 16;
+const ID_CHARACTERS = 16;
 const RENEWALS_PER_EXPIRY = 4;
 const FINAL: readonly string[] = ["no-content", "closed"];
 
-type Parts = { keys: KeyAccess; storage: Storage; deletions: Deletions };
+type Parts = { keys: KeyAccess; storage: Storage; deletions: Deletions; closing: AbortSignal };
+type Terms = { id: unknown; expiresMs: number; maxBytes: number | undefined };
 
 export class Provisional {
+  readonly id: string;
   readonly key: string;
   readonly #parts: Parts;
   readonly #expiresMs: number;
+  readonly #maxBytes: number | undefined;
   readonly #controller = new AbortController();
   readonly #renewal = new SingleFlight();
   /** When the latest commit of the deletions began, and when the source last delivered a chunk, by `performance.now()`. */
@@ -29,24 +31,35 @@ export class Provisional {
   #size = 0;
 
   /** A key that is used twice could lose its second file to a late deletion of the first, so each key contains a new id. */
-  constructor(parts: Parts, keyOf: unknown, expiresMs: number) {
+  constructor(parts: Parts, keyOf: unknown, { id, expiresMs, maxBytes }: Terms) {
     if (typeof keyOf !== "function") throw mustBe("the first argument", "a function from an id to a key", keyOf);
-    const id = randomBytes(ID_BYTES).toString("hex");
+    if (typeof id !== "string" || id.length < ID_CHARACTERS)
+      throw mustBe(
+        "the result of newId",
+        `a unique string of at least ${ID_CHARACTERS} characters, such as a UUID`,
+        id,
+      );
+    this.id = id;
     this.key = parts.storage.checkKey(checkPortableKey(keyOf(id)));
     if (!this.key.includes(id)) throw mustBe("a new key", "made from the id that its function gets", this.key);
     this.#parts = parts;
     this.#expiresMs = expiresMs;
+    this.#maxBytes = maxBytes;
   }
 
   /** Commits the deletions. To postpone them, `first` withdraws those that are stored. */
   async reserve(...first: JobChange[]): Promise<void> {
     const [{ keys, deletions }, startedAt] = [this.#parts, performance.now()];
-    await commitChanges(keys, ...first, ...deletions.ofProvisional(this.key, this.#expiresMs));
+    await commitChanges(keys, ...first, ...deletions.ofProvisional(this.key, this.#expiresMs, this.#maxBytes));
     this.#renewedAt = startedAt;
   }
 
+  requireFit(size: number): void {
+    if (this.#maxBytes !== undefined && size > this.#maxBytes) throw tooLarge(this.key, this.#maxBytes);
+  }
+
   /** Resolves with the size of the file. The caller must stop the source. */
-  async write(source: Source, type: string | undefined, given: AbortSignal | undefined): Promise<number> {
+  async write(source: Source, headers: Headers, given: AbortSignal | undefined): Promise<number> {
     const cancel = (): never => {
       const error = new AyesError("cancelled", undefined, { next: "upload the file again if it is still needed" });
       this.#controller.abort(Object.assign(error, { cause: given?.reason }));
@@ -54,22 +67,28 @@ export class Provisional {
     };
     if (given?.aborted) cancel();
     await unlessAborted(given, this.reserve(), cancel);
+    const { closing, storage } = this.#parts;
     try {
-      await unlessAborted(given, this.#store(source, type), cancel);
+      const storing = unlessAborted(closing, this.#store(source, headers), () =>
+        this.#controller.abort(closing.reason),
+      );
+      await unlessAborted(given, storing, cancel);
+      this.#controller.signal.throwIfAborted();
+      storage.written.set(this.key, this.#size);
       return this.#size;
     } catch (error) {
       const { aborted, reason } = this.#controller.signal;
       await this.#abandon();
-      throw aborted ? reason : storageFailure(this.#parts.storage, "write", this.key, error);
+      throw aborted ? reason : storageFailure(storage, "write", this.key, error);
     }
   }
 
-  async #store(source: Source, type: string | undefined): Promise<void> {
+  async #store(source: Source, headers: Headers): Promise<void> {
     const { signal } = this.#controller;
     const everyMs = Math.min(this.#expiresMs, UPLOAD_IDLE_MS) / RENEWALS_PER_EXPIRY;
     const timer = setInterval(() => this.#tick(source), everyMs);
     this.#progressAt = performance.now();
-    const writing = this.#parts.storage.write(this.key, { chunks: this.#chunksOf(source), type }, signal);
+    const writing = this.#parts.storage.write(this.key, { chunks: this.#chunksOf(source), ...headers }, signal);
     await untilAborted(signal, writing).finally(() => clearInterval(timer));
     await this.#renewal.running?.catch(() => undefined);
     signal.throwIfAborted();
@@ -83,6 +102,7 @@ export class Provisional {
       for await (const chunk of source) {
         this.#progressAt = performance.now();
         this.#size += chunk.length;
+        this.requireFit(this.#size);
         yield chunk;
         this.#progressAt = performance.now();
       }
@@ -95,7 +115,7 @@ export class Provisional {
   /** The progress within a request to the storage is not visible, so such a request gets `UPLOAD_IDLE_MS`. */
   #tick({ state }: Source): void {
     const isSource = state === "waiting";
-    const limitMs = isSource ? this.#expiresMs : UPLOAD_IDLE_MS;
+    const limitMs = isSource ? Math.min(this.#expiresMs, UPLOAD_IDLE_MS) : UPLOAD_IDLE_MS;
     if (performance.now() - this.#progressAt > limitMs) {
       const what = isSource ? "its source has delivered nothing" : `${this.#parts.storage.label} has not responded`;
       this.#controller.abort(this.#expired(`${what} for ${limitMs} ms`));
@@ -107,7 +127,7 @@ export class Provisional {
 
   #renew(): Promise<void> {
     const refusal = (): AyesError => this.#expired("its deletion has begun");
-    return this.#renewal.run(() => this.reserve({ ...this.#parts.deletions.withdrawal(this.key), refusal }));
+    return this.#renewal.run(() => this.reserve({ ...this.#parts.deletions.withdrawal([this.key]), refusal }));
   }
 
   /** Has the file deleted now, even if its first deletion has run already. If this commit fails, the stored jobs delete it later. */

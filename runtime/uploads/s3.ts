@@ -3,33 +3,47 @@
 import type * as Sdk from "@aws-sdk/client-s3";
 import { AyesError } from "../api/errors.js";
 import type { S3ClientLike, S3Options, UploadStorage } from "../api/uploads/uploads.js";
-import { Bounded } from "../support/bounded-map.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";
-import { type Content, checkObjectKey, Storage, statusOf } from "./storage.js";
+import { type Content, checkObjectKey, checkStorageId, Storage, statusOf } from "./storage.js";
 
-/** S3 takes 10,000 parts. Their size doubles after each 1,000 parts, up to 4 GiB. */
+/** R2 takes only parts of one size, and S3 takes only 10,000 parts. So only the last 2,000 parts grow, up to 4 GiB. */
 const PART_BYTES = 8 * 2 ** 20;
-const PARTS_PER_SIZE = 1000;
+const GROWTH = { afterParts: 8000, partsPerSize: 100, doublings: 9 };
 /** A buffer costs about 100 bytes besides its content, so this many chunks are merged into one. */
 const LOOSE_CHUNKS = 4096;
-const REMEMBERED_WRITES = 2000;
 /** The parameters that other requests need too. The SDK leaves out those that a request does not have. */
 const SHARED = /^(?:SSECustomer|RequestPayer$|ExpectedBucketOwner$|ChecksumAlgorithm$)/;
 const RESERVED = ["Bucket", "Key", "Body", "ContentLength"];
+/** By client, because an application may call `s3` for each request. */
+const endpoints = new WeakMap<object, string>();
 let sdk: typeof Sdk | undefined;
 
 /** Stores uploads in a bucket, through the application's own `S3Client`. */
 export function s3(client: S3ClientLike, options: S3Options): UploadStorage {
   if (typeof propertyOf(client, "send") !== "function")
     throw new AyesError("invalid", "the first argument of s3() must be an S3Client of the package @aws-sdk/client-s3");
-  const { bucket, parameters = {} } = requireObject(options, "the options of s3()", ["bucket", "parameters"]);
+  const { bucket, id, parameters = {} } = requireObject(options, "the options of s3()", ["bucket", "id", "parameters"]);
   if (typeof bucket !== "string" || bucket === "") throw mustBe("bucket", "the name of a bucket", bucket);
   const given = { ...requireObject(parameters, "parameters") };
-  const reserved = RESERVED.find((name) => name in given);
-  if (reserved) throw new AyesError("invalid", `the parameters of s3() must not have ${reserved}, which Ayes sets`);
-  return new S3Storage(client as Sdk.S3Client, bucket, given);
+  refuseReserved(given, "s3()");
+  return new S3Storage(client as Sdk.S3Client, bucket, given, id === undefined ? undefined : checkStorageId(id));
+}
+
+function refuseReserved(parameters: object, call: string): void {
+  const reserved = RESERVED.find((name) => name in parameters);
+  if (reserved) throw new AyesError("invalid", `the parameters of ${call} must not have ${reserved}, which Ayes sets`);
+}
+
+/** It is empty for AWS, where the name of a bucket is unique. Older SDKs read the environment only with their first request. */
+async function endpointOf({ config }: Partial<Sdk.S3Client>): Promise<string> {
+  const given = await config?.endpoint?.();
+  if (given) return `${given.hostname}${given.port ? `:${given.port}` : ""}${given.path ?? ""}`.replace(/\/*$/, "/");
+  if (propertyOf(config, "ignoreConfiguredEndpointUrls")) return "";
+  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
+  const url = (await config?.serviceConfiguredEndpoint?.()) || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL;
+  return url ? (new URL(url).host + new URL(url).pathname).replace(/\/*$/, "/") : "";
 }
 
 /** The `try` also tells bundlers that the package is optional. */
@@ -52,35 +66,71 @@ class S3Storage extends Storage {
   readonly #client: Sdk.S3Client;
   readonly #bucket: string;
   readonly #parameters: Partial<Sdk.PutObjectRequest>;
-  readonly #shared: object;
-  readonly #written = new Bounded<true>(REMEMBERED_WRITES);
+  readonly #givenId: string | undefined;
 
-  constructor(client: Sdk.S3Client, bucket: string, parameters: object) {
+  constructor(client: Sdk.S3Client, bucket: string, parameters: object, id: string | undefined) {
     super();
     this.label = `bucket ${JSON.stringify(bucket)}`;
     this.#client = client;
     this.#bucket = bucket;
     this.#parameters = parameters;
-    this.#shared = Object.fromEntries(Object.entries(parameters).filter(([name]) => SHARED.test(name)));
+    this.#givenId = id;
+  }
+
+  get id(): string | undefined {
+    return this.#givenId ?? this.#address;
+  }
+
+  get #address(): string | undefined {
+    return endpoints.has(this.#client) ? `s3:${endpoints.get(this.#client)}${this.#bucket}` : undefined;
+  }
+
+  override identify(): Promise<unknown> | undefined {
+    return this.#address ? undefined : endpointOf(this.#client).then((found) => endpoints.set(this.#client, found));
+  }
+
+  /** Deletions can be older than the option `id`. */
+  override answersTo(id: string): boolean {
+    return id === this.#givenId || id === this.#address;
+  }
+
+  override checkWrite(parameters: object): void {
+    refuseReserved(parameters, "write()");
+    if (Object.keys(parameters).some((name) => name.startsWith("SSECustomer")))
+      throw new AyesError(
+        "invalid",
+        "keep() needs the SSECustomer parameters too, so pass them to s3() and not to write()",
+      );
   }
 
   /** Each body is a buffer, so that the SDK can retry its request. */
-  async write(key: string, { chunks, type }: Content, abortSignal: AbortSignal): Promise<void> {
+  async write(key: string, { chunks, type, ownType, parameters }: Content, abortSignal: AbortSignal): Promise<void> {
     const { PutObjectCommand } = await loadSdk();
-    const object = { ...this.#parameters, ...this.#targetOf(key), ...(type && { ContentType: type }) };
+    const object = {
+      ...(ownType && { ContentType: ownType }),
+      ...this.#parameters,
+      ...this.#targetOf(key),
+      ...parameters,
+      ...(type && { ContentType: type }),
+    };
     const parts = partsOf(chunks);
     const { done, value: Body } = await parts.next();
     if (done) await this.#client.send(new PutObjectCommand({ ...object, Body }), { abortSignal });
     else await this.#writeParts(object, Body, parts, { abortSignal });
-    this.#written.set(key, true);
   }
 
-  async #writeParts(object: Target, first: Buffer, parts: Parts, sending: Sending): Promise<void> {
+  async #writeParts(
+    object: Target & Partial<Sdk.PutObjectRequest>,
+    first: Buffer,
+    parts: Parts,
+    sending: Sending,
+  ): Promise<void> {
     const { CompleteMultipartUploadCommand, CreateMultipartUploadCommand, UploadPartCommand } = await loadSdk();
-    const ChecksumAlgorithm = await this.#checksumOfParts();
+    const ChecksumAlgorithm = object.ChecksumAlgorithm ?? (await this.#checksumOfParts());
     const creation = new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm });
     const { UploadId, $metadata } = await this.#client.send(creation, sending);
-    const upload = { ...this.#targetOf(object.Key), UploadId };
+    // From 3.651 to 3.726, the SDK adds a checksum only to a part that names the algorithm.
+    const upload = { ...this.#targetOf(object.Key, object), UploadId, ChecksumAlgorithm };
     // The list of parts may have only the checksum that the upload has declared.
     const checksum = `Checksum${ChecksumAlgorithm}`;
     const listed: Sdk.CompletedPart[] = [];
@@ -90,7 +140,10 @@ class S3Storage extends Storage {
       listed.push({ PartNumber, ETag: part.ETag, [checksum]: propertyOf(part, checksum) });
     }
     const completion = { ...upload, MultipartUpload: { Parts: listed } };
-    await this.#client.send(new CompleteMultipartUploadCommand(completion), sending);
+    const { ETag } = await this.#client.send(new CompleteMultipartUploadCommand(completion), sending);
+    // S3 can report a failure in the body of a response with the status 200, which the SDK does not always notice.
+    if (!ETag && (await this.confirm(object.Key, sending.abortSignal)) === undefined)
+      throw new Error("the server has not joined the parts of the upload");
     // A request whose response was lost has begun an upload too, and no clean-up visits a file that is kept.
     if (($metadata.attempts ?? 1) > 1) await this.#abortUploads(object.Key, sending);
   }
@@ -98,25 +151,20 @@ class S3Storage extends Storage {
   /** Since 3.729, the SDK adds CRC32 to each part by default. Some servers refuse a checksum that the upload has not declared. */
   async #checksumOfParts(): Promise<Sdk.ChecksumAlgorithm | undefined> {
     const addsChecksums = (await this.#client.config?.requestChecksumCalculation?.()) === "WHEN_SUPPORTED";
-    return this.#parameters.ChecksumAlgorithm ?? (addsChecksums ? "CRC32" : undefined);
+    return addsChecksums ? "CRC32" : undefined;
   }
 
   /** Without the permission `s3:ListBucket`, S3 answers 403 for a missing object. */
-  async confirm(key: string, abortSignal: AbortSignal): Promise<boolean> {
+  async confirm(key: string, abortSignal: AbortSignal): Promise<number | undefined> {
     const { HeadObjectCommand } = await loadSdk();
     try {
-      await this.#client.send(new HeadObjectCommand(this.#targetOf(key)), { abortSignal });
-      return true;
+      const head = await this.#client.send(new HeadObjectCommand(this.#targetOf(key)), { abortSignal });
+      // A file of an unknown size must not pass a limit.
+      return head?.ContentLength ?? Number.POSITIVE_INFINITY;
     } catch (error) {
-      if (statusOf(error) === 404 || (statusOf(error) === 403 && !this.#written.get(key))) return false;
+      if (statusOf(error) === 404 || (statusOf(error) === 403 && this.written.get(key) === undefined)) return undefined;
       throw error;
     }
-  }
-
-  confirmNow(key: string): boolean {
-    if (this.#written.get(key)) return true;
-    const detail = `a synchronous SQLite transaction cannot wait for ${this.label}, so it can keep only a file that this process has just written. Nothing was written`;
-    throw new AyesError("invalid", detail, { next: "use app.transaction(), and pass its `t` as the transaction" });
   }
 
   /** The uploads are aborted first, because one of them could still be completed. The object is deleted even if that fails. */
@@ -142,8 +190,9 @@ class S3Storage extends Storage {
     }
   }
 
-  #targetOf(key: string): Target {
-    return { ...this.#shared, Bucket: this.#bucket, Key: key };
+  #targetOf(key: string, parameters: object = this.#parameters): Target {
+    const shared = Object.entries(parameters).filter(([name]) => SHARED.test(name));
+    return { ...Object.fromEntries(shared), Bucket: this.#bucket, Key: key };
   }
 }
 
@@ -161,7 +210,8 @@ async function* partsOf(chunks: Content["chunks"]): Parts {
   for await (let chunk of chunks) {
     while (chunk.length > room) {
       yield Buffer.concat([...merged.splice(0), ...pieces.splice(0), chunk.subarray(0, room)]);
-      [chunk, room] = [chunk.subarray(room), PART_BYTES * 2 ** Math.floor(++count / PARTS_PER_SIZE)];
+      const doublings = Math.ceil(Math.max(0, ++count - GROWTH.afterParts) / GROWTH.partsPerSize);
+      [chunk, room] = [chunk.subarray(room), PART_BYTES * 2 ** Math.min(doublings, GROWTH.doublings)];
     }
     if (pieces.push(chunk) === LOOSE_CHUNKS) merged.push(Buffer.concat(pieces.splice(0)));
     room -= chunk.length;

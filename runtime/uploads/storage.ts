@@ -1,9 +1,10 @@
-/** What `s3` and `disk` implement, the keys that they take, and the errors that their failures become. */
+/** What `s3`, `disk` and `customStorage` implement, the keys that they take, and the errors that their failures become. */
 
 import { AyesError } from "../api/errors.js";
 import type { UploadStorage } from "../api/uploads/uploads.js";
 import { unlessAborted } from "../async/abort-signals.js";
 import { withinOrThrow } from "../async/deadline.js";
+import { Bounded } from "../support/bounded-map.js";
 import { isWellFormed } from "../support/json-shape.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
@@ -12,21 +13,66 @@ const KEY_BYTES = 1024;
 const SEGMENT_BYTES = 255;
 /** The AWS SDK has no timeout by default. */
 const REQUEST_MS = 30_000;
+const REMEMBERED_WRITES = 2000;
+const ID_CHARACTERS = 300;
 
-export type Content = { chunks: AsyncIterable<Uint8Array>; type: string | undefined };
+/** `ownType` is the type of a `Blob`, which applies unless the application has set another. */
+export type Headers = { type: string | undefined; ownType: string | undefined; parameters: object };
+export type Content = Headers & { chunks: AsyncIterable<Uint8Array> };
 
 export abstract class Storage implements UploadStorage {
   abstract readonly label: string;
+  /** What a deletion stores, so that it runs only in this storage. It can be undefined until `identify` has resolved. */
+  abstract readonly id: string | undefined;
+  /** The sizes of the latest files that were written through this object. */
+  readonly written: Bounded<number> = new Bounded(REMEMBERED_WRITES);
+
+  /** Returns a promise unless `id` is known. */
+  identify(): Promise<unknown> | undefined {
+    return undefined;
+  }
+
+  /** Whether the deletions with this id are meant for this storage. */
+  answersTo(id: string): boolean {
+    return id === this.id;
+  }
+
+  /** The storage to use when the application passes `next` under the same name and label. */
+  followedBy(next: Storage): Storage {
+    return next;
+  }
+
+  /** Throws `invalid` if `write` cannot be called with these parameters. */
+  checkWrite?(parameters: object): void;
+  /** Makes the place for a file that something else is going to write. */
+  prepare?(key: string): Promise<void>;
   /** Throws `invalid` unless a file of this storage can have the key. */
   abstract checkKey(key: unknown): string;
   /** The file appears as a whole, and is durable when this resolves. After a failure, `delete` removes what is left. */
   abstract write(key: string, content: Content, signal: AbortSignal): Promise<void>;
-  /** Resolves with whether the file exists. An existing file is then durable, even if another library wrote it. */
-  abstract confirm(key: string, signal: AbortSignal): Promise<boolean>;
+  /** Resolves with the size of the file, or with undefined if it is missing. The file is then durable, even if another library wrote it. */
+  abstract confirm(key: string, signal: AbortSignal): Promise<number | undefined>;
+
   /** The same for a synchronous transaction. Throws `invalid` if only a request could tell. */
-  abstract confirmNow(key: string): boolean;
+  confirmNow(key: string): number | undefined {
+    const size = this.written.get(key);
+    if (size !== undefined) return size;
+    const detail = `a synchronous SQLite transaction cannot wait for ${this.label}, so it can keep only a file that this process has just written. Nothing was written`;
+    throw new AyesError("invalid", detail, { next: "use app.transaction(), and pass its `t` as the transaction" });
+  }
+
   /** Succeeds if the file is missing. With `mayBePartial`, it also removes what an unfinished write has left. */
   abstract delete(key: string, mayBePartial: boolean, signal: AbortSignal): Promise<void>;
+}
+
+export function checkStorageId(id: unknown): string {
+  if (typeof id === "string" && id !== "" && id.length <= ID_CHARACTERS && isWellFormed(id)) return id;
+  throw mustBe("the id of a storage", `a string of 1 to ${ID_CHARACTERS} characters`, id);
+}
+
+export function tooLarge(key: string, maxBytes: number): AyesError {
+  const detail = `the file ${JSON.stringify(key)} is larger than its limit of ${maxBytes} bytes, so it cannot be kept`;
+  return new AyesError("too-large", detail, { next: "upload a smaller file, or raise maxBytes" });
 }
 
 /**

@@ -8,7 +8,7 @@ import type * as current from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
 
 /** `keyJobs` is the last build of 0.1.0 that stores jobs as keys. */
-const RELEASES = { keyJobs: "e813e223", "0.2.0": "6009fcd2", "0.3.0": "a497c103" } as const;
+const RELEASES = { keyJobs: "e813e223", "0.2.0": "6009fcd2", "0.3.0": "a497c103", "0.4.0": "47ff66fc" } as const;
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** The other commits are descendants of this one. */

@@ -10,6 +10,8 @@ import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import { retryBackoffMs } from "../../../runtime/engines/retries.js";
+import { pauseKey } from "../../../runtime/jobs/keys/layout.js";
+import { importRuleFor, pausedText } from "../../../runtime/uploads/copies.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { type Asked, askedBy, type LargeFile } from "./line.js";
@@ -32,6 +34,8 @@ export class Importer {
   isCut = false;
   /** Whether the input had no record, and not even the first line of an export. */
   isEmpty = true;
+  /** The queues of uploads that this import has paused, each with its warning. */
+  readonly paused: Map<string, string> = new Map();
   readonly #cluster: Target;
   readonly #most: typeof OF_CLUSTER;
   readonly #skipped: number;
@@ -115,6 +119,13 @@ export class Importer {
   }
 
   async #add({ operation, expired }: Extract<Asked, { kind: "operation" }>, characters: number): Promise<void> {
+    const rule = importRuleFor(operation);
+    if (rule === "skip") return;
+    if (rule && !this.paused.has(rule.pauses)) {
+      const pause: Operation = { op: "put", key: pauseKey(rule.pauses), value: Date.now() };
+      await this.#commit((id) => this.#cluster.transact([pause], { id, deadlineMs: PATIENCE_MS }));
+      this.paused.set(rule.pauses, `the input has deletions of uploads, so ${pausedText(rule.pauses)}`);
+    }
     const subject = "path" in operation ? `file ${operation.path}` : JSON.stringify(operation.key);
     const { operations: most, characters: size } = this.#most;
     const isFull = this.#batch.length >= most || this.#characters + characters > size;

@@ -1,10 +1,10 @@
 /**
  * Three processes replace pictures while they freeze and die, and while the storage and the database stall and restart. A reader checks
  * all the time that each row has its file. At the end, the storage has exactly the files of the rows. The seed selects the storage,
- * and `--every-case` runs all of them with more faults.
+ * and `--every-case` runs all of them with more faults. A further client has the wrong storage, and the folder is unmounted at times.
  */
 
-import { readdirSync } from "node:fs";
+import { readdirSync, renameSync, symlinkSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand } from "@aws-sdk/client-s3";
@@ -27,6 +27,8 @@ process.removeAllListeners("warning");
 
 type Place = {
   storage: UploadStorage;
+  wrong: UploadStorage;
+  unmount?(): Promise<void>;
   words: string[];
   server?: S3Server;
   /** The start of a file. Undefined if it is missing. Rejects during an outage. */
@@ -40,10 +42,17 @@ function missing(error: Error & { code?: string }): undefined {
 }
 
 function inFolder(): Place {
-  const folder = temporaryFolder();
+  const [folder, path] = [temporaryFolder(), `${temporaryFolder()}/volume`];
+  const mount = (target: string): void => {
+    symlinkSync(target, `${path}.next`);
+    renameSync(`${path}.next`, path);
+  };
+  mount(folder);
   return {
     storage: disk(folder),
-    words: [folder],
+    wrong: disk(temporaryFolder()),
+    unmount: () => stall((name) => mount(name === "SIGSTOP" ? temporaryFolder() : folder)),
+    words: [path],
     read: (key) => readFile(`${folder}/${key}`).then((bytes) => bytes.toString("utf8", 0, key.length), missing),
     keys: async () => readdirSync(`${folder}/pictures`).map((name) => `pictures/${name}`),
     unfinished: async () => 0,
@@ -59,6 +68,7 @@ async function inBucket(t: Test, kind: S3Kind): Promise<Place> {
   return {
     server,
     storage: s3(server.client, { bucket: Bucket }),
+    wrong: s3(server.client, { bucket: await server.bucket() }),
     words: [server.endpoint, Bucket],
     read: (key) => get(key).then(({ Body }) => Body?.transformToString(), missing),
     keys: () => server.keys(Bucket),
@@ -94,7 +104,7 @@ function faultsOf(server: ServerProcess | undefined): (() => Promise<void>)[] {
   return [() => stall(signal), () => server.killAll().then(() => server.restart())];
 }
 
-async function disturb(start: () => Child<Line>, servers: readonly (ServerProcess | undefined)[], lines: Line[]) {
+async function disturb(start: () => Child<Line>, { server, unmount }: Place, database: ServerProcess, lines: Line[]) {
   const children = [start(), start(), start()];
   const committed = (): number => lines.filter((line) => "ended" in line && line.ended === "committed").length;
   const pick = (): number => Math.floor(nextRandom() * children.length);
@@ -103,7 +113,10 @@ async function disturb(start: () => Child<Line>, servers: readonly (ServerProces
     children[index] = start();
   };
   const freeze = (index = pick()): Promise<void> => stall((name) => children[index]?.signal(name));
-  const faults = servers.flatMap(faultsOf).flatMap((fault) => [kill, freeze, kill, fault]);
+  // A process that starts without the volume cannot tell its mount point from a new folder.
+  const started = () => until("all processes have started", () => children.every((child) => child.lines.length > 0));
+  const ofVolume = unmount ? [() => started().then(unmount)] : [];
+  const faults = [...ofVolume, ...[server, database].flatMap(faultsOf)].flatMap((fault) => [kill, freeze, kill, fault]);
   try {
     for (let round = 0; round < rounds(1, 5); round += 1) {
       for (const fault of faults) {
@@ -121,7 +134,7 @@ async function disturb(start: () => Child<Line>, servers: readonly (ServerProces
 async function check(t: Test, place: Place): Promise<void> {
   const postgres = await startSqlServer(t, "PostgreSQL");
   const database = await postgres.database();
-  await database.query("create table users as select generate_series(0, 19) as id, null::text as picture");
+  await database.query("create table users as select generate_series(0, 29) as id, null::text as picture");
   const [lines, violations] = [[] as Line[], new Set<string>()];
   const onLine = (line: Line): unknown => lines.push(line);
   const start = () =>
@@ -130,7 +143,9 @@ async function check(t: Test, place: Place): Promise<void> {
   const reader = (async () => {
     for (; isReading; await sleep(50)) reads += await checkRows(database, place, violations).catch(() => 0);
   })();
-  const commits = await disturb(start, [place.server, postgres.process], lines).finally(() => (isReading = false));
+  await using stranger = await join({ db: database.store() }, { log: () => undefined });
+  stranger.uploads("pictures", place.wrong);
+  const commits = await disturb(start, place, postgres.process, lines).finally(() => (isReading = false));
   await place.server?.answers();
   await using app = await join({ db: database.store() });
   const uploads = app.uploads("pictures", place.storage);

@@ -1,6 +1,6 @@
 /** The child of the kill loop: replaces the pictures of users for ever, in all ways, and rolls some transactions back. */
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { Pool, type PoolClient } from "pg";
@@ -18,8 +18,13 @@ const ignore = (): void => undefined;
 const chance = (share: number): boolean => Math.random() < share;
 
 process.removeAllListeners("warning");
-const pool = new Pool({ connectionString: url }).on("error", ignore).on("connect", (one) => one.on("error", ignore));
-const app = await defaultDeadlines.join({ db: postgres(pool) }, { aborts: "throw" }).catch(() => process.exit());
+const poolOf = (max: number): Pool =>
+  new Pool({ connectionString: url, max }).on("error", ignore).on("connect", (one) => one.on("error", ignore));
+const [pool, busyPool] = [poolOf(10), poolOf(1)];
+const app = await defaultDeadlines.join({ db: postgres(pool) }, { aborts: "throw" }).catch(() => {
+  report<Line>({ ended: "failed" });
+  return process.exit();
+});
 const client = bucket === undefined ? undefined : new S3Client(configOf(place));
 const uploads = app.uploads("pictures", client ? s3(client, { bucket: String(bucket) }) : disk(place));
 
@@ -59,10 +64,40 @@ async function replace(db: Pick<PoolClient, "query">, transaction: object, key: 
 
 async function commit(key: string): Promise<void> {
   if (chance(0.5)) return app.transaction(async (t) => replace(await t.join("db"), t, key));
-  const db = await pool.connect();
+  await inTransaction(pool, (db) => replace(db, db, key));
+}
+
+/** Some saves lack a file. They roll back while their other calls are waiting, and the next save gets the connection. */
+async function saveGallery(): Promise<void> {
+  const keys = [await upload(), chance(0.5) ? "../missing" : await upload()];
+  const first = 20 + 2 * Math.floor(Math.random() * 5);
+  await inTransaction(busyPool, async (transaction) => {
+    const locking = "select picture from users where id in ($1, $1 + 1) order by id for update";
+    const old: string[] = (await transaction.query(locking, [first])).rows.map(({ picture }) => picture);
+    for (const [index, key] of keys.entries())
+      await transaction.query("update users set picture = $2 where id = $1", [first + index, key]);
+    if (chance(0.2)) return uploads.replace(old, keys, { transaction });
+    const save = (key: string, index: number): Promise<void> =>
+      chance(0.5)
+        ? uploads.replace(old[index], key, { transaction })
+        : uploads.keep(key, { transaction }).then(() => uploads.delete(old[index], { transaction }));
+    await Promise.all(keys.map(save));
+  });
+}
+
+/** Another request always waits for the connection, and commits. */
+async function saveGalleries(): Promise<void> {
+  const repeat = async (step: () => Promise<void>): Promise<never> => {
+    for (;;) await step().catch(() => sleep(100));
+  };
+  await Promise.all([repeat(saveGallery), repeat(() => inTransaction(busyPool, () => sleep(200)))]);
+}
+
+async function inTransaction(from: Pool, work: (db: PoolClient) => Promise<void>): Promise<void> {
+  const db = await from.connect();
   try {
     await db.query("begin");
-    await replace(db, db, key);
+    await work(db);
     await db.query("commit");
   } finally {
     // Closing the connection rolls back.
@@ -86,5 +121,4 @@ async function work(): Promise<never> {
   }
 }
 
-if (!client) mkdirSync(`${place}/pictures`, { recursive: true });
-await Promise.all([work(), work()]);
+await Promise.all([work(), work(), saveGalleries()]);

@@ -29,6 +29,8 @@ const OF_UPLOADS: Calls<Uploads> = {
   reserve: (u) => u.reserve((id) => id),
   keep: (u) => u.keep("none"),
   delete: (u) => u.delete("none"),
+  replace: (u) => u.replace("none", null),
+  discard: (u) => u.discard("none"),
   sweep: (u) => u.sweep(),
 };
 

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import { disk, type Store } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
+import { nextRandom } from "../../random.js";
 import { sample } from "../../sample.js";
 import type { Test } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";
@@ -186,6 +187,48 @@ const CASES: Record<string, Case> = {
     });
     t.same(drained, { done: 1, failed: 0 });
     t.same(await scene.survivors(), [inStep, inJob].sort());
+  },
+
+  async "random calls of replace and discard do what two sets predict"(t, scene) {
+    const { app, uploads } = scene;
+    const [provisional, seen] = [new Set<string>(), ["", "made-up.png"]];
+    const some = (keys: Iterable<string>, share: number): string[] => [...keys].filter(() => nextRandom() < share);
+    let row: string[] = [];
+    for (let round = 0; round < 12; round += 1) {
+      seen.push(await scene.write());
+      provisional.add(String(seen.at(-1)));
+      const after = [
+        ...some(row, 0.6),
+        ...some(provisional, 0.7),
+        ...some(seen, 0.1),
+        ...(round % 4 === 3 ? ["made-up.png"] : []),
+      ];
+      const isValid = after.every((key) => key === "" || row.includes(key) || provisional.has(key));
+      const save = async (transaction?: object): Promise<void> => {
+        const code = await uploads.replace(row, after, { transaction }).catch((error) => error.code);
+        t.equal(code, isValid ? undefined : "not-found");
+      };
+      await (round % 3 === 0 ? save() : app.transaction(save));
+      if (isValid) row = [...new Set(after)].filter(Boolean);
+      for (const key of row) provisional.delete(key);
+      for (const key of some(seen, 0.3)) t.equal(await uploads.discard(key), provisional.delete(key));
+      await uploads.sweep();
+      t.same(scene.files(), [...row, ...provisional].sort());
+    }
+    t.same(await scene.survivors(), row.sort());
+  },
+
+  async "another client refuses a reserved file above its limit"(t, scene, other) {
+    const [{ key }, old] = [await scene.uploads.reserve(png, { maxBytes: 3 }), await scene.kept()];
+    const uploads = other.uploads(scene.uploads.name, disk(scene.folder));
+    writeFileSync(join(scene.folder, key), "1234");
+    await t.rejects(uploads.keep(key), { code: "too-large" });
+    await other.transaction((transaction) =>
+      t.rejects(uploads.replace(old, key, { transaction }), { code: "too-large" }),
+    );
+    writeFileSync(join(scene.folder, key), "123");
+    await uploads.keep(key);
+    t.same(await scene.survivors(), [key, old].sort());
   },
 
   async "a write postpones its deletions while it makes progress"(t, scene) {

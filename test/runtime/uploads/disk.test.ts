@@ -1,5 +1,6 @@
 /** Writes to a folder: their sources and keys, what a failure leaves, and deletions that fail. It needs no server. */
 
+import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,9 +21,16 @@ function test(name: string, run: (t: Test, scene: Scene) => Promise<void>): void
 
 test("a write takes every kind of source, and its file appears as a whole", async (t, scene) => {
   const bytes = Buffer.from("grün");
-  const sources = ["grün", bytes, [bytes], Readable.from([bytes]), new Blob([bytes]).stream()];
+  const sources = [
+    "grün",
+    bytes,
+    [bytes],
+    Readable.from([bytes]),
+    new Blob([bytes]).stream(),
+    new File([bytes], "a.txt"),
+  ];
   for (const source of sources) {
-    const { key, size } = await scene.uploads.write(png, source as string);
+    const { key, size } = await scene.uploads.write(png, source as string, { type: "" });
     t.same([size, readFileSync(join(scene.folder, key), "utf8")], [5, "grün"]);
   }
   const [{ source, reached, release }, keys] = [gated(), [] as string[]];
@@ -33,7 +41,7 @@ test("a write takes every kind of source, and its file appears as a whole", asyn
   const days = jobs.map(({ dueAt, sentAt }) => Math.round((Number(dueAt) - Number(sentAt)) / 86_400_000));
   t.same(days.sort(), [1, 2], "the deletions precede the bytes");
   release();
-  t.same(await writing, { key: keys[0], size: 11 });
+  t.same(await writing, { id: keys[0], key: keys[0], size: 11 });
   t.same(await scene.survivors(), []);
 });
 
@@ -84,7 +92,7 @@ test("no key leaves the folder, and a new key has its id", async (t, scene) => {
     await t.rejects(uploads.delete(`${start}secret`), INVALID);
     await t.rejects(uploads.keep(`${start}secret`), NOT_KEPT);
   }
-  for (const key of ["", 7]) await t.rejects(uploads.delete(key as string), INVALID);
+  for (const key of [".ayes-uploads", 7]) await t.rejects(uploads.delete(key as string), INVALID);
   await t.rejects(
     uploads.reserve(() => "avatar.png"),
     { code: "invalid", message: /made from the id/ },
@@ -162,7 +170,9 @@ test("a failing deletion is reported, retried for ever, and safe from operators"
   });
   await queue.pause();
   await uploads.sweep();
-  t.match(await jobsOf(app, uploads), [{ data: { key, reason: "requested" }, error: contains("ENOENT") }]);
+  t.match(await jobsOf(app, uploads), [
+    { data: { key, reason: "requested" }, error: contains(".ayes-uploads is missing") },
+  ]);
   t.match(await takeWarning(key), /will be retried.*cannot delete the file/);
   t.match(await app.metrics(), /^ayes_job_attempts_total\{queue="ayes-uploads.set\d+",outcome="retry"\} 2\d$/m);
   await queue.resume();
@@ -201,9 +211,53 @@ test("names, nested calls and close", async (t, scene) => {
       await t.rejects(call as Promise<unknown>, { code: "invalid", message: /cannot be nested/ });
   });
   await t.rejects(uploads.delete(key, { transaction: ended }), { message: /already ended/ });
+  const { source, reached } = gated();
+  const stalled = t.rejects(uploads.write(png, source), { code: "closed" });
+  await reached;
   await app.close();
+  await stalled;
   for (const call of [uploads.write(png, ""), uploads.delete(key), uploads.sweep()])
     await t.rejects(call as Promise<unknown>, { code: "closed" });
   t.throws(() => app.uploads("late", disk(folder)), { code: "closed" });
-  t.same(scene.files(), [key]);
+  t.same(
+    scene.files().filter((name) => !name.endsWith(".partial")),
+    [key],
+  );
+});
+
+test("ids come from the application's generator, unless they cannot be unique", async (t, { app, folder }) => {
+  const reserve = (newId: () => string) => app.uploads("own", disk(folder), { newId }).reserve(png);
+  for (const newId of [randomUUID, crypto.randomUUID]) {
+    const { id, key } = await reserve(newId);
+    t.match([id, key], [/^[\da-f-]{36}$/, png(id)]);
+    for (const bad of [id, "17", 17])
+      await t.rejects(
+        reserve(() => bad as string),
+        { code: "invalid", message: /newId/ },
+      );
+  }
+});
+
+test("a source is refused with its first byte above the limit", async (t, scene) => {
+  let read = 0;
+  function* long(): Generator<Uint8Array> {
+    while (++read < 100) yield Buffer.from("x");
+  }
+  for (const source of [long(), "1234", new Blob(["1234"])])
+    await t.rejects(scene.uploads.write(png, source, { maxBytes: 3 }), { code: "too-large" });
+  const { key } = await scene.uploads.write(png, "123", { maxBytes: 3 });
+  await scene.uploads.delete("").then(() => scene.uploads.sweep());
+  t.same([read, scene.files()], [4, [key]]);
+});
+
+test("nothing is written below an empty mount point", async (t, scene) => {
+  const { app, uploads, folder } = scene;
+  const key = await scene.write();
+  renameSync(folder, `${folder}-unmounted`);
+  mkdirSync(folder);
+  for (const get of [() => uploads, () => app.uploads(uploads.name, disk(folder))])
+    for (const call of [() => get().write(png, ""), () => get().reserve(png), () => get().keep(key)])
+      await t.rejects(call() as Promise<unknown>, { code: "store-away" });
+  t.same(scene.files(), []);
+  await takeWarning(`in folder ${folder}: its file`);
 });

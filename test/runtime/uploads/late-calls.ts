@@ -1,8 +1,8 @@
 /** Calls that are still waiting when their transaction ends, or is rolled back to a savepoint. They must not write into what follows. */
 
-import type { Store } from "../../../runtime/client.js";
+import { customStorage, type Store } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
-import { ROLLBACK } from "./scene.js";
+import { png, ROLLBACK } from "./scene.js";
 
 type Library = { begin(work: (tx: object) => Promise<void>): unknown; run(tx: object, text: string): unknown };
 /** `start` makes a call that waits for `gate`. `written` tells whether that call has had an effect. */
@@ -20,6 +20,17 @@ const CALLS: Record<string, (app: Store, gate: Promise<void>) => Promise<Call>> 
     return {
       start: (transaction) => queue.send("mail", { transaction }),
       written: async () => (await queue.counts()).waiting > 0,
+    };
+  },
+  async replace(app, gate) {
+    queues += 1;
+    const storage = customStorage({ id: "slow", size: () => gate.then(() => 1), delete: () => (isDeleted = true) });
+    const uploads = app.uploads(`late${queues}`, storage);
+    const { key } = await uploads.reserve(png);
+    let isDeleted = false;
+    return {
+      start: (transaction) => uploads.replace("old.png", key, { transaction }),
+      written: () => uploads.sweep().then(async () => isDeleted || !(await uploads.discard(key))),
     };
   },
 };

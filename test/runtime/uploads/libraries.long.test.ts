@@ -1,5 +1,6 @@
 /** `keep` and `delete` in a transaction of each client library that `send` accepts. In PostgreSQL, that transaction has a tenant's role. */
 
+import { writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { isSynchronous, libraryNameOf } from "../../../runtime/participants/database/application-transaction.js";
 import { call, runKysely } from "../../../runtime/participants/database/library-objects.js";
@@ -68,6 +69,17 @@ async function check(t: Test, client: Client, { query }: OwnedDatabase, first: r
   await t.rejects(replace("again"), { code: "not-found" });
   t.same(await scene.survivors(), [key]);
   t.same(await query(`select id from orders where id like '${uploads.name} %'`), [{ id: `${uploads.name} committed` }]);
+  const pair = [await scene.write(), await scene.write()];
+  const save = async (after: string[]): Promise<unknown> =>
+    client.transact({ id: uploads.name, item: "gallery" }, [
+      ...first,
+      (transaction) => uploads.replace([key, "grün.png"], after, { transaction }),
+    ]);
+  const large = await uploads.reserve((id) => `grün/${id}`, { maxBytes: 1 });
+  writeFileSync(`${scene.folder}/${large.key}`, "12");
+  await t.rejects(save([...pair, large.key]), { code: "too-large" });
+  await save(pair);
+  t.same(await scene.survivors(), pair.sort());
   let [orders, isAsynchronous] = [0, false];
   const begin = (work: Step): unknown => client.transact({ id: `${uploads.name}-${++orders}`, item: "late" }, [work]);
   await begin((tx) => (isAsynchronous = !isSynchronous(tx)));

@@ -48,6 +48,34 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     t.same(await server.keys(Bucket), []);
   },
 
+  async "a file has parameters of its own, and a Blob its type"(t, { server, Bucket, uploads }) {
+    for (const size of [1, PART + 1]) {
+      const blob = new Blob([LARGE.subarray(0, size)], { type: "image/gif" });
+      const { key } = await uploads.write(png, blob, { parameters: { ContentDisposition: "attachment" } });
+      const head = await server.client.send(new HeadObjectCommand({ Bucket, Key: key }));
+      t.match(head, { ContentType: "image/gif", ContentDisposition: "attachment", ContentLength: size });
+    }
+    await t.rejects(uploads.write(png, "", { parameters: { Key: "other" } }), { code: "invalid" });
+    const { key } = await uploads.reserve(png, { maxBytes: 1 });
+    await server.client.send(new PutObjectCommand({ Bucket, Key: key, Body: "12" }));
+    await t.rejects(uploads.keep(key), { code: "too-large" });
+  },
+
+  async "a deletion goes to the endpoint of its call, or to the newest client with its id"(
+    t,
+    { server, proxy, app, Bucket },
+  ) {
+    proxy.rule = ({ cut }) => ({ request: cut });
+    for (const id of [undefined, "shared"]) {
+      const over = (url: string) => app.uploads("pictures", s3(new S3Client(configOf(url)), { bucket: Bucket, id }));
+      const [broken, working] = [over(proxy.url), over(server.endpoint)];
+      await server.client.send(new PutObjectCommand({ Bucket, Key: "a.png", Body: "" }));
+      await (id ? broken : working).delete("a.png");
+      await broken.sweep();
+      t.same(await server.keys(Bucket), []);
+    }
+  },
+
   async "a write reads at most two parts ahead of the server"(t, { proxy, uploads }) {
     let [received, lead] = [0, 0];
     proxy.rule = () => ({
@@ -109,7 +137,7 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
 
   async "a key cannot lead to another folder or bucket"(t, { server, Bucket, uploads }) {
     await server.client.send(new PutObjectCommand({ Bucket, Key: "a.png", Body: "" }));
-    for (const bad of ["", "../probe/probe", "a/./b", "..\\probe\\probe", "mine/..\\a.png", "a.png/", "a.png\\", "/"])
+    for (const bad of ["../probe/probe", "a/./b", "..\\probe\\probe", "mine/..\\a.png", "a.png/", "a.png\\", "/"])
       await t.rejects(uploads.delete(bad), { code: "invalid" }, bad);
     for (const foreign of ["/b.png", "c\\b..png"]) await uploads.delete(foreign);
     await uploads.sweep();

@@ -58,7 +58,7 @@ export class Scene {
   readonly queue: string;
 
   /** With `like`, it has the name and the folder of that scene. */
-  constructor(app: Store, like?: Scene) {
+  constructor(app: Store, like?: Pick<Scene, "folder" | "uploads">) {
     count += 1;
     this.app = app;
     this.folder = like?.folder ?? join(temporaryFolder(), "files");
@@ -83,7 +83,7 @@ export class Scene {
   /** Includes partial files. */
   files(): string[] {
     const entries = readdirSync(this.folder, { recursive: true, withFileTypes: true });
-    const files = entries.filter((entry) => entry.isFile());
+    const files = entries.filter((entry) => entry.isFile() && entry.name !== ".ayes-uploads");
     return files.map((entry) => relative(this.folder, join(entry.parentPath, entry.name))).sort();
   }
 

@@ -9,26 +9,28 @@ const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "th
 // Without this option, the SDK signs URLs with the checksum of an empty file.
 const client = new S3Client({ requestChecksumCalculation: "WHEN_REQUIRED" });
 const uploads = app.uploads("pictures", s3(client, { bucket: "shop" }));
+const maxBytes = 5_000_000;
+await pool.query("create table if not exists users (id text primary key, picture text)");
+app.work<string>("delete-picture", (job) => uploads.delete(job.data));
 
 function setPicture(user: string, key: string) {
   return app.transaction(async (transaction) => {
     const db = await transaction.join("db");
+    await db.query("insert into users values ($1) on conflict do nothing", [user]);
     const { rows } = await db.query("select picture from users where id = $1 for update", [user]);
-    if (rows.length === 0) transaction.abort("no such user");
     await db.query("update users set picture = $2 where id = $1", [user, key]);
-    await uploads.keep(key, { transaction });
-    await uploads.delete(rows[0].picture, { transaction });
+    await uploads.replace(rows[0].picture, key, { transaction });
   });
 }
 
 const routes = express();
 routes.put("/users/:user/picture", async (request, response) => {
-  const { key } = await uploads.write((id) => `pictures/${id}.png`, request, { type: "image/png" });
+  const { key } = await uploads.write((id) => `pictures/${id}.png`, request, { type: "image/png", maxBytes });
   await setPicture(request.params.user, key);
   response.json({ key });
 });
 routes.post("/uploads", async (_request, response) => {
-  const { key } = await uploads.reserve((id) => `pictures/${id}.png`);
+  const { key } = await uploads.reserve((id) => `pictures/${id}.png`, { maxBytes });
   const url = await getSignedUrl(client, new PutObjectCommand({ Bucket: "shop", Key: key }), { expiresIn: 60 });
   response.json({ key, url });
 });
