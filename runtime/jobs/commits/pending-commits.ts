@@ -108,7 +108,8 @@ export class PendingCommits {
           health.reset();
           return intervalMs;
         },
-        (error: unknown) => health.failed(error),
+        // Without a known key, the application may have no jobs at all. A worker reports each queue that does wait.
+        (error: unknown) => (this.#found.size + this.#finished.size > 0 ? health.failed(error) : intervalMs),
       ),
     );
   }
@@ -121,9 +122,10 @@ export class PendingCommits {
   }
 
   /** A key exists only after the decision to commit, so a database that no longer lists its transaction as prepared has committed. */
-  async #scan({ members, keyHolder }: Coordinator): Promise<void> {
+  async #scan({ members, keyHolder, defaultDecider }: Coordinator): Promise<void> {
     const voters = members.filter((member) => member.decides === false && member !== keyHolder);
-    if (voters.length === 0) return;
+    // A read must not create the tables for keys in an application that has none.
+    if (voters.length === 0 || (defaultDecider && !keyHolder)) return;
     const all: Pending[] = [];
     for await (const { value } of entriesOf<Pending>(this.#keys, { prefix: hiddenKey(["committing"]) }))
       all.push(value);
