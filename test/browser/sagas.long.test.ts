@@ -136,7 +136,8 @@ async function childsErrorIsShownOnce(t: Test, visit: Visit, app: Store): Promis
 
 async function followedFailureIsShown(t: Test, visit: Visit, app: Store, strict: boolean): Promise<void> {
   const orders = app.queue(`orders-${strict}`);
-  const id = await orders.send(null);
+  const id = "order-8";
+  await orders.send(null, { id });
   const drain = (ship: () => unknown) =>
     orders.drain((job) => job.call("ship", ship).finally(() => job.call("tell", () => 1)), { strict, maxAttempts: 1 });
   await drain(() => Promise.reject(new Error("down")));
