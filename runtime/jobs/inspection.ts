@@ -20,7 +20,7 @@ import { sagasOf } from "./sagas/inspection.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
 import { checkFilter, type GivenFilter } from "./selection/filter.js";
 import { identityOf, listJobs } from "./selection/listing.js";
-import { checkJobId, checkQueue, checkReopen, JOB_STATES } from "./validation.js";
+import { checkJobId, checkQueue, checkReopen, isUploadQueue, JOB_STATES } from "./validation.js";
 
 export type { QueueStatus } from "./job-store.js";
 
@@ -106,10 +106,12 @@ export async function listing(
   if (state === undefined && !isBrief && !checkFilter(filter).matcher) return jobsOf(inspected, queue, limit, withData);
   const query = { ...filter, state: states.length > 1 ? undefined : state, limit, offset };
   const jobs = jobsIn(inspected);
-  const form = { isSummary: isBrief || withData === false, withPreview: isBrief, newestFailedFirst: isBrief };
+  // The dashboard describes a deletion by its data, which are small.
+  const isCut = isBrief && !isUploadQueue(checkQueue(queue));
+  const form = { isSummary: isCut || withData === false, withPreview: isCut, newestFailedFirst: isBrief };
   const records = await listJobs(jobs.store.reader, checkQueue(queue), query, form);
   const infos = await infosOf(jobs, records, false);
-  if (!isBrief) return infos;
+  if (!isCut) return infos;
   return infos.map(({ data: _, errors, ...info }, index) => ({
     ...info,
     errors: errors.slice(-1),

@@ -6,6 +6,7 @@ import type { CloseOptions, JobHandler, JobState, RateLimit } from "../api/jobs.
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
+import { isUploadQueue } from "../api/uploads/queues.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodePayload, encodePayload, withTags } from "../encoding/payloads.js";
@@ -68,19 +69,14 @@ export function checkQueue(queue: unknown): string {
   return checkName(queue, "queue");
 }
 
-/** How the queues of `app.uploads()` begin. Their names are valid in earlier releases, which can therefore show and export the jobs. */
-export const UPLOAD_QUEUES = "ayes-uploads.";
-
-export function isUploadQueue(queue: string): boolean {
-  return queue.startsWith(UPLOAD_QUEUES);
-}
+export { isUploadQueue };
 
 /** Operators may read and pause such a queue, but must not lose or hasten a deletion. */
 export function refuseForUploads(queue: string, action: string): void {
   if (!isUploadQueue(queue)) return;
   const detail = `the queue ${queue} belongs to app.uploads(), and deletes files that no row refers to. Its jobs cannot be ${action}. Nothing was changed`;
   throw new AyesError("invalid", detail, {
-    next: "pause the queue to stop the deletions. A deletion that has failed can be run again, or removed by its id",
+    next: "pause the queue to stop the deletions. A deletion that has failed can be run again. One that has failed, is due or was requested can be removed by its id",
   });
 }
 

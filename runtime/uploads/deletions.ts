@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { AyesError } from "../api/errors.js";
+import { UPLOAD_QUEUES } from "../api/uploads/queues.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { draftOf } from "../jobs/job-draft.js";
@@ -12,7 +13,6 @@ import type { ClaimedJob, JobChange, KeyAccess, Withdrawal } from "../jobs/job-s
 import type { Jobs } from "../jobs/jobs.js";
 import { commit } from "../jobs/key-requests.js";
 import { DAY_MS } from "../jobs/policy.js";
-import { UPLOAD_QUEUES } from "../jobs/validation.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
 import { listPrepared } from "../participants/method-names.js";

@@ -3,6 +3,7 @@
 import { until } from "../../cli/terminal/polling.js";
 import type { Store } from "../../runtime/client.js";
 import { defaultDeadlines } from "../fixture.js";
+import { Scene } from "../runtime/uploads/scene.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";
@@ -19,6 +20,22 @@ export async function jobsAreLookedAfter(t: Test, visit: Visit): Promise<void> {
   await selectionIsChanged(t, visit, shop);
   await jobIsFoundAndStaysText(t, visit, shop);
   await pagesAreTurned(t, visit, shop);
+  await deletionsAreExplained(t, visit, shop);
+}
+
+async function deletionsAreExplained(t: Test, visit: Visit, shop: Store): Promise<void> {
+  const scene = new Scene(shop);
+  const key = await scene.write();
+  await scene.uploads.delete("old.png", { delayMs: 1e8 });
+  await visit.open(`jobs/${scene.queue}`);
+  await visit.see(".job-list", `${key} waits for a commit that keeps it`);
+  await visit.see(".job-list", "old.png was deleted by the application");
+  const buttons = visit.page.locator(".job-list .buttons button");
+  t.same(await buttons.allTextContents(), ["Remove"]);
+  await buttons.click();
+  await visit.press("Remove", "dialog");
+  await until("the deletion is withdrawn", async () => (await buttons.count()) === 0);
+  await scene.uploads.keep(key);
 }
 
 async function fill(shop: Store, url: string): Promise<void> {

@@ -2,8 +2,10 @@
 
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { FollowedFailure } from "../../api/sagas.js";
+import { isWithdrawable } from "../../api/uploads/queues.js";
 import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
+import { decodeValue } from "../../encoding/values.js";
 import { draftOf } from "../job-draft.js";
 import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { commit, inBatches, readAll } from "../key-requests.js";
@@ -84,9 +86,11 @@ export class Operations {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     if (!job) return false;
-    if (job.errors.length === 0) refuseForUploads(queue, "removed unless they have failed");
-    const wasUnfinished =
-      isUnfinished(job) && (await this.#cancel({ kind: "cancel", queue, id, keepMs: 0, freesId: true }));
+    const change = { kind: "cancel", queue, id, keepMs: 0, freesId: true } as const;
+    const isPending = isUploadQueue(queue) && job.errors.length === 0;
+    const wasUnfinished = isPending
+      ? await this.#withdrawDeletion(job, change)
+      : isUnfinished(job) && (await this.#cancel(change));
     if (wasUnfinished && isUploadQueue(queue)) this.#parts.reports?.droppedDeletion(job);
     // The steps go first, because a repeated call finds them only while their job exists.
     if (!wasUnfinished) await this.#forget(job);
@@ -242,6 +246,15 @@ export class Operations {
     const [{ newest } = {}] = isChild(change) ? await this.#parts.store.reader.locate(change.queue, [change.id]) : [];
     const isUnstarted = newest?.state === "waiting" && newest.startedAt === undefined;
     return (isUnstarted && (await this.#cancelUnchanged(change, newest))) || this.#commit(change);
+  }
+
+  /** A deletion that has been claimed may have deleted its file, so it must not count as withdrawn. */
+  async #withdrawDeletion(job: JobRecord, change: Cancellation): Promise<true> {
+    const [{ newest } = {}] = await this.#parts.store.reader.locate(job.queue, [job.id]);
+    const mayGo = newest?.state === "waiting" && isWithdrawable(job, decodeValue(job.data), Date.now());
+    if (!(mayGo && (await this.#cancelUnchanged(change, newest))))
+      refuseForUploads(job.queue, "removed once they have begun, or while their file is provisional");
+    return true;
   }
 
   async #cancelUnchanged(change: Cancellation, expected: JobSummary): Promise<boolean> {

@@ -231,6 +231,14 @@ const CASES: Record<string, Case> = {
     t.same(await scene.survivors(), [key, old].sort());
   },
 
+  async "an operator withdraws a requested deletion"(t, scene) {
+    const key = await scene.kept();
+    await scene.uploads.delete(key, { delayMs: 3_600_000 });
+    for (const { id } of await jobsOf(scene.app, scene.uploads)) t.ok(await scene.app.queue(scene.queue).remove(id));
+    await takeWarning(key);
+    t.same(await scene.survivors(), [key]);
+  },
+
   async "a write postpones its deletions while it makes progress"(t, scene) {
     const { app, uploads, queue } = scene;
     // The pause keeps a stall of this process from letting the file expire.

@@ -1,6 +1,7 @@
 /** What operators do with jobs. Each action asks first, and says what it will cause. */
 
 import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
+import { isUploadQueue, isWithdrawable } from "../../../../runtime/api/uploads/queues.js";
 import type { ScheduleStatus } from "../../../../runtime/jobs/inspection.js";
 import { part, Refusal, tell } from "../../live/ask.js";
 import { may } from "../../live/session.js";
@@ -63,6 +64,14 @@ export const REMOVE: Action = {
 };
 
 const ACTIONS: readonly Action[] = [RETRY, RUN_NOW, CANCEL];
+const FOR_UPLOADS: readonly Action[] = [
+  { ...RUN_NOW, applies: (job, now) => job.errors.length > 0 && RUN_NOW.applies(job, now) },
+  {
+    ...REMOVE,
+    explanation: "This job will not delete its file. If no row refers to that file, delete it by hand.",
+    applies: (job, now) => job.errors.length > 0 || isWithdrawable(job, job.data, now),
+  },
+];
 
 type Changing = { now: number; changed(): void };
 
@@ -71,7 +80,8 @@ export function mayChangeJobs(): boolean {
 }
 
 export function JobButtons({ job, now, changed, mayRemove }: Changing & { job: ShownJob; mayRemove?: boolean }) {
-  const actions = [...ACTIONS, ...(mayRemove ? [REMOVE] : [])].filter(({ applies }) => applies(job, now));
+  const offered = isUploadQueue(job.queue) ? FOR_UPLOADS : [...ACTIONS, ...(mayRemove ? [REMOVE] : [])];
+  const actions = offered.filter(({ applies }) => applies(job, now));
   return (
     <div class="buttons">
       {actions.map((action) => (
@@ -88,13 +98,13 @@ export function JobButtons({ job, now, changed, mayRemove }: Changing & { job: S
   );
 }
 
-type SelectionProps = Changing & { jobs: readonly ShownJob[]; done(id: string): void };
+type SelectionProps = Changing & { queue: string; jobs: readonly ShownJob[]; done(id: string): void };
 
 /** Each button acts on those of the selected jobs whose state allows it, and shows their number. */
-export function SelectionButtons({ jobs, now, changed, done }: SelectionProps) {
+export function SelectionButtons({ queue, jobs, now, changed, done }: SelectionProps) {
   return (
     <>
-      {ACTIONS.map((action) => {
+      {(isUploadQueue(queue) ? FOR_UPLOADS : ACTIONS).map((action) => {
         const fitting = jobs.filter((job) => action.applies(job, now));
         return (
           <button

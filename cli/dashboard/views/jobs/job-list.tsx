@@ -2,12 +2,14 @@
 
 import { useState } from "preact/hooks";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
+import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
 import { countText } from "../../parts/amounts.js";
 import { Cell } from "../../parts/cell.js";
 import { hrefOf } from "../../parts/route.js";
 import { Scroller } from "../../parts/scroller.js";
 import { Alert, Text } from "../../parts/text.js";
 import { JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
+import { DeletionText } from "./deletion.js";
 import { firstLine, jobStatusOf, StatusMark, stateWord, Time } from "./labels.js";
 import type { Matching } from "./matching.js";
 import { BulkButtons } from "./queue-actions.js";
@@ -44,7 +46,13 @@ export function JobList({ place, total }: ListProps) {
             <Checkbox label="Select all" ids={jobs.map(({ id }) => id)} selection={selection} />
             {selected.length === 0 ? "Select all" : `${selected.length} selected`}
           </span>
-          <SelectionButtons jobs={selected} now={now} changed={noteChange} done={(id) => selection.set([id], false)} />
+          <SelectionButtons
+            queue={queue}
+            jobs={selected}
+            now={now}
+            changed={noteChange}
+            done={(id) => selection.set([id], false)}
+          />
           {filter !== "all" && <BulkButtons queue={queue} filter={{ state: filter, ...matching }} />}
         </div>
       )}
@@ -140,7 +148,7 @@ function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & 
         )}
       </Cell>
       <Cell name="Data">
-        <Text most={80}>{preview}</Text>
+        {isUploadQueue(job.queue) ? <DeletionText job={job} now={now} /> : <Text most={80}>{preview}</Text>}
       </Cell>
       <Cell name="Attempts">{countText(attemptsOf(job))}</Cell>
       <Cell name="Sent">

@@ -1,6 +1,7 @@
 /** The page of a job: what it is doing, what an operator can do about that, its timeline and its data. */
 
 import type { ComponentChildren } from "preact";
+import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
 import { hasExpiredLease } from "../../../diagram/job-status.js";
 import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";
@@ -8,6 +9,7 @@ import { valueText } from "../../parts/key.js";
 import { hrefOf } from "../../parts/route.js";
 import { Alert, Lines, Text } from "../../parts/text.js";
 import { askToNotify, JobButtons, mayChangeJobs } from "./actions.js";
+import { DeletionText } from "./deletion.js";
 import { JobLink, jobStatusOf, StatusMark, Time } from "./labels.js";
 import { POLL_MS, queueHref, readJob, type ShownJob } from "./requests.js";
 import { Timeline } from "./timeline.js";
@@ -86,6 +88,11 @@ function Notices({ history: { job, now } }: { history: History }) {
         <Notice tone="bad">
           The lease expired at <Time at={leaseExpiresAt} />, so the job's worker is down or frozen. The next worker of
           this queue will count the attempt as failed. If the job stays like this, the queue has no worker.
+        </Notice>
+      )}
+      {isUploadQueue(job.queue) && (
+        <Notice tone="hair">
+          <DeletionText job={job} now={now} />
         </Notice>
       )}
       {compensation !== undefined && <CompensationNotice job={job} />}

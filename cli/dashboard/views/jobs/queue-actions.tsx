@@ -4,6 +4,7 @@ import { type Signal, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
 import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
+import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
 import type { BulkAction } from "../../../../runtime/jobs/selection/summary.js";
 import { part, type Refusal, tell } from "../../live/ask.js";
 import { countText, many } from "../../parts/amounts.js";
@@ -72,9 +73,10 @@ export function BulkButtons({ queue, filter }: Omit<BulkRequest, "action">) {
     setCounting(undefined);
   };
   if (!mayChangeJobs() || filter.state === undefined) return null;
+  const forUploads: BulkAction[] = filter.state === "retrying" ? ["run"] : [];
   return (
     <div class="bulk-buttons">
-      {BY_STATE[filter.state].map((action) => (
+      {(isUploadQueue(queue) ? forUploads : BY_STATE[filter.state]).map((action) => (
         <button key={action} type="button" disabled={counting !== undefined} onClick={() => start(action)}>
           {counting === action ? "Counting…" : WORDING[action].label.replace(/^\w+/, "$& all")}
         </button>

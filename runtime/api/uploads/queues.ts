@@ -1,0 +1,17 @@
+/** The rules for the queues of `app.uploads()`, which the server and the dashboard share. */
+
+/** How these queues begin. Their names are valid in earlier releases, which can therefore show and export the jobs. */
+export const UPLOAD_QUEUES = "ayes-uploads.";
+
+export function isUploadQueue(queue: string): boolean {
+  return queue.startsWith(UPLOAD_QUEUES);
+}
+
+/** The expiry of a provisional file must stay until it is due, because `keep` needs that job. */
+export function isWithdrawable(
+  job: { state: string; dueAt?: number | undefined },
+  data: unknown,
+  now: number,
+): boolean {
+  return job.state === "waiting" && (Object(data).reason === "requested" || (job.dueAt ?? 0) <= now);
+}
