@@ -54,8 +54,7 @@ export class StoreUploads implements Uploads {
       );
     const { newId = randomId } = requireObject(options, "the options of uploads()", ["newId"]);
     if (typeof newId !== "function") throw mustBe("newId", "a function such as randomUUID", newId);
-    const { participants } = engine.capabilities;
-    this.#sweeper = jobs.background(queue, () => new Sweeper(jobs, name, storage, participants));
+    this.#sweeper = jobs.background(queue, () => new Sweeper(jobs, name, storage));
     this.name = name;
     this.#engine = engine;
     this.#jobs = jobs;
@@ -147,9 +146,9 @@ export class StoreUploads implements Uploads {
   /** The transaction gets the change before this waits for anything, because the transaction can end during a wait. */
   #change(transaction: unknown, kept: string[], deleted: string[], delayMs: unknown = 0): Promise<void> | undefined {
     if (kept.length + deleted.length === 0) return undefined;
-    const branches = transaction instanceof Attempt ? transaction.openBranches : undefined;
+
     const sends = deleted.map((key) =>
-      this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs"), branches),
+      this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs")),
     );
     const keeping = kept.length > 0 ? new Keeping(this.#deletions, kept) : undefined;
     const expect = (): undefined => void (sends.length > 0 && this.#sweeper.expect());

@@ -13,9 +13,6 @@ import type { ClaimedJob, JobChange, KeyAccess, Withdrawal } from "../jobs/job-s
 import type { Jobs } from "../jobs/jobs.js";
 import { commit } from "../jobs/key-requests.js";
 import { DAY_MS } from "../jobs/policy.js";
-import type { Branches } from "../participants/branches.js";
-import type { Coordinator } from "../participants/coordinator.js";
-import { listPrepared } from "../participants/method-names.js";
 import { compact } from "../support/defined-properties.js";
 import { checkName } from "../validation/names.js";
 import type { Storage } from "./storage.js";
@@ -29,10 +26,7 @@ export type Deletion = {
   /** The id of the storage, or its label if a synchronous call could not wait for the id. The jobs of 0.4.0 lack it. */
   storage?: string | undefined;
   maxBytes?: number | undefined;
-  after?: Commit;
 };
-/** The transaction that has sent a job, and the participants that it has prepared. */
-type Commit = { txn: string; in: string[] };
 export type Send = JobChange & { kind: "send" };
 
 export function queueOf(name: unknown): string {
@@ -68,10 +62,8 @@ export class Deletions {
   }
 
   /** It replaces the first job of a provisional file, which therefore cannot be kept any more. */
-  requested(key: string, delayMs: number, branches?: Branches): Send {
-    // The function can join further participants before its jobs are written.
-    const after = (): object | undefined => branches && { after: { txn: branches.txn, in: branches.voters } };
-    return sendOf(this, { key, reason: "requested" }, delayMs, true, after);
+  requested(key: string, delayMs: number): Send {
+    return sendOf(this, { key, reason: "requested" }, delayMs, true);
   }
 
   /** All causes have the same error, so that a client who makes up keys does not learn which files exist. */
@@ -90,17 +82,10 @@ export class Deletions {
 }
 
 /** The data are encoded when the job is written, because the id of the storage may not be known earlier. */
-function sendOf(
-  { queue, storage }: Deletions,
-  deletion: Deletion,
-  delayMs: number,
-  replace = false,
-  after?: () => object | undefined,
-): Send {
+function sendOf({ queue, storage }: Deletions, deletion: Deletion, delayMs: number, replace = false): Send {
   const plain = { queue, isNamed: true, deduplicateMs: 0, priority: 0, group: undefined, at: undefined };
   const job = { ...plain, id: idOf(deletion), data: "", replace, delayMs: delayMs || undefined };
-  const get = () =>
-    encodeValue({ ...deletion, storage: deletion.storage ?? storage.id ?? storage.label, ...after?.() });
+  const get = () => encodeValue({ ...deletion, storage: deletion.storage ?? storage.id ?? storage.label });
   return { kind: "send", job: Object.defineProperty(job, "data", { get }) };
 }
 
@@ -118,15 +103,6 @@ export function deletionIn({ id, data = "null" }: Pick<ClaimedJob, "id" | "data"
   const deletion: Deletion = Object(decodeValue(data));
   if (typeof deletion.key === "string" && idOf(deletion) === id) return deletion;
   throw new AyesError("invalid", "no call of app.uploads() has sent this job, so it deletes nothing. Remove the job");
-}
-
-/** A job can be claimed while a participant of its transaction is still prepared, and still shows the row that refers to the file. */
-export async function requireCommitted(participants: Coordinator | undefined, { after }: Deletion): Promise<void> {
-  for (const name of after?.in ?? []) {
-    const prepared = participants && (await listPrepared((await participants.memberOf(name)).asParticipant));
-    if (prepared?.some(({ txn }) => txn === after?.txn) !== false)
-      throw new Error(`this process cannot confirm yet that "${name}" has committed the transaction ${after?.txn}`);
-  }
 }
 
 /** A key can be longer than an id. */

@@ -18,11 +18,10 @@ import { chunksOf } from "../jobs/key-requests.js";
 import { outcomeOf } from "../jobs/observability/attempt-meter.js";
 import { crashOf, DEFAULT_POLICY, failureOf } from "../jobs/policy.js";
 import { HEARTBEAT_MS } from "../jobs/worker/leases.js";
-import type { Coordinator } from "../participants/coordinator.js";
 import { Bounded } from "../support/bounded-map.js";
 import { tryOr } from "../support/thrown-values.js";
 import { CopyGuard } from "./copies.js";
-import { deletionIn, queueOf, reportHeld, requireCommitted } from "./deletions.js";
+import { deletionIn, queueOf, reportHeld } from "./deletions.js";
 import { inTime, type Storage, storageFailure } from "./storage.js";
 import { Storages } from "./storages.js";
 
@@ -48,7 +47,6 @@ export class Sweeper {
   readonly firstCheck: Lazy<unknown> = new Lazy(() => this.#copies.holds());
   readonly #copies: CopyGuard;
   readonly #jobs: Jobs;
-  readonly #participants: Coordinator | undefined;
   readonly #queue: string;
   readonly #health: LoopHealth;
   readonly #rounds = new Rounds(() => this.#round());
@@ -58,8 +56,7 @@ export class Sweeper {
   #reportedAt = Number.NEGATIVE_INFINITY;
   #restsUntil = 0;
 
-  constructor(jobs: Jobs, name: string, storage: Storage, participants: Coordinator | undefined) {
-    this.#participants = participants;
+  constructor(jobs: Jobs, name: string, storage: Storage) {
     const queue = queueOf(name);
     this.storages = new Storages(storage);
     this.#copies = new CopyGuard(jobs, queue);
@@ -195,8 +192,9 @@ export class Sweeper {
     try {
       const deletion = deletionIn(job);
       key = storage.checkKey(deletion.key);
-      await inTime(() => requireCommitted(this.#participants, deletion), this.#closing.signal);
-      await inTime((signal) => storage.delete(key, deletion.reason !== "requested", signal), this.#closing.signal);
+      const delay = await inTime(() => this.#jobs.sagas.commits.refusalOf(job, 0), this.#closing.signal);
+      if (delay) ending = delay;
+      else await inTime((signal) => storage.delete(key, deletion.reason !== "requested", signal), this.#closing.signal);
     } catch (error) {
       const { code, message } = storageFailure(storage, "delete", key, error);
       if (code === "store-refused") denied.add(job.id);

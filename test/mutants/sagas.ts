@@ -6,6 +6,7 @@ type Finder = Pick<Mutant, "test" | "workload">;
 
 const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
 const SHAPES: Finder = { test: "test/runtime/jobs/sagas/shapes.long.test.js" };
+const COMMITS: Finder = { test: "test/runtime/jobs/pending-commits.long.test.js" };
 const TREES: Finder = { test: "test/runtime/jobs/sagas/trees.long.test.js" };
 
 function workload(rule: string, operations = ["saga", "reuse"]): Finder {
@@ -96,6 +97,8 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "next <= lastOther",
     "false",
   ),
+  planted("a prepared step resolves", COMMITS, "attempt/steps", "!outcome.row?.txn", "true"),
+  planted("a prepared database holds up no job", COMMITS, "sagas", "transactionsOf(job).length > 0", "false"),
   planted("a refused step counts as reached", SHAPES, "attempt/steps", "this.#used.delete(name);", ";"),
   planted("a cancelled child starts", TREES, "ancestors", "return !located?.lease?.isCancelled;", "return true;"),
   planted("a grandchild misses the stop of its root", TREES, "ancestors", "above.mayBeCancelled", "false"),

@@ -28,7 +28,7 @@ const BY_TEST: Record<string, Row[]> = {
     ["keep takes a key that was replaced", KEYS, "&& !queued.row.isReplacing", ""],
     ["the transaction of another client is accepted", CALLS, "t.jobDraft.sink === this.#jobs", "true"],
   ],
-  participants: [["a deletion does not wait for a prepared row", "uploads/deletions", "txn === after?.txn", "false"]],
+  participants: [["a deletion does not wait for a prepared row", "uploads/sweeper", "if (delay)", "if (false)"]],
   disk: [
     ["a key need not have its id", "uploads/provisional", "!this.key.includes(id)", "false"],
     ["a frozen write reports success", "uploads/provisional", ">= this.#expiresMs / 2", ">= Infinity"],

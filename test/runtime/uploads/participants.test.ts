@@ -1,5 +1,6 @@
 /** A deletion whose row is in another participant than its job. */
 
+import { until } from "../../../cli/terminal/polling.js";
 import { disk, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -29,8 +30,8 @@ t.test("the file stays until that participant has committed too", { skip: NO_SQL
   await stranger.close();
   await scene.expire();
   t.same([users.committed.size, scene.has(key)], [0, true]);
-  await takeWarning('cannot confirm yet that "users" has committed');
+  await takeWarning('is waiting for "users" to commit');
   release();
   t.match(await deleting, { outcome: "committed" });
-  t.same(await scene.survivors(), []);
+  await until("the file is deleted", async () => (await scene.survivors()).length === 0);
 });
