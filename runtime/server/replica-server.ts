@@ -102,8 +102,13 @@ async function serve(options: Checked): Promise<RunningParticipant> {
   const reason = () => `participant ${id} is waiting for its coordinator to connect`;
   const place = { ...endpointOf(listen), ...tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
-  const obstacle = async (): Promise<string | undefined> =>
-    (await isMember(post.witnesses)) ? undefined : `participant ${id} serves no linearizable reads: ${UNCONFIRMED}`;
+  const obstacle = async (): Promise<string | undefined> => {
+    const [own] = post.supervisor.children();
+    if (own?.state !== "up" || own.host?.control.isHungInFlush) return `the node of participant ${id} is not serving`;
+    return (await isMember(post.witnesses))
+      ? undefined
+      : `participant ${id} serves no linearizable reads: ${UNCONFIRMED}`;
+  };
   const entrance = await listenFirst({ ...place, onLine, obstacle }, folder, reason);
   post.begin();
   const close = async () => {

@@ -86,6 +86,8 @@ t.test("a replaced machine that returns at the same address does not vote", asyn
   await cluster.get("a", { replica: "C" });
   await moveTo(fresh.port);
   await cluster.nodes.replace("C");
+  const outages = (await cluster.status()).lives.filter(({ node, state }) => node === "B" && state === "held");
+  t.same(outages, [], "the healthy replica has served throughout");
   t.match(await cluster.put("a", "new"), { outcome: "committed" });
   await moveTo(old.port);
   t.match(nodeOf(await cluster.status(), "C"), { reason: /from before C was replaced/ });

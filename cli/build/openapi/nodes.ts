@@ -18,7 +18,9 @@ const Added = z
     waitedMs: Waited,
   })
   .openapi("Added");
-const Removed = z.object({ node: Name, kept: Kept, waitedMs: Waited }).openapi("Removed");
+const Removed = z
+  .object({ node: Name, kept: Kept, lost: z.array(z.string()).optional(), waitedMs: Waited })
+  .openapi("Removed");
 
 const REFUSED = {
   ...NO_NODE,

@@ -88,8 +88,9 @@ function addedText({ node, source, keys, contents, kept, waitedMs, lost = [] }: 
   ].join(". ");
 }
 
-function removedText({ node, kept, waitedMs }: Removed): string {
-  const folder = kept === undefined ? [] : [`Its data folder is no longer needed: ${kept}`];
+function removedText({ node, kept, waitedMs, lost = [] }: Removed): string {
+  const folder =
+    kept === undefined || lost.length > 0 ? lostText(lost) : [`Its data folder is no longer needed: ${kept}`];
   return [`${node} was removed from the cluster`, waitedText(waitedMs), ...folder].join(". ");
 }
 

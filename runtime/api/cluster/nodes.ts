@@ -9,7 +9,8 @@ export interface Nodes {
    * Transactions pause briefly at the end.
    *
    * Rejects with `invalid` for a name that is taken or malformed, with `unavailable` if there is no replica to copy
-   * from, or with `disk-full`, `in-doubt` or `changing`. In these cases the cluster is unchanged.
+   * from, or with `disk-full`, `in-doubt` or `changing`. The cluster is then unchanged, unless the message says that the replica
+   * has become a member and only the copy of file contents has failed.
    *
    * In a multi-machine cluster, first start `ayes participant` on an empty folder, and pass its name and `options.at`.
    * Transactions then pause for the whole copy.
@@ -68,6 +69,8 @@ export type Removed = {
   node: string;
   /** The replica's folder, which you can now delete. Absent if it is on another machine. */
   kept?: string;
+  /** Up to 20 files whose content no running replica has. Keep the removed replica's folder then, because it may have them. */
+  lost?: string[];
   /** How long transactions were paused, in milliseconds. */
   waitedMs: number;
 };

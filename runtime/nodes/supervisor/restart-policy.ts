@@ -55,5 +55,5 @@ export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold,
 
 /** `invalid` means that a module is missing from the installation. After the first start, a deployment may only be replacing it. */
 function preventsFirstStart(code: ErrorCode | undefined, isElsewhere: boolean): boolean {
-  return code === "disk-full" || (code === "invalid" && !isElsewhere);
+  return (code === "disk-full" || code === "invalid") && !isElsewhere;
 }

@@ -262,7 +262,8 @@ export class Supervisor {
     clearTimeout(child.timer);
     child.hold = undefined;
     // A node on another machine runs on: it is only dialled.
-    const state = child.spec.machine !== undefined && child.epoch !== undefined ? "down" : "starting";
+    const wasDialled = child.epoch !== undefined || child.state === "down";
+    const state = child.spec.machine !== undefined && wasDialled ? "down" : "starting";
     const isNews = child.state !== "down" || state !== "down";
     child.state = state;
     if (isNews && !isOptional(child)) this.#options.life?.(lifeOf(child));
@@ -315,6 +316,8 @@ export class Supervisor {
   #onExit(child: ChildRecord, { code, reason }: Exit): void {
     const node = child.spec.self;
     const wasUp = child.state === "up";
+    // A machine that refuses every dial for the same reason is reported once.
+    const isRepeated = child.state === "down" && child.reason === reason;
     Object.assign(child, { host: undefined, state: this.#stopping ? "stopped" : "down", reason, code });
     if (wasUp) {
       this.#options.peer(node, false);
@@ -324,7 +327,7 @@ export class Supervisor {
     clearTimeout(child.timer);
     child.gone.wakeAll();
     if (!this.#stopping) this.#recover(child, wasUp);
-    this.#options.life?.(lifeOf(child));
+    if (!isRepeated || child.state !== "down") this.#options.life?.(lifeOf(child));
     if (wasUp || child.state !== "down" || isOptional(child)) child.settled.wakeAll();
   }
 

@@ -3,10 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
+import { handled } from "../../../runtime/async/handled-promises.js";
 import { GENEROUS } from "../../fixture.js";
 
-/** The default commit, the textbook protocol, and a client that would wait for minutes. */
-const CLIENTS = [{ deadlineMs: 2000 }, { deadlineMs: 2000 }, { deadlineMs: 2000, protocol: "2pc" }, GENEROUS] as const;
+/** The default commit, a client without retries, and a client that would wait for minutes. */
+const CLIENTS = [{ deadlineMs: 2000 }, { deadlineMs: 2000 }, { deadlineMs: 2000, retry: false }, GENEROUS] as const;
 const PAUSE_MS = 40;
 
 export type Told = [key: string, outcome: string];
@@ -31,7 +32,12 @@ export class Ledger {
         await sleep(PAUSE_MS);
       }
     });
-    this.#done = Promise.all([...writers, this.#read(cluster)]);
+    // If a test fails and closes the cluster, the clients must end without hiding that failure.
+    this.#done = handled(
+      Promise.all([...writers, this.#read(cluster)]).finally(() => {
+        this.#isStopped = true;
+      }),
+    );
   }
 
   async stop(): Promise<void> {

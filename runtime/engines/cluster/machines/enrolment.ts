@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile, readText } from "../../../../storage/guard.js";
+import { isFull } from "../../../../storage/lmdb/space.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
@@ -31,7 +32,13 @@ export function readEnrolment(folder: string, id: string): Enrolment | undefined
 }
 
 export function writeEnrolment(folder: string, enrolment: Enrolment): void {
-  writeBeside(folder, PARTICIPANT_FILE, `${JSON.stringify({ format: 1, ...enrolment }, undefined, 2)}\n`);
+  try {
+    writeBeside(folder, PARTICIPANT_FILE, `${JSON.stringify({ format: 1, ...enrolment }, undefined, 2)}\n`);
+  } catch (error) {
+    // The coordinator keeps dialling a participant that is full, but gives up on one that may not write.
+    if (!tryOr(false, () => isFull(folder))) throw error;
+    throw new AyesError("disk-full", `its disk is full, so it cannot write to ${folder}`);
+  }
 }
 
 type Belonging = { id: NodeId; folder: string; known: Enrolment["spec"] | undefined };

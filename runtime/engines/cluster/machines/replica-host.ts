@@ -263,9 +263,9 @@ export class Post {
   }
 
   #keep(enrolment: Enrolment): Enrolment {
+    writeEnrolment(this.#options.folder, enrolment);
     this.#neighbours.follow(enrolment);
     this.#enrolment = enrolment;
-    writeEnrolment(this.#options.folder, enrolment);
     return enrolment;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Gives a replica on another machine new storage, which that machine copies from a replica that is up.
+ * Adds a replica on another machine, or gives it new storage. That machine copies a replica that is up.
  *
  * The old machine or its old disk may come back, and must not vote then. So the replica's next generation is written down first,
  * here and at the other participants. They accept no connection from storage of an earlier generation.
@@ -9,17 +9,22 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import type { Added } from "../../../api/cluster/nodes.js";
 import type { Repaired } from "../../../api/cluster/repair.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import { dialPatiently } from "../../../network/connection.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
+import type { NodeSpec } from "../../../nodes/node-spec.js";
+import type { Child } from "../../../nodes/supervisor/child.js";
 import { compact } from "../../../support/defined-properties.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
-import { writeGeneration } from "../data-folder/cluster-file.js";
+import { assignAddress, writeAddress, writeGeneration } from "../data-folder/cluster-file.js";
 import { requireOthers } from "../status/serving-replicas.js";
-import { enroll } from "./members.js";
+import { enroll, type Members, membersWith } from "./members.js";
 import { type RepairParts, refuseIfFull, rest, shownRestored } from "./repair.js";
+import { requireAbsent } from "./standstill.js";
 
 type MachineParts = Pick<RepairParts, "shape" | "supervisor" | "restorer"> & { folder: string; distance: Distance };
+
+type AdmissionParts = Pick<MachineParts, "folder" | "shape" | "supervisor"> & { assign(members: Members): void };
 
 const ANSWER_WITHIN_MS = 5000;
 
@@ -65,6 +70,46 @@ async function rebuildAt(node: NodeId, at: MachineAddress | undefined, parts: Ma
   const report = await supervisor.host(node)?.control.call((control) => control.inspect());
   const { keys = 0, logRecords = 0 } = report?.details ?? {};
   return { node, ...compact({ source }), keys, logRecords, ...shownRestored(await restorer.restored(node)) };
+}
+
+/** Adds a machine, in a standstill. The generation is written first, so that storage from an interrupted attempt is never accepted later. */
+export async function admitMachine(
+  spec: NodeSpec,
+  at: MachineAddress,
+  parts: AdmissionParts,
+): Promise<Pick<Added, "source">> {
+  const { folder, shape, supervisor, assign } = parts;
+  const node = spec.self;
+  const [before, after] = [membersWith(shape, shape.replicas), membersWith(shape, spec.replicas)];
+  const [source = ""] = await requireOthers(node, shape.replicas, supervisor);
+  writeGeneration(folder, shape, node, undefined);
+  assignAddress(shape, node, at);
+  try {
+    await enroll(supervisor, shape, after);
+    await requireAbsent(supervisor, node);
+    assign(after);
+    await supervisor.add({ ...spec, machine: at, copyFrom: source });
+    delete supervisor.child(node).spec.copyFrom;
+    writeAddress(folder, shape, node, at);
+  } catch (error) {
+    if (shape.replicas.includes(node)) {
+      await supervisor.fence(node, "being removed");
+      supervisor.remove(node);
+    }
+    assignAddress(shape, node, undefined);
+    assign(before);
+    await enroll(supervisor, shape, before);
+    const { code, message } = asAyesError(error);
+    throw new AyesError(code, `${node} was not added: ${message}`, { node });
+  }
+  return { source };
+}
+
+/** Ends the copy that a machine is making, which fails the change that has asked for it. Returns whether there was one. */
+export function cancelCopy({ spec, state, host }: Child): boolean {
+  if (spec.copyFrom === undefined || state === "up") return false;
+  host?.kill();
+  return true;
 }
 
 /** Rejects unless the participant there answers, and has no data: they could be old. Nothing has changed then. */

@@ -32,11 +32,12 @@ import {
 import type { Task } from "../../../api/cluster/repair.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
+import { poll } from "../../../async/polling.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
 import type { StepControl } from "../../../nodes/supervisor/step-control.js";
 import type { Release, Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { warnOfOptions } from "../../../validation/options.js";
-import { assignAddress, writeAddress, writeGeneration, writeMembers } from "../data-folder/cluster-file.js";
+import { writeGeneration, writeMembers } from "../data-folder/cluster-file.js";
 import type { Epochs } from "../data-folder/epochs.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { requireRoom } from "../data-folder/room-for-copy.js";
@@ -50,11 +51,12 @@ import type { Barrier } from "../routing/barrier.js";
 import { requireOthers } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import type { Validators } from "../validators/validators.js";
-import { replaceAway, requireVacant } from "./machine-changes.js";
+import { admitMachine, cancelCopy, replaceAway, requireVacant } from "./machine-changes.js";
 import { assignMembers, checkMember, checkNewcomer, enroll, type Members, membersWith } from "./members.js";
 import { draftOf, place } from "./placement.js";
-import { inStandstill, requireAbsent, stoppingIfFailed } from "./standstill.js";
+import { inStandstill, requireAbsent, restartingHung, stoppingIfFailed } from "./standstill.js";
 import { StoreCopy } from "./store-copy.js";
+import { requireContents, requireFollowers } from "./survivors.js";
 
 export type NodeServiceOptions = {
   parts: Parts;
@@ -71,6 +73,8 @@ export type NodeServiceOptions = {
   checkOpen(): void;
 };
 
+const CANCELLED_WITHIN_MS = 10_000;
+
 export class NodeService implements Nodes {
   readonly #options: NodeServiceOptions;
   #changing: string | undefined;
@@ -81,7 +85,8 @@ export class NodeService implements Nodes {
   }
 
   async add(asked?: string, options: AddOptions = {}): Promise<Added> {
-    const { shape, distance } = this.#options.parts;
+    const { parts, supervisor, validators, files } = this.#options;
+    const { folder, shape, distance } = parts;
     const at = this.#addressIn("nodes.add", options);
     const node = checkNewcomer(asked, shape);
     const spec = this.#specOf(node);
@@ -94,27 +99,38 @@ export class NodeService implements Nodes {
     }
     return this.#alone(`add ${node}`, async () => {
       await requireVacant(node, at, shape.cluster, distance);
-      const done = await this.#still(() => this.#admitMachine(spec, at));
+      await requireFollowers(await this.#sourcesFor(node), supervisor);
+      validators.forget(node);
+      const assign = (members: Members): void => this.#assign(members);
+      const done = await this.#still(async () => {
+        const admitted = await admitMachine(spec, at, { folder, shape, supervisor, assign });
+        await files.uploads.spread();
+        return admitted;
+      });
       return { ...(await this.#filled(node)), ...done };
     });
   }
 
   async remove(asked: string): Promise<Removed> {
-    const {
-      supervisor,
-      parts: { shape },
-    } = this.#options;
+    const { parts, supervisor, tasks } = this.#options;
+    const { shape, distance } = parts;
     const node = checkMember(asked, shape, "removed");
     if (shape.replicas.length === 1)
       throw new AyesError("invalid", `${node} cannot be removed, because it is the last replica`, { node });
-    await this.#sourcesFor(node);
-    return this.#alone(`remove ${node}`, () =>
-      this.#without(
-        node,
-        () => supervisor.fence(node, "being removed"),
-        () => this.#expel(node),
-      ),
-    );
+    const isOver = (): boolean => !tasks.all.some(({ what }) => what.endsWith(` ${node}`));
+    if (cancelCopy(supervisor.child(node))) await poll(isOver, Boolean, CANCELLED_WITHIN_MS);
+    if (!shape.replicas.includes(node)) return { node, waitedMs: 0 };
+    return this.#alone(`remove ${node}`, async () => {
+      const survivors = await this.#sourcesFor(node);
+      if (distance) await requireFollowers(survivors, supervisor);
+      const lost = await requireContents(node, survivors, supervisor);
+      const others = shape.replicas.filter((other) => other !== node && !survivors.includes(other));
+      const stop = (): Promise<Release> => supervisor.fence(node, "being removed");
+      const removed = await restartingHung(others, supervisor, () =>
+        this.#without(node, stop, () => this.#expel(node)),
+      );
+      return { ...removed, ...(lost.length > 0 && { lost }) };
+    });
   }
 
   async replace(asked: string, options: ReplaceOptions = {}): Promise<Added> {
@@ -145,6 +161,7 @@ export class NodeService implements Nodes {
 
   /** Resolves when no change is under way. To end a copy, close the examiners first. */
   async close(): Promise<void> {
+    for (const child of this.#options.supervisor.children()) cancelCopy(child);
     await this.#last;
   }
 
@@ -159,6 +176,7 @@ export class NodeService implements Nodes {
       await supervisor.requireEnded(node);
       requireDisk(folder);
       const sources = await this.#sourcesFor(node);
+      if (this.#options.parts.shape.replicas.includes(node)) await requireContents(node, sources, supervisor);
       for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(draftOf(folder)));
       const identity = { cluster, node };
       const epoch = () => epochs.of(node);
@@ -200,38 +218,6 @@ export class NodeService implements Nodes {
     }
     await this.#options.files.uploads.spread();
     return { ...(kept !== undefined && { kept }) };
-  }
-
-  /** The generation is written first, so that storage from an interrupted attempt is never accepted later. */
-  async #admitMachine(spec: NodeSpec, at: MachineAddress): Promise<Pick<Added, "source">> {
-    const { parts, supervisor, validators, files } = this.#options;
-    const { folder, shape } = parts;
-    const node = spec.self;
-    const [before, after] = [membersWith(shape, shape.replicas), membersWith(shape, spec.replicas)];
-    const [source = ""] = await this.#sourcesFor(node);
-    writeGeneration(folder, shape, node, undefined);
-    assignAddress(shape, node, at);
-    try {
-      await enroll(supervisor, shape, after);
-      await requireAbsent(supervisor, node);
-      validators.forget(node);
-      this.#assign(after);
-      await supervisor.add({ ...spec, machine: at, copyFrom: source });
-      delete supervisor.child(node).spec.copyFrom;
-      writeAddress(folder, shape, node, at);
-    } catch (error) {
-      if (shape.replicas.includes(node)) {
-        await supervisor.fence(node, "being removed");
-        supervisor.remove(node);
-      }
-      assignAddress(shape, node, undefined);
-      this.#assign(before);
-      await enroll(supervisor, shape, before);
-      const { code, message } = asAyesError(error);
-      throw new AyesError(code, `${node} was not added: ${message}`, { node });
-    }
-    await files.uploads.spread();
-    return { source };
   }
 
   /** Removes a node that is kept down. */
@@ -339,8 +325,15 @@ export class NodeService implements Nodes {
 
   /** Waits until a new replica has the contents of all files. */
   async #filled(node: NodeId): Promise<Pick<Added, "node" | "keys" | "contents" | "lost">> {
-    const { contents, lost } = await this.#options.files.restorer.restored(node);
-    const report = await this.#options.supervisor.host(node)?.control.call((control) => control.inspect());
+    const { contents, lost } = await this.#options.files.restorer.restored(node).catch((error: unknown) => {
+      const { code, message } = asAyesError(error);
+      const next = "run `ayes status`. The copy continues whenever the replica is up";
+      throw new AyesError(code, `${node} is now a member, but may lack the contents of files: ${message}`, {
+        node,
+        next,
+      });
+    });
+    const report = await this.#options.supervisor.ask(node, (control) => control.inspect());
     return { node, keys: report?.details?.keys ?? 0, contents, ...(lost.length > 0 && { lost }) };
   }
 }

@@ -40,6 +40,7 @@ import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf, requireOthers } from "../status/serving-replicas.js";
 import { draftOf, place } from "./placement.js";
 import { StoreCopy } from "./store-copy.js";
+import { requireContents } from "./survivors.js";
 import { checkContents, type FindContentStatus } from "./verify.js";
 
 export type RepairParts = {
@@ -74,8 +75,7 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape): boolea
   if (failed.length === 0) return shape.complete;
   const away = new Set(lacking.map(({ spec }) => spec.self));
   const isOwnFault = ({ spec, code }: Child): boolean =>
-    !(code && WHOLE_FOLDER.has(code)) ||
-    (code === "disk-full" && (spec.machine !== undefined || hasOwnDisk(spec.folder)));
+    !(code && WHOLE_FOLDER.has(code)) || (code === "disk-full" && hasOwnDisk(spec.folder));
   const damaged = failed.every((child) => child.state === "gave-up" && isOwnFault(child));
   // With replicas on other machines, each of them reads by itself.
   const isServed = shape.machines === undefined || !shape.coordinators.some((node) => away.has(node));
@@ -91,7 +91,8 @@ export async function repair(node: NodeId, force: boolean, parts: RepairParts): 
   }
   requireDisk(supervisor.child(node).spec.folder);
   // Before the node is taken down, since it may be the only complete one.
-  await requireOthers(node, shape.replicas, supervisor);
+  const sources = await requireOthers(node, shape.replicas, supervisor);
+  if (runs) await requireContents(node, sources, supervisor);
   const rebuilt = await supervisor.replaceStorage(node, "being repaired", () => rebuild(node, force, parts), false);
   return { ...rebuilt, ...shownRestored(await parts.restorer.restored(node)) };
 }

@@ -7,7 +7,7 @@ import { AyesError } from "../../../api/errors.js";
 import { handled } from "../../../async/handled-promises.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
-import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import type { Release, Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { Barrier } from "../routing/barrier.js";
 import { requireOthers } from "../status/serving-replicas.js";
 
@@ -54,21 +54,44 @@ export async function stoppingIfFailed<T>(
   stop: () => Promise<unknown>,
   work: () => Promise<T>,
 ): Promise<T> {
-  const responds = async (): Promise<boolean> =>
-    (await callIfUp(child, (control) => control.restsWithout(child.spec.self), ANSWER_MS)) !== undefined;
   let isWorking = true;
   const watch = async (): Promise<void> => {
-    while (isWorking && (await responds())) await sleep(PAUSE_MS, undefined, { ref: false });
+    while (isWorking && (await responds(child))) await sleep(PAUSE_MS, undefined, { ref: false });
     if (isWorking) await stop();
   };
   // The work calls `stop` too, and reports its failure.
-  if (await responds()) void handled(watch());
+  if (await responds(child)) void handled(watch());
   else await stop();
   try {
     return await work();
   } finally {
     isWorking = false;
   }
+}
+
+/** Keeps those of the `nodes` down during the work that hang, and then restarts them. Two hung replicas could otherwise never be removed. */
+export async function restartingHung<T>(
+  nodes: readonly NodeId[],
+  supervisor: Supervisor,
+  work: () => Promise<T>,
+): Promise<T> {
+  const stopIfHung = async (node: NodeId): Promise<Release | undefined> =>
+    supervisor.host(node) && !(await responds(supervisor.child(node)))
+      ? supervisor.fence(node, "being restarted")
+      : undefined;
+  const stopping = nodes.map(stopIfHung);
+  try {
+    await Promise.all(stopping);
+    return await work();
+  } finally {
+    // A start on a hung disk takes long, and the status reports its failure.
+    for (const stopped of stopping) void handled(stopped.then((release) => release?.(false)));
+  }
+}
+
+async function responds(child: Child): Promise<boolean> {
+  if (child.host?.control.isHungInFlush) return false;
+  return (await callIfUp(child, (control) => control.restsWithout(child.spec.self), ANSWER_MS)) !== undefined;
 }
 
 /** Resolves when all nodes know that this one is down, so that no transaction needs it, and another replica has all data. */

@@ -3,7 +3,7 @@
 import type { LogRecord } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { LockStatus } from "../../../api/cluster/status.js";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
 import { withinOrThrow } from "../../../async/deadline.js";
 import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
@@ -43,16 +43,22 @@ export class Inspection {
     this.#examiners = examiners;
   }
 
-  /** Lists keys of one replica. */
+  /** Lists the keys of the first replica that answers. */
   async keys(prefix?: Key, limit?: number): Promise<Key[]> {
     this.#requireOpen();
     const start = checkPrefix(prefix);
     const most = checkLimit(limit);
-    const [replica] = this.#upReplicas();
-    if (replica === undefined) throw new AyesError("unavailable", "no replica is up");
     const date = this.#clock.now();
-    const keys = await this.#up(replica).control.call((control) => control.keys(start, most, date));
-    return keys.map(shownKey);
+    let failure = new AyesError("unavailable", "no replica is up");
+    for (const replica of this.#upReplicas()) {
+      try {
+        return (await this.#up(replica).control.call((control) => control.keys(start, most, date))).map(shownKey);
+      } catch (error) {
+        failure = asAyesError(error);
+        if (failure.code !== "unavailable") throw error;
+      }
+    }
+    throw failure;
   }
 
   async locks(): Promise<LockStatus[]> {

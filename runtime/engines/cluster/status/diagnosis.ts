@@ -21,6 +21,10 @@ type Diagnosis = Pick<NodeStatus, "state" | "reason" | "next">;
 export function diagnose(child: Child, report: NodeReport | undefined, seen: Seen): Diagnosis {
   const { spec, state, reason, keeper } = child;
   if (state === "up") return report ? ofResponding(child, report, seen) : ofSilent(child, seen);
+  if (spec.copyFrom !== undefined) {
+    const next = `wait for the copy, or run \`ayes node remove ${spec.self}\` to continue without it`;
+    return { state, reason: `it is copying the data of ${spec.copyFrom}, and writes fail until it has finished`, next };
+  }
   const brokenLink = state === "gave-up" ? brokenLinkOf(spec.folder) : undefined;
   if (brokenLink !== undefined) {
     const cure = `mount its disk and run \`ayes restart ${spec.self}\`. For a new disk, create that folder and run \`ayes repair ${spec.self}\``;

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MembershipStatus } from "../../../../actors/membership/view.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
-import type { NodeReport } from "../../../nodes/control.js";
+import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import { targetOf } from "../../../nodes/node-spec.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
@@ -93,7 +93,8 @@ async function survey(nodes: readonly NodeId[], supervisor: Supervisor): Promise
 }
 
 function reportOf(child: Child): Promise<NodeReport | undefined> {
-  return callIfUp(child, (control) => control.inspect(true));
+  // A slow disk extends the deadline, but a hung one must not.
+  return callIfUp(child, (control) => control.inspect(true), child.host?.control.isHungInFlush ? ANSWER_MS : undefined);
 }
 
 const LOOK_EVERY_MS = 20;

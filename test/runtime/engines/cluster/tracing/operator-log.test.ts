@@ -63,4 +63,13 @@ t.test("a node that runs and does not answer", async (t) => {
   await cluster.resume("n1");
   diary.note(await cluster.status());
   t.match(told.at(-1), { event: "node-silent-over", level: "info", node: "n1" });
+  await cluster.pause("n1");
+  diary.note(await cluster.status());
+  await cluster.crash("n1", { restart: false });
+  diary.note(await cluster.status());
+  t.match(
+    told.slice(2),
+    [{ event: "node-silent" }, { event: "node-failing", says: /ayes restart n1/ }],
+    "a dead node is not responding again",
+  );
 });
