@@ -13,6 +13,8 @@ type Store = current.Store;
 
 const FILES = ["a", "b", "c"];
 const QUEUES = ["roots", "parts", "undos"] as const;
+/** The shape `settled` throws no error of a step. If "save b" has followed its failure, only the operator knows that it was no fallback. */
+const REOPEN = { reopen: ["a!"] };
 const WORK = { maxAttempts: 1, leaseMs: 600_000 };
 
 /** Each commit of a part or a compensation counts itself. The id of a root begins with the shape of its handler. */
@@ -98,7 +100,10 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
       await old.close();
       shop.isDown = false;
       const roots = app.queue("roots");
-      t.same([await roots.retryAll(), await roots.cancel("undone")], [2, true]);
+      t.same(
+        [await roots.retry("settled", REOPEN), await roots.retryAll(), await roots.cancel("undone")],
+        [true, 1, true],
+      );
       // This stands for the check that each waiting parent makes once an hour.
       await roots.runAll();
       await shop.drain(app);
@@ -127,6 +132,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
       );
     await until("the workers are idle", isIdle);
     await old.close();
+    for (const id of ids.slice(4, 8)) await roots.retry(id, REOPEN);
     // A released worker can have dead-lettered a root again, for a failure that it takes as handled.
     await until(
       "the imports are done",
