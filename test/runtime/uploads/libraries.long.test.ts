@@ -79,12 +79,16 @@ async function check(t: Test, client: Client, { query }: OwnedDatabase, first: r
   writeFileSync(`${scene.folder}/${large.key}`, "12");
   await t.rejects(save([...pair, large.key]), { code: "too-large" });
   await save(pair);
-  t.same(await scene.survivors(), pair.sort());
+  const third = await scene.write();
+  await app.transaction(async (tx) => uploads.replace(pair[0], third, { transaction: Object(await tx.join("db")) }));
+  t.same(await scene.survivors(), [pair[1], third].sort());
   let [orders, isAsynchronous] = [0, false];
   const begin = (work: Step): unknown => client.transact({ id: `${uploads.name}-${++orders}`, item: "late" }, [work]);
   await begin((tx) => (isAsynchronous = !isSynchronous(tx)));
   // In some databases, `client.run` takes only the connection of the driver.
   const run = (tx: object, text: string): unknown => {
+    // MySQL cannot prepare a SAVEPOINT, as `client.run` would over `mysql2/promise`.
+    if (libraryNameOf(tx) === "mysql2 or mariadb" && "connection" in tx) return call(tx, "query", text);
     if (libraryNameOf(tx) === "Kysely") return runKysely(tx, text);
     return libraryNameOf(tx) === "Drizzle" ? call(tx, "execute", text) : client.run(tx, text);
   };
