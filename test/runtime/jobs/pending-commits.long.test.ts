@@ -34,8 +34,6 @@ class Stock extends PlainStore {
   }
 }
 
-t.jobs = 2;
-
 t.test("a worker without the database waits for recovery in another process", { skip: NO_SQLITE }, async (t) => {
   const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];
   const db = () => sqlite(() => openSqlite(file));
