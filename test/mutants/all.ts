@@ -9,6 +9,7 @@ import { FOLDERS } from "./folders.js";
 import { FORCED_MUTANTS } from "./forced.js";
 import { JOB_MUTANTS } from "./jobs.js";
 import { JOURNAL_MUTANTS } from "./journal.js";
+import { LEAK_MUTANTS } from "./leaks.js";
 import { MUTANTS, type Mutant } from "./mutants.js";
 import { ONE_PHASE_MUTANTS } from "./one-phase.js";
 import { POSITION_MUTANTS } from "./positions.js";
@@ -38,4 +39,5 @@ export const ALL: readonly Mutant[] = [
   ...JOB_MUTANTS,
   ...SAGA_MUTANTS,
   ...UPLOAD_MUTANTS,
+  ...LEAK_MUTANTS,
 ];

@@ -17,7 +17,7 @@ export type Holdings = {
 };
 
 setFlagsFromString("--expose-gc");
-const collect = runInNewContext("gc") as () => void;
+export const collect = runInNewContext("gc") as () => void;
 
 const LOOKS = 40;
 const LOOK_EVERY_MS = 100;
