@@ -4,12 +4,13 @@ import { once } from "node:events";
 import type { Writable } from "node:stream";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { Failure } from "../terminal/exit.js";
+import type { Shown } from "../terminal/view.js";
 import { colouredOnly, harmless, paint, type View, viewOf } from "../terminal/view.js";
 import { wrappedExceptCommands } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
 import { jsonLine } from "./json.js";
-import { jsonLines, type Reply, textOf } from "./reply.js";
+import { jsonLines, type Reply, textsOf } from "./reply.js";
 
 const LINE_END = 0x0a;
 
@@ -75,7 +76,12 @@ export class Printer {
   }
 
   #showText(reply: Reply, tookMs: number | undefined): void {
-    const { result, remark } = textOf(this.view, reply);
+    const parts = textsOf(this.view, reply);
+    const timed = parts.findLast(({ result }) => result !== undefined) ?? parts.at(-1);
+    for (const part of parts) this.#showPart(reply, part, part === timed ? tookMs : undefined);
+  }
+
+  #showPart(reply: Reply, { result, remark }: Shown, tookMs: number | undefined): void {
     const local = reply.kind === "note" || reply.kind === "help";
     const took = tookMs === undefined || local ? "" : paint(this.view, "dim", `  ${duration(tookMs)}${place(reply)}`);
     if (typeof result === "string") this.#writeLine(`${this.view.terminal ? colouredOnly(result) : result}${took}`);

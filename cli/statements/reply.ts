@@ -75,14 +75,15 @@ const OUTPUTS: Outputs<Reply> = {
 
 /** A reply as text: values are JSON on a terminal, and raw on a pipe. */
 export function textOf(view: View, reply: Reply): Shown {
-  const shown = [outputOf(reply).text(view, reply), ...postponedIn(reply).map((answer) => textOf(view, answer))];
-  if (shown.length === 1) return shown[0] as Shown;
-  const results = shown.map(({ result }) => result).filter((text) => typeof text === "string");
-  const remarks = shown.map(({ remark }) => remark).filter((text) => text !== undefined);
-  return {
-    ...(results.length > 0 && { result: results.join("\n") }),
-    ...(remarks.length > 0 && { remark: remarks.join("\n") }),
-  };
+  return outputOf(reply).text(view, reply);
+}
+
+/** Adds each answer in a reply as a part of its own, so that an explanation stands under the statement that it explains. */
+export function textsOf(view: View, reply: Reply): Shown[] {
+  const own = textOf(view, reply);
+  const answers = postponedIn(reply).flatMap((answer) => textsOf(view, answer));
+  const { remark, ...result } = own;
+  return answers.length === 0 ? [own] : [result, ...answers, ...(remark === undefined ? [] : [{ remark }])];
 }
 
 /** A reply as JSON, one object a line. Scripts rely on the names of fields; they are the same as over HTTP. */

@@ -56,6 +56,11 @@ t.test("a race without a loser", async (t) => {
   t.notMatch(await run("race put left 2, check nothing exists"), /no conflict/);
 });
 
+t.test("the explanation of a race's loser stands under the loser", async (t) => {
+  const answer = await run("race check nothing exists, put right 2");
+  t.match(answer, /^aborted .*\n( {2}.*\n)+(committed|aborted|unknown) /);
+});
+
 t.test("a star is no wildcard", async (t) => {
   await cluster.transact(["user/1", "a*b"].map((key) => ({ op: "put", key, value: 1 })));
   for (const [line, instead] of [

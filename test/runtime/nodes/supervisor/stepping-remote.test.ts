@@ -2,7 +2,7 @@
 
 import { embedded } from "../../../../cli/statements/link.js";
 import { parse } from "../../../../cli/statements/parsing/parse.js";
-import { exitCode, jsonLines, type Reply, textOf } from "../../../../cli/statements/reply.js";
+import { exitCode, jsonLines, type Reply, textOf, textsOf } from "../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../cli/statements/session.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../cli/terminal/values.js";
@@ -99,7 +99,13 @@ t.test("at the prompt: what waits for steps does not block it, and is answered b
   await run("put q 1");
   const off = await run("step off");
   t.match(off, { kind: "held", list: { stepping: undefined }, answers: [{ kind: "result" }] });
-  t.match(textOf(plain, off).result, /^committed /, "`step off` waits for a slow write");
+  t.match(
+    textsOf(plain, off)
+      .flatMap(({ result }) => result ?? [])
+      .join("\n"),
+    /^committed /,
+    "`step off` waits for a slow write",
+  );
   await cluster.delay("c1", "n1", 0);
   t.equal(exitCode({ kind: "released", released: undefined, answers: [{ kind: "failed", error: failure() }] }), 1);
   t.match(await run("put q 2"), { kind: "result", result: COMMITTED }, "and what follows is answered at once");
