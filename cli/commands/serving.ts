@@ -38,7 +38,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
     ]);
     const made = new lab.LabDesk({ open });
     labs = made;
-    const playing = new PlaygroundDesk(open);
+    const playing = new PlaygroundDesk();
     playgrounds = playing;
     const book = new LoadBook((await cluster.status()).data, () => cluster.status());
     load = book;

@@ -172,13 +172,26 @@ export function stillPrepared(steps: Order["trace"]["steps"]): string[] {
 }
 
 /** Message delays from the first turn on: a message comes one after the latest of those that its turn took. */
-function roundsOf({ passages }: Order): Rounds {
+function roundsOf({ passages, points }: Order): Rounds {
   const depths = new Map<Point, number>();
   const depthOf = (point: Point) => depths.get(point) ?? 0;
   const said = passages
-    .filter(({ source, body }) => source !== CLIENT || body.kind === "verdict")
+    .filter(({ source, body, leaves }) => source !== CLIENT || leaves.step || body.kind === "verdict")
     .sort((one, other) => one.leaves.row - other.leaves.row);
   for (const { leaves, arrives, body, target } of said) {
+    // No message causes an election or a recovery, so their rounds follow those before the crash or the restart.
+    const life = points.findLast((point) => point.life && point.row < leaves.row);
+    if (life && target !== CLIENT && !depths.has(leaves))
+      depths.set(
+        leaves,
+        Math.max(
+          0,
+          ...points
+            .slice(0, life.row)
+            .filter(({ step }) => step)
+            .map(depthOf),
+        ),
+      );
     // A node that asks a person goes on where it was.
     const asked = body.kind === "verdict" && said.find((one) => one.body.kind === "consider" && one.source === target);
     if (arrives) depths.set(arrives, Math.max(depthOf(arrives), asked ? depthOf(asked.leaves) : depthOf(leaves) + 1));

@@ -9,7 +9,7 @@ import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
 import { isCountedCommitPoint, isFinalReply, meaningOf } from "./meanings.js";
 import { sceneAt } from "./scene.js";
-import { cutsIn, cutText } from "./suspicions.js";
+import { cutsIn, cutText, type Suspicion } from "./suspicions.js";
 import { ALL_TO_ALL, messageLabel, recordLabel, roleOf } from "./terms.js";
 
 /** `says` is what happens, and `means` explains it. */
@@ -38,11 +38,24 @@ export function captionOf(film: Film, number: number): Caption {
     sent: flights.filter(({ leaves }) => leaves === number).map(({ arrow }) => arrow),
     sentBefore: flights.filter(({ leaves }) => leaves < number).map(({ arrow }) => arrow),
   };
-  const cuts = cutsIn(diagram.suspicions).filter(({ turn }) => moment?.turns.some((one) => one.number === turn));
-  const says = [...cuts.map(cutText), ...electionIn(events, diagram), ...sentencesOf(events, moment, diagram)].join(
-    " ",
-  );
-  return { says: says || "The transaction has not begun.", means: explanationOf(events, diagram) };
+  const says = [
+    ...suspicionsIn(moment, diagram),
+    ...electionIn(events, diagram),
+    ...sentencesOf(events, moment, diagram),
+  ].join(" ");
+  if (says === "") return { says: "The transaction has not begun.", means: "No node has received a request yet." };
+  return { says, means: explanationOf(events, diagram) };
+}
+
+/** The playground has already shown the cut, so its caption names the timeout instead. */
+function suspicionsIn(moment: Moment | undefined, { suspicions, trace }: Diagram): string[] {
+  const isNow = ({ turn }: Suspicion): boolean => moment?.turns.some(({ number }) => number === turn) === true;
+  if (!trace.stepped) return cutsIn(suspicions).filter(isNow).map(cutText);
+  const now = suspicions.filter(isNow);
+  return [...new Set(now.map(({ lane }) => lane))].map((lane) => {
+    const suspects = now.flatMap((one) => (one.lane === lane ? one.suspect : []));
+    return `After a timeout, ${lane} declares ${listed(suspects)} dead.`;
+  });
 }
 
 /** Counts the frames at the start of a film that an earlier film has shown. At least one frame is left to play. */

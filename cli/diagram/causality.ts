@@ -11,7 +11,7 @@ export type Loss = { source: string; target: string; kind: string; at: number };
 export type PlayedTrace = Trace & {
   /** In the playground, each action is a frame of its own, and dropped messages are known. */
   stepped?: { losses: readonly Loss[] };
-  /** The model checker was allowed to cut links, and `lives` lists every real crash. */
+  /** The model checker or the playground can cut links, and `lives` lists every real crash. */
   partitioned?: true;
   /** The locks that other transactions held during this one. */
   otherLocks?: readonly { node: string; txn: string; key: string }[];
@@ -116,13 +116,13 @@ function passagesOf(points: readonly Point[], lanes: readonly string[], trace: T
       if (event.kind === "message") arrive({ source: event.source, body: event.body, arrives }, passages, lanes, trace);
     }
   }
-  addCounting(passages);
+  if (!lanes.includes(CLIENT)) addCounting(passages);
   // ONE5. The only replica is its own coordinator, and what it tells itself is no part of the protocol.
   const isAlone = passages.some(({ body }) => body.kind === "begin" && body.onePhase);
   return isAlone ? passages.filter(({ source, target }) => source !== target) : passages;
 }
 
-/** VOTE1. A client that counts the votes has no journal, so its steps follow from what the replicas have received and sent. */
+/** VOTE1. Outside the playground, a counting client has no journal, so its steps follow from what the replicas have received and sent. */
 function addCounting(passages: Passage[]): void {
   const sent = passages.filter(({ source }) => source === CLIENT);
   const prepares = sent.filter(({ body }) => body.kind === "prepare" && body.way === "counted");

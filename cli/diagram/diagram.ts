@@ -94,11 +94,11 @@ export type Diagram = {
 export function diagramOf(trace: PlayedTrace): Diagram {
   const order = orderOf(trace);
   const waits = waitsOf(order);
-  const lanes = lanesOf(order);
+  const { participants, coordinator } = castOf(order);
+  const lanes = lanesOf(order, coordinator);
   const rows = rowsOf(order, waits).filter(({ point }) => lanes.some(({ id }) => id === point.lane));
   const startedAt = order.points.find(({ lane }) => lanes.some(({ id }) => id === lane))?.at ?? 0;
   const since = ({ at, lateMs = 0 }: Point) => Math.max(0, at + lateMs - startedAt);
-  const { participants, coordinator } = castOf(order);
   return {
     trace,
     txn: trace.txn,
@@ -137,9 +137,11 @@ function rising(times: readonly number[]): number[] {
 }
 
 /** Lanes of all that took part or were asked, clients first. */
-function lanesOf({ points, passages, lanes, trace }: Order): Lane[] {
+function lanesOf({ points, passages, lanes, trace }: Order, coordinator: string | undefined): Lane[] {
   const present = new Set(points.flatMap(({ lane, life }) => (life ? [] : [lane])));
   for (const { target } of passages) present.add(target);
+  // In the playground, a person can kill the coordinator before any node has needed it.
+  if (trace.stepped && coordinator !== undefined) present.add(coordinator);
   const speaks = (id: string) => passages.some(({ source }) => source === id);
   const isUnseen = (id: string) => !isOutside(id) && speaks(id) && !trace.steps.some(({ node }) => node === id);
   const ids = [...new Set([CLIENT, ...lanes, REGISTER])].filter((id) => present.has(id));

@@ -1,6 +1,7 @@
 /** Divides a diagram into moments that can be played one after the other: what happens in one does not depend on itself. */
 
 import { stillPrepared } from "./account.js";
+import { CLIENT } from "./causality.js";
 import type { Arrow, Diagram, Turn } from "./diagram.js";
 import { isDuplicate } from "./duplicates.js";
 import { LONG_MS, QUESTIONS } from "./folding.js";
@@ -121,7 +122,8 @@ function eventsIn(diagram: Diagram): Event[] {
 }
 
 /** A message has one row, at one of its ends. The turn at its other end is an event too, such as a resend after a timeout. */
-function rowlessIn({ turns, arrows }: Diagram): Event[] {
+function rowlessIn({ turns, arrows, trace }: Diagram): Event[] {
+  const isClientTraced = trace.steps.some(({ node }) => node === CLIENT);
   const known = new Set(turns.map(({ number }) => number));
   const ends = arrows.flatMap(({ source, target, leaves, arrives, droppedAt, droppedMs, sentAt, takenAt }) => [
     { number: leaves, lane: source, ms: sentAt },
@@ -129,7 +131,7 @@ function rowlessIn({ turns, arrows }: Diagram): Event[] {
   ]);
   return ends.flatMap((end): Event[] => {
     const last = turns.findLastIndex(({ number }) => number < end.number);
-    if (known.has(end.number) || last < 0) return [];
+    if (known.has(end.number) || end.number < 0 || (last < 0 && !isClientTraced)) return [];
     known.add(end.number);
     return [{ ...end, first: last + 1, last }];
   });

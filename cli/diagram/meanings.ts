@@ -76,6 +76,8 @@ export function meaningOf(item: Item, diagram: Diagram): string {
     case "wait":
       return `The participant is in doubt, and only ${item.of.missing} can know the decision. Its keys stay locked.`;
     case "life":
+      if (item.of.lane === CLIENT)
+        return "The client has no log. A prepared replica will time out and ask the coordinator to resolve the transaction.";
       if (item.of.state === "starting" && item.of.lane === diagram.coordinator)
         return "Its log tells it what it had decided.";
       return LIVES[item.of.state] ?? "It loses its memory. Only what it has flushed to its write-ahead log survives.";
@@ -178,6 +180,10 @@ function recordMeaning(mark: Mark, diagram: Diagram): string {
   const { record } = mark;
   const mistake = mistakeMeaning(mark, diagram);
   if (mistake) return mistake;
+  const prepares = diagram.marks.filter((one) => one.record.kind === "prepared" && one.row <= mark.row);
+  const isLastPrepare = record.kind === "prepared" && prepares.length === diagram.participants.length;
+  if (isLastPrepare && diagram.costs.way === "counted" && diagram.end.outcome !== "aborted")
+    return "Every replica has its prepare record on disk. Unless the client gives up, the transaction commits, even if the client crashes.";
   if (record.kind === "decided") return decisionMeaning(mark, record, diagram);
   if (record.kind === "concluded") return conclusionMeaning(mark, record, diagram);
   if (record.kind !== "ended") return RECORDS[record.kind] ?? "";
@@ -196,7 +202,9 @@ function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagr
   if (record.outcome === "aborted") {
     const hasRegister = diagram.lanes.some(({ id }) => id === REGISTER);
     const flush =
-      mark.forced || hasRegister ? "" : " An abort need not be flushed: without a commit record, an abort is presumed.";
+      mark.forced || hasRegister || diagram.costs.way === "counted"
+        ? ""
+        : " An abort need not be flushed: without a commit record, an abort is presumed.";
     return abortReason(mark, record, diagram) + flush;
   }
   if (diagram.costs.protocol === "3pc") return threePhaseCommitMeaning(mark, diagram);

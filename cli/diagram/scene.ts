@@ -51,7 +51,8 @@ export function sceneAt(film: Film, number: number): Scene {
   const past = { film, number, row };
   const nodes = diagram.lanes.map(({ id }) => factsOf(id, past));
   const members = nodes.map((node): Member => {
-    if (node.role === "client") return { ...clientAt(node, past), wait: votesAwaited(node.lane, past) };
+    if (node.role === "client" && node.state === "up")
+      return { ...clientAt(node, past), wait: votesAwaited(node.lane, past) };
     const facts: Facts = isBlocked(node, nodes, past) ? { ...node, state: "blocked" } : node;
     return { ...facts, says: stateText(facts, past), wait: waitText(facts, past) };
   });
@@ -161,6 +162,7 @@ function stateText(facts: Facts, past: Past): string {
   if (past.film.diagram.lanes.some(({ id, isUnseen }) => id === lane && isUnseen)) return "not traced here";
   const latest = log.at(-1)?.record;
   if (latest?.kind === "forced") return `heuristic ${DECISIONS[latest.outcome]}`;
+  if (phase === undefined && sentBy(lane, past).some(({ kind }) => kind === "claim")) return "waiting for votes";
   if (phase === undefined && facts.otherLocks.length > 0) return PHASES.working;
   if (phase === undefined) return lastCrashOf(lane, past) < 0 ? "idle" : "has no record of it";
   return role === "coordinator" ? coordinatorText(lane, phase, past) : participantText(lane, phase, past);

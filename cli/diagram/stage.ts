@@ -25,6 +25,8 @@ export type Seating = {
   links?: readonly Pair[];
   /** Replaces the usual height or least width of a card. */
   card?: { high?: number; least?: number };
+  /** Replaces the usual space above the voters. */
+  sky?: number;
 };
 
 /** A link with the place of its button. */
@@ -89,7 +91,10 @@ export function seatingOf({ lanes, coordinator, costs }: Seated): Seating {
   };
 }
 
-export function stageFor({ front = [], above, below, ways, links, card: own }: Seating, width: number): Stage {
+export function stageFor(
+  { front = [], above, below, ways, links, card: own, sky = SKY }: Seating,
+  width: number,
+): Stage {
   const isNarrow = width < NARROW;
   const card = { ...(isNarrow ? NARROW_CARD : CARD), ...own };
   const boxes = new Map<string, Box>();
@@ -109,7 +114,7 @@ export function stageFor({ front = [], above, below, ways, links, card: own }: S
     spread(front, { ...line, y: 0, high: FRONT.high }, boxes);
     bottom = above.length === 0 ? FRONT.high : fill(above, FRONT.high + FRONT.gap);
   }
-  const votersY = bottom + ((links?.length ?? 0) > 2 * below.length ? CROWDED_SKY : SKY);
+  const votersY = bottom + ((links?.length ?? 0) > 2 * below.length ? CROWDED_SKY : sky);
   const end = below.length === 0 ? bottom : fill(below, votersY);
   const height = end + (links ? CELLAR : 0);
   const stage = {

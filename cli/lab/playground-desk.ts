@@ -4,10 +4,9 @@ import { AyesError } from "../../runtime/api/errors.js";
 import { newId } from "../../runtime/encoding/ids.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import { checkChoice, mustBe } from "../../runtime/validation/expectations.js";
-import { checkHeldNumber, checkNode } from "../../runtime/validation/requests.js";
+import { checkFlag, checkHeldNumber, checkNode } from "../../runtime/validation/requests.js";
 import { requireFields } from "../../runtime/validation/transactions.js";
 import { type Action, Playground, type PlaygroundState } from "./playground.js";
-import type { TourOptions } from "./tour.js";
 
 /** A playground as a page sees it. */
 export type PlaygroundReply = PlaygroundState & { id: string };
@@ -29,6 +28,7 @@ const ACTIONS = [
   "delay",
   "cut",
   "mend",
+  "timeout-means-dead",
 ] as const;
 const FIELDS: Partial<Record<(typeof ACTIONS)[number], readonly string[]>> = {
   kill: ["node"],
@@ -39,17 +39,13 @@ const FIELDS: Partial<Record<(typeof ACTIONS)[number], readonly string[]>> = {
   delay: ["messages"],
   cut: ["between"],
   mend: ["between"],
+  "timeout-means-dead": ["on"],
 };
 
 export class PlaygroundDesk {
-  readonly #open: TourOptions["open"];
   /** The least recently used playground comes first. */
   readonly #entries = new Map<string, Entry>();
   readonly #closing = new Set<Promise<void>>();
-
-  constructor(open: TourOptions["open"]) {
-    this.#open = open;
-  }
 
   readonly extras: readonly Extra[] = [
     {
@@ -65,18 +61,19 @@ export class PlaygroundDesk {
       path: "/v1/playgrounds/{id}",
       summary: "Take a step in a playground, inject a fault, or end it",
       word: "lab",
-      fields: ["action", "node", "messages", "between"],
+      fields: ["action", "node", "messages", "between", "on"],
       answer: (body, id = "") => this.act(id, body),
     },
   ];
 
   async start(asked: unknown, race: unknown = false): Promise<PlaygroundReply> {
     if (typeof race !== "boolean") throw mustBe("race", "true or false", race);
-    const protocol = checkChoice(asked, ["2pc", "3pc"] as const, "protocol");
+    const protocol = checkChoice(asked, ["2pc", "3pc", "counted"] as const, "protocol");
+    if (race && protocol === "counted") throw mustBe("the protocol of a race", '"2pc" or "3pc"', protocol);
     const [oldest] = this.#entries.keys();
     const room = oldest !== undefined && this.#entries.size >= OPEN_MOST ? this.#end(oldest) : Promise.resolve();
     const id = newId();
-    const playground = room.then(() => Playground.start(this.#open, protocol, race));
+    const playground = room.then(() => Playground.start(protocol, race));
     this.#entries.set(id, { playground, idle: setTimeout(() => void this.#end(id), IDLE_MS).unref() });
     try {
       return { id, ...(await playground).state };
@@ -124,8 +121,9 @@ export class PlaygroundDesk {
   }
 }
 
-function actionOf(action: Action["action"], { node, messages, between }: Record<string, unknown>): Action {
+function actionOf(action: Action["action"], { node, messages, between, on }: Record<string, unknown>): Action {
   if (action === "step") return { action };
+  if (action === "timeout-means-dead") return { action, on: checkFlag(on, "on") };
   if (action === "kill" || action === "restart" || action === "vote-no") return { action, node: checkNode(node) };
   if (action === "cut" || action === "mend") {
     if (!Array.isArray(between) || between.length !== 2) throw mustBe("between", "an array of two nodes", between);

@@ -34,7 +34,7 @@ export class PlaygroundRecorder {
   get traces(): PlayedTrace[] {
     return [...this.#recordings].map(([txn, { steps, losses }]) => {
       const recorded = { steps: [...steps], lives: [...this.#lives], stepped: { losses: [...losses] } };
-      return { txn, source: "journal", nodes: this.nodes, ...recorded };
+      return { txn, source: "journal", nodes: this.nodes, partitioned: true, ...recorded };
     });
   }
 

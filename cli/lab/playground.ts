@@ -7,18 +7,23 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { VOTE_NO } from "../../runtime/api/cluster/crash-points.js";
-import type { Held } from "../../runtime/api/cluster/stepping.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import type { PlayedTrace } from "../diagram/causality.js";
+import type { Supervisor } from "../../runtime/nodes/supervisor/supervisor.js";
+import { CLIENT, type PlayedTrace } from "../diagram/causality.js";
+import { isAmong } from "../diagram/shows/links.js";
 import type { Recorded } from "../diagram/shows/playground-show.js";
 import type { Pair } from "../diagram/stage.js";
 import { until } from "../terminal/polling.js";
+import { type HeldMessage, PlaygroundClient } from "./playground-client.js";
 import { PlaygroundRecorder } from "./playground-recorder.js";
-import type { TourOptions } from "./tour.js";
+
+/** `counted` is the two-phase commit in which the client counts the votes. */
+export type PlaygroundProtocol = ProtocolName | "counted";
 
 /** `step` delivers all messages that are not delayed, and loses those on cut links. If there are none, time passes until the next timeout. */
 export type Action =
   | { action: "step" }
+  | { action: "timeout-means-dead"; on: boolean }
   | { action: "kill" | "restart" | "vote-no"; node: string }
   | { action: "cut" | "mend"; between: Pair }
   | { action: "deliver" | "drop" | "delay"; messages: readonly number[] };
@@ -35,15 +40,13 @@ export type InFlight = {
 };
 
 export type PlaygroundState = Recorded & {
-  protocol: ProtocolName;
+  protocol: PlaygroundProtocol;
   inFlight: InFlight[];
   /** The participants that were told to vote no. */
   refusing: string[];
   /** Whether more steps would change nothing: the transaction is finished, or it waits for a node or a link. */
   isSettled: boolean;
 };
-
-type HeldMessage = Extract<Held, { kind: "message" }>;
 
 type Write = { id: string; key: string; value: string | number };
 
@@ -64,11 +67,16 @@ const STEPS_MOST = 600;
 
 export class Playground {
   readonly cluster: Cluster;
-  readonly #protocol: ProtocolName;
+  readonly #protocol: PlaygroundProtocol;
+  readonly #supervisor: Supervisor;
   readonly #recorder: PlaygroundRecorder;
   readonly #refusing = new Set<string>();
   /** The cluster time until which each delayed message is held. */
   readonly #delayed = new Map<number, number>();
+  /** The nodes that have declared a running peer dead. A restart of either node ends that belief. */
+  #suspicions: Pair[] = [];
+  #timeoutMeansDead = false;
+  #client: PlaygroundClient | undefined;
   #held: HeldMessage[] = [];
   #elapsedMs = 0;
   /** The recorder's progress when time last passed. */
@@ -77,43 +85,49 @@ export class Playground {
   #lastProgress = { count: 0, atMs: 0 };
   #queue: Promise<unknown> = Promise.resolve();
 
-  private constructor(cluster: Cluster, protocol: ProtocolName, recorder: PlaygroundRecorder) {
+  private constructor(
+    cluster: Cluster,
+    supervisor: Supervisor,
+    protocol: PlaygroundProtocol,
+    recorder: PlaygroundRecorder,
+  ) {
+    this.#supervisor = supervisor;
     this.cluster = cluster;
     this.#protocol = protocol;
     this.#recorder = recorder;
     cluster.tracing.observe((event) => this.#recorder.observe(event));
   }
 
-  /** Resolves when each coordinator has sent PREPARE. */
-  static async start(open: TourOptions["open"], protocol: ProtocolName, isRace = false): Promise<Playground> {
+  /** Resolves when every PREPARE is in flight. */
+  static async start(protocol: PlaygroundProtocol, isRace = false): Promise<Playground> {
     const writes = isRace ? RACE : ALONE;
-    const settings = { resendAfterMs: RETRY_MS, inquireAfterMs: RETRY_MS };
-    const cluster = await open({
+    const { openCluster } = await import("../../runtime/engines/cluster/open.js");
+    const { ClusterStore } = await import("../../runtime/transactions/cluster-store.js");
+    const engine = await openCluster({
       temporary: true,
       chaos: true,
       trace: true,
       coordinators: writes.length,
-      protocol,
-      settings,
+      protocol: protocol === "counted" ? "2pc" : protocol,
+      settings: { resendAfterMs: RETRY_MS, inquireAfterMs: RETRY_MS },
     });
+    const cluster = new ClusterStore(engine);
     try {
-      const nodes = (await cluster.status()).nodes.map(({ id }) => id);
-      const playground = new Playground(
-        cluster,
-        protocol,
-        new PlaygroundRecorder(
-          writes.map(({ id }) => id),
-          nodes,
-        ),
-      );
+      const { supervisor, runner } = engine.forPlayground;
+      const [txns, nodes] = [writes.map(({ id }) => id), (await cluster.status()).nodes.map(({ id }) => id)];
+      const playground = new Playground(cluster, supervisor, protocol, new PlaygroundRecorder(txns, nodes));
       await cluster.step({});
       for (const { id, key, value } of writes) {
-        // The picture shows the reply. Reading the outcome here prevents the warning about an unchecked abort.
-        cluster.put(key, value, { id, deadlineMs: VOTE_TIMEOUT_MS, retry: false }).then(
-          ({ outcome }) => outcome,
-          () => undefined,
-        );
-        await until("the coordinator has the transaction", async () =>
+        if (protocol === "counted") {
+          const { operations, checks } = runner.check([{ op: "put", key, value }], {});
+          const request = { txn: id, operations, checks, deadlineMs: VOTE_TIMEOUT_MS };
+          playground.#client = new PlaygroundClient(request, supervisor, playground.#recorder);
+          await playground.#client.begin();
+        } else {
+          // The picture shows the reply.
+          cluster.put(key, value, { id, deadlineMs: VOTE_TIMEOUT_MS, retry: false }).catch(() => undefined);
+        }
+        await until("a node has the transaction", async () =>
           (await cluster.held()).held.some(({ txn }) => txn === id),
         );
         // A busy replica could otherwise receive the second PREPARE before the first one.
@@ -147,6 +161,7 @@ export class Playground {
       trace,
       ...(rival && { rival }),
       links: this.#recorder.links,
+      timeoutMeansDead: this.#timeoutMeansDead,
       inFlight,
       refusing: [...this.#refusing],
       isSettled,
@@ -180,9 +195,13 @@ export class Playground {
       case "step":
         return this.#step();
       case "kill":
-        // A node forgets in a crash that it was told to vote no.
-        this.#refusing.delete(asked.node);
-        return cluster.crash(asked.node, { restart: false });
+        return this.#kill(asked.node);
+      case "timeout-means-dead":
+        if (this.#protocol !== "3pc")
+          throw new AyesError("invalid", "only three-phase commit relies on a failure detector");
+        this.#timeoutMeansDead = asked.on;
+        this.#progressAtWait = undefined;
+        return;
       case "restart":
         return this.#restart(asked.node);
       case VOTE_NO:
@@ -201,16 +220,55 @@ export class Playground {
     }
   }
 
+  async #kill(node: string): Promise<void> {
+    if (node === CLIENT && this.#client) {
+      this.#client.kill();
+      for (const { id, source } of this.#held) if (source === CLIENT) await this.cluster.drop(id);
+      return;
+    }
+    // A node forgets in a crash that it was told to vote no.
+    this.#refusing.delete(node);
+    this.#suspicions = this.#suspicions.filter((pair) => !pair.includes(node));
+    await this.cluster.crash(node, { restart: false });
+    this.#client?.onNodeDown(node);
+  }
+
+  /** A failure detector that uses timeouts receives no heartbeat over a cut link, so it reports a running node as dead. */
+  async #suspectUnreachable(): Promise<void> {
+    const running = this.#supervisor.children().filter(({ state }) => state === "up");
+    const known = [...this.#suspicions];
+    for (const { spec, host } of running) {
+      this.#recorder.beginAction();
+      for (const { spec: peer, epoch = 0 } of running) {
+        const pair: Pair = [spec.self, peer.self];
+        if (peer === spec || !this.#recorder.isCut(...pair) || isAmong(known, ...pair)) continue;
+        this.#suspicions.push(pair);
+        await host?.control.call((control) => control.peer(peer.self, false, epoch));
+        await this.#settle();
+      }
+      await this.#drop(this.#held.filter(({ source, node }) => this.#recorder.isCut(source, node)));
+      this.#held = await this.#releaseUnseen();
+    }
+  }
+
+  #holderOf({ node }: HeldMessage): PlaygroundClient | Cluster {
+    return node === CLIENT && this.#client ? this.#client : this.cluster;
+  }
+
   #changeLink(between: Pair, isCut: boolean): void {
     const unknown = between.find((node) => !this.#recorder.nodes.includes(node));
     if (unknown !== undefined) throw new AyesError("no-such-node", `this playground has no node ${unknown}`);
     if (between[0] === between[1]) throw new AyesError("invalid", "a link needs two different nodes");
+    if (!isCut && isAmong(this.#suspicions, ...between)) {
+      const detail = `${between.join(" and ")} have declared each other dead, so they would ignore a mended link`;
+      throw new AyesError("invalid", detail, { next: "kill one of them first, or start over" });
+    }
     this.#recorder.changeLink(between, isCut);
   }
 
   async #drop(messages: readonly HeldMessage[]): Promise<void> {
     for (const message of messages) {
-      await this.cluster.drop(message.id);
+      await this.#holderOf(message).drop(message.id);
       this.#recorder.lose(message);
     }
   }
@@ -221,6 +279,7 @@ export class Playground {
     await this.cluster.restart(node);
     await this.#settle();
     this.#recorder.removeUnsent(node, this.#held);
+    await this.#client?.onNodeUp(node);
   }
 
   #find(ids: readonly number[]): HeldMessage[] {
@@ -231,12 +290,18 @@ export class Playground {
 
   async #step(): Promise<void> {
     const [progress, events] = [this.#recorder.progress, this.#recorder.events];
+    if (this.#timeoutMeansDead && this.#ready().length === 0) await this.#suspectUnreachable();
+    if (this.#recorder.events > events) return;
     for (let waitedMs = 0; waitedMs < LONGEST_WAIT_MS; waitedMs += TICK_MS) {
       const ready = this.#ready();
       if (ready.length > 0) return this.#deliver(ready);
       this.#progressAtWait = progress;
       this.#elapsedMs += TICK_MS;
-      await this.#recorder.timing(() => this.cluster.advance(TICK_MS).then(() => this.cluster.held()));
+      await this.#recorder.timing(async () => {
+        await this.cluster.advance(TICK_MS);
+        this.#client?.advance(TICK_MS);
+        await this.cluster.held();
+      });
       if (this.#recorder.events > events) return;
     }
   }
@@ -259,21 +324,20 @@ export class Playground {
     const decisions = messages.filter(({ body }) => body.kind === "decide");
     const rank = ({ source, node }: HeldMessage) =>
       decisions.some((one) => one.source === source && one.node === node) ? 0 : 1;
-    for (const { id } of messages.toSorted((one, other) => rank(one) - rank(other))) {
-      await this.cluster.release(id);
+    for (const message of messages.toSorted((one, other) => rank(one) - rank(other))) {
+      await this.#holderOf(message).release(message.id);
       await this.#releaseUnseen();
     }
   }
 
-  /** Releases the flushes and the client's requests. A crash before a flush looks like a crash before the message arrived. */
-  async #releaseUnseen(): Promise<Held[]> {
-    const { nodes } = this.#recorder;
+  /** Releases the flushes and the request to the coordinator. A crash before a flush looks like a crash before the message arrived. */
+  async #releaseUnseen(): Promise<HeldMessage[]> {
     for (;;) {
       const { held } = await this.cluster.held();
       const unseen = held.find(
-        (item) => item.after === undefined && (item.kind === "commit" || !nodes.includes(item.source)),
+        (item) => item.after === undefined && (item.kind === "commit" || item.body.kind === "begin"),
       );
-      if (!unseen) return held;
+      if (!unseen) return [...held.filter((item) => item.kind === "message"), ...(this.#client?.held ?? [])];
       await this.cluster.release(unseen.id);
     }
   }
@@ -281,9 +345,8 @@ export class Playground {
   /** Waits until two polls in a row find the same held messages and the same trace. */
   async #settle(): Promise<void> {
     for (let before = ""; ; await sleep(QUIET_MS)) {
-      const held = await this.#releaseUnseen();
-      this.#held = held.filter((item) => item.kind === "message");
-      const now = JSON.stringify([this.#recorder.events, held.map(({ id }) => id)]);
+      this.#held = await this.#releaseUnseen();
+      const now = JSON.stringify([this.#recorder.events, this.#held.map(({ id }) => id)]);
       if (now === before) return;
       before = now;
     }

@@ -4,7 +4,13 @@ import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";
-import { commitIsDisturbed, cutLinkBlocks, eachClickIsOneFrame, writesCollide } from "./playground-view.js";
+import {
+  commitIsDisturbed,
+  cutLinkBlocks,
+  eachClickIsOneFrame,
+  lessonsAreOffered,
+  writesCollide,
+} from "./playground-view.js";
 import { Stage } from "./stage.js";
 
 const browser = await browserFor(t);
@@ -24,6 +30,7 @@ if (browser) {
   see("a commit is disturbed in the playground", (t) => commitIsDisturbed(t, proposer, stage));
   see("two writes collide in the playground", (t) => writesCollide(t, proposer));
   see("a participant that is cut off keeps its lock until a link is mended", (t) => cutLinkBlocks(t, proposer));
+  see("the client can be killed, and a timeout splits a commit", (t) => lessonsAreOffered(t, proposer));
   see("stepping that was left on can be turned off", async () => {
     await stage.run("step on");
     await proposer.press("Turn stepping off");

@@ -141,6 +141,27 @@ export async function cutLinkBlocks(_t: Test, visit: Visit): Promise<void> {
   await visit.page.emulateMedia({ reducedMotion: "no-preference" });
 }
 
+export async function lessonsAreOffered(_t: Test, visit: Visit): Promise<void> {
+  await visit.page.emulateMedia({ reducedMotion: "reduce" });
+  await visit.press("The client counts the votes");
+  await choose(visit, "PREPARE from client to n1", "Deliver now");
+  await visit.see("[data-member=n1] .holds", "stock");
+  await choose(visit, "client client", "Kill");
+  await visit.see(".caption", "The client crashes.");
+  await visit.press("Three-phase");
+  await visit.page.getByLabel("A timeout means dead").click();
+  await visit.see(".hint", "cut all three links");
+  await step(visit, "vote YES");
+  await step(visit, "sends PRE-COMMIT");
+  for (const node of ["c1", "n1", "n2"]) {
+    await visit.press(`Cut the link between ${node} and n3`);
+    await visit.see(".caption", `The link between ${node} and n3 is cut.`);
+  }
+  await visit.page.getByRole("button", { name: "One step forward" }).click({ clickCount: 10 });
+  await visit.see(".hint", /Atomicity is broken: c1.* committed, but n3 aborted/);
+  await visit.page.emulateMedia({ reducedMotion: "no-preference" });
+}
+
 async function takePictures(t: Test, visit: Visit): Promise<void> {
   const { page } = visit;
   await visit.see(".playground[aria-busy=false]");

@@ -1,11 +1,9 @@
 /** The playground: after every action, the picture agrees with the real nodes, and every caption is true. */
 
-import type { ProtocolName } from "../../actors/transaction.js";
 import { isDuplicate } from "../../cli/diagram/duplicates.js";
 import { PlaygroundShow } from "../../cli/diagram/shows/playground-show.js";
-import { type Action, Playground } from "../../cli/lab/playground.js";
+import { type Action, Playground, type PlaygroundProtocol } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
-import { open } from "../../cli/terminal/engine.js";
 import { sample } from "../sample.js";
 import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
@@ -31,7 +29,7 @@ async function compareWithNodes(t: Test, { state, cluster }: Playground, after: 
     diagram.arrows.filter((arrow) => arrow.arrives === undefined && isDuplicate(arrow, diagram)),
   );
   const shown = {
-    down: members.flatMap((member) => (member.state === "down" ? [member.lane] : [])),
+    down: members.flatMap((member) => (member.state === "down" && member.role !== "client" ? [member.lane] : [])),
     locking: running.flatMap(({ lane, locked }) => locked.map((key) => `${lane} ${key}`)),
     inFlight: [...underWay.map(({ arrow }) => arrow), ...duplicates]
       .flatMap(({ source, target, body, isLost }) => (isLost ? [] : [`${source} ${target} ${body.kind}`]))
@@ -46,9 +44,9 @@ async function compareWithNodes(t: Test, { state, cluster }: Playground, after: 
 }
 
 /** Returns the captions of all frames, and the sentences about the outcome. Two `outcomes`, as in `aborted committed`, make it a race. */
-async function play(t: Test, protocol: ProtocolName, script: Script, outcomes: string): Promise<string> {
+async function play(t: Test, protocol: PlaygroundProtocol, script: Script, outcomes: string): Promise<string> {
   const [outcome = "", rival] = outcomes.split(" ");
-  const playground = await Playground.start(open, protocol, rival !== undefined);
+  const playground = await Playground.start(protocol, rival !== undefined);
   t.teardown(() => playground.close());
   const pauses: string[] = [];
   for (const line of script) {
@@ -75,7 +73,7 @@ function valueAfter(outcome: string, rival: string | undefined): string | number
   return rival === "committed" ? "Bob" : undefined;
 }
 
-const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told: RegExp][] = [
+const CASES: readonly [name: string, PlaygroundProtocol, Script, outcome: string, told: RegExp][] = [
   [
     "the coordinator crashes after its decision",
     "2pc",
@@ -167,7 +165,7 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "3pc",
     ["step", "step", "cut c1 n3", "run", "mend c1 n3", "run"],
     "committed",
-    /loses PRE-COMMIT from c1 to n3.*no node has crashed, so nobody takes over/s,
+    /loses PRE-COMMIT from c1 to n3\. Only the supervisor declares a node dead.*no node has crashed, so nobody takes over/s,
   ],
   [
     "the first request wins every replica",
@@ -215,8 +213,60 @@ for (const [protocol, reason] of [
   });
 }
 
+const COUNTED: readonly [Script, outcome: string, told: RegExp][] = [
+  [
+    ["step", "kill client", "run"],
+    "committed",
+    /^The client sends PREPARE.*even if the client crashes.*c1 receives YES.*flushes a commit/s,
+  ],
+  [["run"], "committed", /commit point.*The client receives YES from n1, n2 and n3, and sends COMMIT/s],
+  [["deliver client n1", "kill client", "run"], "aborted", /n1 times out.*c1 receives ABORT.*flushes an abort/s],
+  [["step", "drop n2 client", "run"], "aborted", /The client times out/],
+  [["deliver client n1", "kill n2", "run"], "aborted", /The client gives up.*c1 receives .* flushes an abort/s],
+  [["vote-no n2", "kill c1", "run", "restart c1", "run"], "aborted", /The client receives “aborted” from c1/],
+];
+
+for (const [script, outcome, told] of sample(COUNTED)) {
+  t.test(`the client counts the votes: ${script}`, async (t) =>
+    t.match(await play(t, "counted", script, outcome), told),
+  );
+}
+
+t.test("3pc: a partition splits the replicas only if a timeout means dead", async (t) => {
+  const playground = await Playground.start("3pc");
+  t.teardown(() => playground.close());
+  const { cluster } = playground;
+  const run = async (): Promise<string | undefined> => {
+    while (!playground.state.isSettled) {
+      await playground.act({ action: "step" });
+      await compareWithNodes(t, playground, "a step");
+    }
+    const show = new PlaygroundShow(playground.state);
+    t.same(errorsInShow(show, playground.state), []);
+    return show.splitTextAt(show.length);
+  };
+  for (const line of ["step", "step", "cut c1 n3", "cut n1 n3", "cut n2 n3"])
+    await playground.act(actionOf(line, playground));
+  t.equal(await run(), undefined);
+  t.equal((await cluster.locks()).length, 3);
+  await playground.act({ action: "timeout-means-dead", on: true });
+  t.match(await run(), /^Atomicity is broken: c1, n1 and n2 committed, but n3 aborted\./);
+  t.match((await cluster.log("n1")).at(-1), { outcome: "committed" });
+  t.match((await cluster.log("n3")).at(-1), { outcome: "aborted" });
+  await t.rejects(playground.act(actionOf("mend c1 n3", playground)), { code: "invalid" });
+});
+
+t.test("3pc: the rounds of an election are added to those before the crash", async (t) => {
+  const playground = await Playground.start("3pc");
+  t.teardown(() => playground.close());
+  for (const line of ["step", "step", "step", "step", "kill c1", "step", "step"])
+    await playground.act(actionOf(line, playground));
+  // PREPARE, YES, PRE-COMMIT and ACK come before the crash. STATE?, PRE-COMMITTED and COMMIT follow it.
+  t.equal(new PlaygroundShow(playground.state).films[0].diagram.costs.rounds.inAll, 7);
+});
+
 t.test("3pc: survivors do not block, even if they all fail later", async (t) => {
-  const playground = await Playground.start(open, "3pc");
+  const playground = await Playground.start("3pc");
   t.teardown(() => playground.close());
   for (const line of ["step", "kill c1", "kill n1", "kill n2", "kill n3"])
     await playground.act(actionOf(line, playground));
@@ -226,11 +276,13 @@ t.test("3pc: survivors do not block, even if they all fail later", async (t) => 
 });
 
 t.test("wrong actions are refused, and leave the playground usable", async (t) => {
-  const desk = new PlaygroundDesk(open);
+  const desk = new PlaygroundDesk();
   t.teardown(() => desk.close());
   await t.rejects(desk.start("4pc"), { code: "invalid" });
   await t.rejects(desk.start("2pc", "yes"), { code: "invalid" });
   const { id, inFlight } = await desk.start("2pc");
+  await t.rejects(desk.start("counted", true), { code: "invalid" });
+  await t.rejects(desk.act(id, { action: "timeout-means-dead", on: true }), { code: "invalid" });
   await t.rejects(desk.act(id, { action: "explode" }), { code: "invalid" });
   await t.rejects(desk.act(id, { action: "kill", node: "n9" }), { code: "no-such-node" });
   await t.rejects(desk.act(id, { action: "cut", between: ["c1", "n9"] }), { code: "no-such-node" });

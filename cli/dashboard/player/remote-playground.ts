@@ -1,13 +1,12 @@
 /** Connects the page to a playground on the server. The address keeps the playground's id, so a reload continues it. */
 
 import { useEffect, useState } from "preact/hooks";
-import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Action } from "../../lab/playground.js";
+import type { Action, PlaygroundProtocol } from "../../lab/playground.js";
 import type { PlaygroundReply } from "../../lab/playground-desk.js";
 import { part, type Refusal, tell } from "../live/ask.js";
 import { refine, route } from "../parts/route.js";
 
-export type Setup = { protocol: ProtocolName; race: boolean };
+export type Setup = { protocol: PlaygroundProtocol; race: boolean; timeoutMeansDead?: boolean | undefined };
 
 export type RemotePlayground = {
   state: PlaygroundReply | undefined;
@@ -39,14 +38,15 @@ export function usePlayground(): RemotePlayground {
   };
   useEffect(() => {
     const { query } = route.value;
-    const linked: Setup = { protocol: query.get("protocol") === "3pc" ? "3pc" : "2pc", race: query.has("race") };
+    const protocol = (["3pc", "counted"] as const).find((name) => name === query.get("protocol")) ?? "2pc";
+    const linked: Setup = { protocol, race: query.has("race") };
     // A link that names a setup invites a new experiment.
     run(query.has("protocol") ? replace(latest, linked) : resume(query.get("id") ?? latest, linked));
   }, []);
   useEffect(() => {
     if (!wanted || pending > 0) return;
     setWanted(undefined);
-    run(replace(state?.id, { ...setup, ...wanted }));
+    run(replace(state?.id, { ...setup, timeoutMeansDead: state?.timeoutMeansDead, ...wanted }));
   }, [wanted, pending]);
   useEffect(() => state && refine({ id: state.id }), [state?.id]);
   return {
@@ -63,8 +63,9 @@ function send(id: string, action: Action | { action: "read" | "end" }): Promise<
   return tell(`v1/playgrounds/${part(id)}`, "lab", action);
 }
 
-function start(setup: Setup): Promise<PlaygroundReply> {
-  return tell("v1/playgrounds", "lab", setup);
+async function start({ timeoutMeansDead: on, ...setup }: Setup): Promise<PlaygroundReply> {
+  const started = await tell<PlaygroundReply>("v1/playgrounds", "lab", setup);
+  return on && setup.protocol === "3pc" ? send(started.id, { action: "timeout-means-dead", on }) : started;
 }
 
 /** The server closes idle playgrounds. A new one then takes the place of the old one. */

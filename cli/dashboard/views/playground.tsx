@@ -16,6 +16,7 @@ import { Ending, Sequence } from "./drawn.js";
 const PROTOCOLS = [
   ["2pc", "Two-phase"],
   ["3pc", "Three-phase"],
+  ["counted", "The client counts the votes"],
 ] as const;
 const CLIENTS = [
   [false, "One client"],
@@ -24,18 +25,33 @@ const CLIENTS = [
 const HINT = "Click a node to kill or restart it, a message to drop or delay it, or a link to cut it.";
 const RACE_HINT =
   "Click a participant to choose which request reaches it first. Play delivers the rest, Alice's before Bob's.";
+const COUNTED_HINT =
+  "Applications commit this way. Click a PREPARE to deliver it, then kill the client or a replica, and press Play.";
+const SPLIT_HINT = "Step until PRE-COMMIT is in flight. Then cut all three links of n3, and press Play.";
 /** How long a frame stands before the next step. A person can pause meanwhile, and its messages are still in flight. */
 const REST_MS = 1200;
 
 export function PlaygroundView() {
   const { state, setup, isBusy, failure, act, startOver } = usePlayground();
-  const choice = (label: string, change: Partial<Setup>, isPressed?: boolean) => (
-    <button key={label} type="button" aria-pressed={isPressed} onClick={() => startOver(change)}>
-      {label}
-    </button>
-  );
+  const choice = (label: string, change: Partial<Setup>, isPressed?: boolean) => {
+    const { race, protocol } = { ...setup, ...change };
+    const refusal = race && protocol === "counted" ? "A race needs two-phase or three-phase commit." : undefined;
+    return (
+      <button
+        key={label}
+        type="button"
+        aria-pressed={isPressed}
+        disabled={!!refusal}
+        title={refusal}
+        onClick={() => startOver(change)}
+      >
+        {label}
+      </button>
+    );
+  };
+  const isOn = state?.timeoutMeansDead === true;
   return (
-    <section class={setup.race ? "playground is-race" : "playground"} aria-busy={isBusy}>
+    <section class="playground" aria-busy={isBusy}>
       <div class="head">
         <h1>Playground</h1>
         <p class="faint">
@@ -48,6 +64,12 @@ export function PlaygroundView() {
             {PROTOCOLS.map(([protocol, label]) => choice(label, { protocol }, protocol === setup.protocol))}
           </span>
           {choice("Start over", {})}
+          {setup.protocol === "3pc" && (
+            <label>
+              <input type="checkbox" checked={isOn} onChange={() => act({ action: "timeout-means-dead", on: !isOn })} />{" "}
+              A timeout means dead
+            </label>
+          )}
         </p>
       </div>
       <Alert>{failure}</Alert>
@@ -66,11 +88,14 @@ function Live(props: LiveProps) {
   const [playing, pause] = useLivePlaying(last, props);
   const number = numberAt(playing.at, last);
   const isOver = state.isSettled && number === last;
-  const isOpen = state.rival !== undefined && state.inFlight.some(({ kind }) => kind === "prepare");
+  const isAsking = state.inFlight.some(({ kind }) => kind === "prepare");
   const interaction = useMemo(() => interactionOf(show, state, act), [show]);
+  const split = useMemo(() => show.splitTextAt(number), [show, number]);
+  const advice = state.protocol === "counted" && isAsking ? COUNTED_HINT : state.timeoutMeansDead ? SPLIT_HINT : HINT;
   const hint = (
-    <p class="hint" data-settled={isOver}>
-      {isOver ? show.settledText() : isOpen ? RACE_HINT : HINT} <a href={hrefOf("lab")}>Guided tours</a>
+    <p class={split ? "hint is-split" : "hint"} data-settled={isOver}>
+      {split ?? (isOver ? show.settledText() : state.rival && isAsking ? RACE_HINT : advice)}{" "}
+      <a href={hrefOf("lab")}>Guided tours</a>
     </p>
   );
   return (
@@ -137,7 +162,7 @@ function interactionOf(
     toggleLink: (between) => act({ action: isCut(...between) ? "mend" : "cut", between }),
     nodeChoices(node) {
       const member = members.find(({ lane }) => lane === node);
-      if (!member || member.role === "client") return [];
+      if (!member || (member.role === "client" && (state.protocol !== "counted" || member.state === "down"))) return [];
       if (member.state === "down") return [choice("Restart", { action: "restart", node })];
       const requests = state.inFlight.filter(({ target, kind }) => target === node && kind === "prepare");
       const kill = choice("Kill", { action: "kill", node });

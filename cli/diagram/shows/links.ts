@@ -24,7 +24,7 @@ export function cutsAfter(changes: readonly LinkChange[]): Pair[] {
  * also through other peers. It is blocked if it can reach neither.
  */
 export function withBlocked(members: readonly Member[], cuts: readonly Pair[], { costs }: Diagram): readonly Member[] {
-  if (cuts.length === 0 || costs.protocol !== "2pc") return members;
+  if (cuts.length === 0 || costs.protocol !== "2pc" || costs.way === "counted") return members;
   const running = members.filter(({ role, state }) => role !== "client" && (state === "up" || state === "blocked"));
   const informed = new Set(running.filter(({ role, phase }) => role === "coordinator" || !isInDoubt(phase)));
   // A set that grows during a loop is followed to its new end.
@@ -43,7 +43,10 @@ export function changeCaption({ between, isCut }: LinkChange, members: readonly 
   return { says, means: blockedText(members) ?? "The link loses every message from now on, and no node is told." };
 }
 
-export function cutLossMeaning(members: readonly Member[]): string {
+/** `trustsSupervisor` says that the nodes run three-phase commit with the perfect failure detector. */
+export function cutLossMeaning(members: readonly Member[], trustsSupervisor: boolean): string {
+  if (trustsSupervisor && members.some(({ phase }) => isInDoubt(phase)))
+    return "Only the supervisor declares a node dead, and it knows that a cut link is no crash. So the nodes in doubt wait and ask again.";
   return blockedText(members) ?? "A cut link loses every message. The sender notices only that no answer comes.";
 }
 

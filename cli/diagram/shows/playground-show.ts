@@ -14,7 +14,12 @@ import { raceCaption, raceFlight, raceMembers, raceSeating, type Told } from "./
 import type { Show } from "./show.js";
 
 /** `rival` is the transaction of the second client in a race. */
-export type Recorded = { trace: PlayedTrace; rival?: PlayedTrace; links: readonly LinkChange[] };
+export type Recorded = {
+  trace: PlayedTrace;
+  rival?: PlayedTrace;
+  links: readonly LinkChange[];
+  timeoutMeansDead?: boolean;
+};
 
 /** `numbers` says how many moments of each film are over, and `changes` lists the changes of links so far. */
 type Frame = { numbers: readonly number[]; changes: readonly LinkChange[] };
@@ -22,11 +27,13 @@ type Frame = { numbers: readonly number[]; changes: readonly LinkChange[] };
 export class PlaygroundShow implements Show {
   readonly films: readonly [Film, ...Film[]];
   readonly #frames: readonly Frame[];
+  readonly #trustsSupervisor: boolean;
 
-  constructor({ trace, rival, links }: Recorded) {
+  constructor({ trace, rival, links, timeoutMeansDead }: Recorded) {
     const filmed = (one: PlayedTrace) => filmOf(inTextbookTerms(diagramOf(one)));
     this.films = rival ? [filmed(trace), filmed(rival)] : [filmed(trace)];
     this.#frames = framesOf(this.films, links);
+    this.#trustsSupervisor = this.films[0].diagram.costs.protocol === "3pc" && !timeoutMeansDead;
   }
 
   get length(): number {
@@ -82,6 +89,19 @@ export class PlaygroundShow implements Show {
     return { says, means };
   }
 
+  /** Undefined unless a transaction has committed at one node and aborted at another by this frame. */
+  splitTextAt(number: number): string | undefined {
+    for (const [index, film] of this.films.entries()) {
+      if (!film.diagram.end.isSplit) continue;
+      const nodes = sceneAt(film, this.numbersAt(number)[index] ?? 0).members.filter(({ role }) => role !== "client");
+      const named = (outcome: string): string =>
+        listed(nodes.flatMap(({ lane, phase }) => (phase === outcome ? lane : [])));
+      if (named("committed") && named("aborted"))
+        return `Atomicity is broken: ${named("committed")} committed, but ${named("aborted")} aborted. A timeout cannot tell a cut link from a crash.`;
+    }
+    return undefined;
+  }
+
   /** Says how the playground stands when more steps would change nothing. */
   settledText(): string {
     const { members, cuts } = this.sceneAt(this.length);
@@ -127,7 +147,7 @@ export class PlaygroundShow implements Show {
     });
     return {
       says,
-      means: isLostOnCut ? cutLossMeaning(this.sceneAt(number).members) : means,
+      means: isLostOnCut ? cutLossMeaning(this.sceneAt(number).members, this.#trustsSupervisor) : means,
       name: diagram.txn,
       isShared: diagram.breaks.some(({ row }) => first <= row && row <= last),
       isRefusal: flights.some(
@@ -166,7 +186,7 @@ function partitionText(waiting: readonly string[], down: readonly string[], { di
   const who = `${listed(waiting)} ${waiting.length > 1 ? "wait with their" : "waits with its"} locks, and no two nodes disagree.`;
   const next = down.length > 0 ? `Mend a link, or restart ${down[0]}.` : "Mend a link to go on.";
   if (diagram.costs.protocol === "2pc" || down.length > 0) return `${who} ${next}`;
-  return `${who} The supervisor knows that no node has crashed, so nobody takes over. ${next}`;
+  return `${who} The supervisor knows that no node has crashed, so nobody takes over. Mend a link, or turn on “A timeout means dead”.`;
 }
 
 function endText(cuts: readonly Pair[]): string {

@@ -100,6 +100,11 @@ export class EmbeddedEngine implements ClusterEngine {
     return this.#closed;
   }
 
+  /** The playground links its own client to the nodes, and gives them false failure reports. No `Cluster` exposes these parts. */
+  get forPlayground(): Pick<Assembly, "supervisor" | "runner"> {
+    return this.#withChaos;
+  }
+
   get #opened(): Assembly {
     if (this.#closed) throw new AyesError("closed");
     return this.#inner;

@@ -8,7 +8,6 @@ import { AyesError } from "../../api/errors.js";
 import { makeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
-import type { ClusterEngine } from "../engine.js";
 import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
@@ -19,7 +18,7 @@ import { checkParticipants, distanceOf, requireSafe } from "./machines/options.j
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 
-export async function openCluster(options: OpenOptions): Promise<ClusterEngine> {
+export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {
     throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
   }

@@ -23,7 +23,7 @@ type HeldMessage = { number: number; at: Millis; envelope: Envelope };
 
 /** The messages of the protocols between nodes, and how a client begins a transaction. */
 const HELD: ReadonlySet<Message["kind"]> = new Set([
-  ...(["begin", "prepare", "vote", "decide", "undecided", "ack", "inquire"] as const),
+  ...(["begin", "prepare", "vote", "decide", "undecided", "ack", "inquire", "claim"] as const),
   ...(["precommit", "precommit-ack", "state-request", "state-report", "consult", "recovering"] as const),
 ]);
 

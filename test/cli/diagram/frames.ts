@@ -228,6 +228,11 @@ function journalOf(points: readonly Point[]): (node: string) => Journal {
 function isTrue(sentence: string, truth: Truth): boolean {
   const [, one, other = ""] = /^The link between (\w+) and (\w+) is cut\.$/.exec(sentence) ?? [];
   if (one) return mistakenFor(one, truth).includes(other);
+  if (sentence === "The transaction has not begun.")
+    return truth.nodes.every((node) => truth.past(node).received.length === 0);
+  // A client that counts the votes in the playground has a journal, so it is judged like a node.
+  if (sentence.startsWith("The client ") && truth.past("client").sent.length > 0)
+    return isTrue(sentence.replace("The client", "Participant client"), truth);
   const elected = /^The survivors elect (\w+)\.$/.exec(sentence)?.[1];
   if (elected) return truth.now(elected).sent.some(isKind("state-request"));
   const reply = /^The (?:client|voter) receives (“.*?”)/.exec(sentence)?.[1];
