@@ -1,7 +1,6 @@
 /** The picture of the running cluster on the dashboard's first page. */
 
 import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { poll, until } from "../../cli/terminal/polling.js";
 import { GENEROUS } from "../fixture.js";
@@ -9,25 +8,13 @@ import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
 import { CUT_OFF } from "./playground-view.js";
+import { hangInterrupts, holdReplay, readmeIsTyped, replayIsBrief } from "./present.js";
 import { Stage } from "./stage.js";
 
 const PHONE = { width: 390, scheme: "dark" } as const;
 
 const card = (node: string) => `.living [data-member=${node}]`;
 const showing = (what: string) => `.living[data-showing=${what}]`;
-
-/** Collects every caption, so that the test does not depend on looking at the right moment. */
-const COLLECT = `window.captions = new Set();
-  new MutationObserver(() => captions.add(document.querySelector(".living .caption").textContent))
-    .observe(document.querySelector(".living"), { subtree: true, childList: true, characterData: true })`;
-
-async function captionsUntil({ page }: Visit, last: string): Promise<string> {
-  const read = async () => (await page.evaluate<string[]>("[...captions]")).join("\n");
-  await until(`a caption says "${last}"`, async () => (await read()).includes(last));
-  const captions = await read();
-  await page.evaluate("captions.clear()");
-  return captions;
-}
 
 /** The page replays a transaction only if it has seen the log of a node before that transaction. */
 function seeLog(visit: Visit, node: string): Promise<void> {
@@ -36,29 +23,26 @@ function seeLog(visit: Visit, node: string): Promise<void> {
 
 async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.see(card("n1"), /replica.*process \d+.*mailbox 0.*unlocked.*write-ahead log/);
-  await visit.page.evaluate(COLLECT);
-  const before = visit.asked.size;
   await stage.run("put stock 8");
-  // A slow commit is replayed in several parts, and the caption names the last replay after each part.
-  t.match(await captionsUntil(visit, "ACK"), /sends PREPARE.*YES.*sends COMMIT.*ACK/s);
-  await visit.see(`${showing("present")} .caption`, "The last replay was put stock = 8");
-  await visit.see(`${card("n1")} .log-end`, /prepare.*commit/);
-  t.match([...visit.asked].slice(before), [/v1\/traces\/\w+$/], "the page asks for the trace");
+  await visit.see(`${showing("present")} .caption`, "The last write was put stock = 8");
+  for (const words of [/sends PREPARE/, /vote.? YES/, /sends COMMIT/]) await stepTo(visit, words);
+  await visit.press("Now", ".living");
+  await visit.see(`${showing("present")} [data-member=n1] .log-end`, /prepare.*commit/);
+  t.same(await visit.page.evaluate(CUT_OFF), []);
 }
 
-/** At the usual speed, the replay of one commit takes about half a minute. */
 async function hurried(browser: Browser, stage: Stage): Promise<Visit> {
   const visit = await Visit.begin(browser, stage.url);
   await visit.page.getByRole("combobox", { name: "Speed" }).selectOption("8");
   return visit;
 }
 
-/** Steps through a paused replay until its caption matches. */
+/** Steps through the newest write until its caption matches. After its last frame or an interruption, it starts again. */
 function stepTo(visit: Visit, words: RegExp): Promise<void> {
   return until(`a caption matches ${words}`, async () => {
-    const [caption = ""] = await visit.texts(`${showing("frame")} .caption[role=status]`);
-    if (words.test(caption) || caption === "") return caption !== "";
-    await visit.press("One step forward", ".living");
+    const [caption] = await visit.texts(`${showing("frame")} .caption`);
+    if (caption !== undefined && words.test(caption)) return true;
+    await holdReplay(visit);
     await until("the caption changes", async () => (await visit.texts(".living .caption"))[0] !== caption);
     return false;
   });
@@ -66,8 +50,9 @@ function stepTo(visit: Visit, words: RegExp): Promise<void> {
 
 async function applicationWriteIsStepped(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await seeLog(visit, "n1");
-  await visit.press("Pause replay");
   await stage.tell("v1/transactions", { operations: [{ op: "put", key: "counted", value: 1 }], ...GENEROUS });
+  await visit.see(`${showing("present")} .caption`, "The last write was put counted = 1");
+  await stepTo(visit, /PREPARE/);
   await visit.see(".living .subject", "put counted = 1. Two-phase commit in which the client counts the votes.");
   await stepTo(visit, /This is the commit point\. Every replica/);
   for (const node of ["n1", "n2", "n3"]) await visit.see(`${card(node)} .holds`, "counted");
@@ -76,33 +61,18 @@ async function applicationWriteIsStepped(t: Test, visit: Visit, stage: Stage): P
   await visit.press("One step back", ".living");
   await visit.miss(".living .caption :text('sends COMMIT')");
   await visit.press("Play", ".living");
-  await visit.see(`${showing("present")} .caption`, "The last replay was put counted = 1");
+  await visit.see(`${showing("present")} .caption`, "The last write was put counted = 1");
   t.same(await visit.page.evaluate(CUT_OFF), []);
 }
 
-async function keyboardKillsNode(t: Test, visit: Visit): Promise<void> {
+async function keyboardKillsNode(_t: Test, visit: Visit): Promise<void> {
   const { page } = visit;
   await page.locator(card("n2")).getByRole("button").focus();
   await page.keyboard.press("Enter");
   await visit.see(".choices button:focus", "Kill");
   await page.keyboard.press("Enter");
-  t.match(await captionsUntil(visit, "n2 is up, in epoch 2"), /n2 is down.*The supervisor starts n2/s);
-}
-
-async function crashBlocks(_t: Test, visit: Visit, stage: Stage): Promise<void> {
-  await stage.block();
-  await visit.see(`${showing("present")} [data-member=c1].is-down .log-end`, "commit");
-  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last replay/);
-  await visit.see(`${card("n3")}.is-blocked .holds`, "tea");
-  await visit.see(card("supervisor"), "leave c1 down");
-  await visit.page.locator("main h1").click();
-  const box = await visit.page.locator(".living").boundingBox();
-  const clip = { x: 0, y: 0, width: 1280, height: box ? box.y + box.height + 10 : 800 };
-  await visit.page.screenshot({ path: join(PICTURES, "first-page.png"), fullPage: true, clip });
-  await visit.press("coordinator c1", ".living");
-  await visit.press("Restart", ".choices");
-  await captionsUntil(visit, "until c1 was back");
-  await visit.see(`${card("n3")} .holds`, "unlocked");
+  await visit.see('[data-life="n2 up"]', "epoch 2");
+  await visit.see(`${card("n2")}[data-state=up]`);
 }
 
 async function menuFollowsNode(t: Test, visit: Visit, stage: Stage): Promise<void> {
@@ -160,7 +130,7 @@ async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<
 async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await seeLog(visit, "n2");
   await stage.run("put stock 8");
-  await visit.see(`${showing("present")} .caption`, "The last replay");
+  await visit.see(`${showing("present")} .caption`, "The last write");
   const other = await Stage.begin(t, ["--replicas", "1"]);
   await visit.page.route("**/v1/status", async (route) => route.fulfill({ json: await other.ask("v1/status") }));
   await visit.miss(card("n2"));
@@ -184,7 +154,7 @@ async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<voi
   await visit.page.emulateMedia({ reducedMotion: "reduce" });
   await seeLog(visit, "n9");
   await stage.block();
-  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last replay/);
+  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last write/);
   for (const look of LOOKS.some(({ width }) => width === PHONE.width) ? LOOKS : [...LOOKS, PHONE]) {
     await visit.wear(look);
     await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
@@ -208,7 +178,10 @@ if (browser) {
     await t.test("a person steps through an application's write", (t) => applicationWriteIsStepped(t, visit, stage));
     await t.test("a write from the prompt travels through the nodes", (t) => writeTravels(t, visit, stage));
     await t.test("a node is killed with the keyboard, and restarts", (t) => keyboardKillsNode(t, visit));
-    await t.test("a crashed coordinator blocks until a click restarts it", (t) => crashBlocks(t, visit, stage));
+    await t.test("the README's crash is typed", (t) => readmeIsTyped(t, visit, stage));
+    await t.test("a replica that hangs ends a replay, and the headline has advice", (t) =>
+      hangInterrupts(t, visit, stage),
+    );
     await t.test("a cut link is a headline", (t) => cutLinkIsReported(t, visit, stage));
     await t.test("Tab closes a menu that it leaves", (t) => tabClosesMenu(t, visit));
     await t.test("the error of a click disappears after a restart", (t) => failureEndsWithRestart(t, visit, stage));
@@ -220,6 +193,7 @@ if (browser) {
   });
   await t.test("two replicas", async (t) => {
     const stage = await Stage.begin(t, ["--replicas", "2"]);
+    await t.test("only the newest write is replayed, within five seconds", () => replayIsBrief(browser, stage));
     const visit = await hurried(browser, stage);
     await t.test("another cluster inherits no replay", (t) => otherClusterStartsAfresh(t, visit, stage));
     // The headline shortens a long key.

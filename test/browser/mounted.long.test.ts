@@ -134,10 +134,10 @@ if (browser) {
     await edit(() => app.put("orders/7", { total: 71 }));
     await visit.see("dialog [role=alert]");
     await visit.press("Cancel");
-    await visit.see(".keys", '{"total":71}');
+    await visit.see(".key-table", '{"total":71}');
     t.ok(await fits());
     await edit();
-    await visit.see(".keys", '{"total":75}');
+    await visit.see(".key-table", '{"total":75}');
     t.same((await app.get("orders/7")).value, { total: 75 });
   });
 
@@ -153,7 +153,7 @@ if (browser) {
 
   t.test("a read-only dashboard offers no changes", async (t) => {
     await page.goto(`${origin}/view#/data`);
-    await visit.see(".keys", "orders/7");
+    await visit.see(".key-table", "orders/7");
     await visit.see(".bar", "read-only");
     t.equal(await page.locator("main button").count(), 0);
   });

@@ -18,6 +18,7 @@ export const heardAt = signal(Date.now());
 export const now = signal(Date.now());
 
 const PAUSE_MS = 1000;
+const CLOSE_PAUSE_MS = 400;
 /** A cluster that takes longer for its status counts as one that does not answer. */
 const PATIENCE_MS = 3000;
 /** Polls at once, after a change that was made here. */
@@ -25,8 +26,7 @@ const HURRY_PAUSE_MS = 100;
 const HURRY_MS = 6000;
 
 let hurryUntil = 0;
-/** Polls that other requests have taken the place of. */
-let pollsSpent = 0;
+let pauseMs = PAUSE_MS;
 let wake: () => void = () => undefined;
 
 /** Begins to ask, and never ends. */
@@ -51,16 +51,18 @@ export function refresh(): void {
   wake();
 }
 
-/** Leaves out one poll, so that a view can make a request of its own without adding to the server's load. */
-export function spendPoll(): void {
-  pollsSpent += 1;
+/** Polls often enough to show a crash within a second, until the returned function is called. */
+export function followClosely(): () => void {
+  pauseMs = CLOSE_PAUSE_MS;
+  return () => {
+    pauseMs = PAUSE_MS;
+  };
 }
 
 async function follow(): Promise<void> {
   for (;;) {
     await look();
-    const rest = () => pause(Date.now() < hurryUntil ? HURRY_PAUSE_MS : PAUSE_MS);
-    while ((await rest()) === "elapsed" && pollsSpent > 0) pollsSpent -= 1;
+    await pause(Date.now() < hurryUntil ? HURRY_PAUSE_MS : pauseMs);
   }
 }
 
@@ -97,15 +99,15 @@ function miss(): void {
 }
 
 /** Waits while the page is hidden. */
-function pause(ms: number): Promise<"elapsed" | "woken"> {
+function pause(ms: number): Promise<void> {
   return new Promise((resolve) => {
-    const done = (how: "elapsed" | "woken") => {
+    const done = () => {
       if (document.hidden) return;
       clearTimeout(timer);
       wake = () => undefined;
-      resolve(how);
+      resolve();
     };
-    const timer = setTimeout(() => done("elapsed"), ms);
-    wake = () => done("woken");
+    const timer = setTimeout(done, ms);
+    wake = done;
   });
 }

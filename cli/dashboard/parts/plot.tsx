@@ -12,6 +12,8 @@ export type Points = (number | null)[][];
 type PlotProps = { title: string; series: readonly Series[]; points: Points; unit?: (value: number) => string };
 
 const HEIGHT = 160;
+/** A value between two gaps has no line, so it is visible only as a dot. */
+const DOTS = { show: true, size: 3, width: 1.5 };
 /** At least so much time is shown. */
 const SHOWN_S = 60;
 
@@ -82,7 +84,7 @@ function optionsFor(element: HTMLElement, series: readonly Series[], unit: (valu
       { ...axis, font, size: 26, space: 90, values: (_plot, splits) => splits.map(clockText) },
       { ...axis, font, size: 64, values: (_plot, splits) => splits.map(unit) },
     ],
-    series: [{}, ...series.map(({ name, tone }) => ({ label: name, stroke: colour(tone), width: 1.5 }))],
+    series: [{}, ...series.map(({ name, tone }) => ({ label: name, stroke: colour(tone), width: 1.5, points: DOTS }))],
   };
   probe.remove();
   return options;

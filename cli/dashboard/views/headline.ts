@@ -22,6 +22,8 @@ export type Headline = {
   says: string;
   /** What that means, or what to do. */
   so: string;
+  /** Why a node fails and what to do. Commands stand between backticks. */
+  advice?: string;
   /** A transaction to look at. */
   txn?: string;
   /** A node that a restart brings back. */
@@ -128,8 +130,8 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
   const effect = isSpare ? "The others go on without it." : writesWithout(first) + reads;
   // A node that was crashed or paused on request has its button.
   const failed = missing.filter((node) => node.next && node.state !== "held" && awayText(node.id, nodes) !== "paused");
-  const so = [effect, ...failed.map(diagnosisOf)].join(" ");
-  return { tone: "bad", says, so, ...(state !== "silent" && { restart: id }) };
+  const advice = failed.map(diagnosisOf).join(" ");
+  return { tone: "bad", says, so: effect, advice, ...(state !== "silent" && { restart: id }) };
 }
 
 /** A node that is up can still fail writes, for example with a full disk. */
@@ -138,11 +140,11 @@ function failing({ nodes }: Status): Headline | undefined {
   const [first] = found;
   if (!first) return undefined;
   const says = `${found.map(({ id }) => id).join(", ")} ${found.length === 1 ? "needs" : "need"} attention.`;
-  return { tone: "bad", says, so: diagnosisOf(first) };
+  return { tone: "bad", says, so: "", advice: diagnosisOf(first) };
 }
 
 function diagnosisOf({ id, reason = "it is not up", next }: NodeStatus): string {
-  return `${id}: ${withAdvice(reason, next)}.`;
+  return `${id}: ${withAdvice(reason, next)}.`.replace(`${id}: it `, `${id} `);
 }
 
 function cutLinks({ links = [] }: Status): Headline | undefined {

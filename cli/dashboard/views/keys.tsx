@@ -84,7 +84,7 @@ function Paging({ page: { entries, next }, prefix, isFirst }: { page: Page; pref
 function Entries({ entries, again }: { entries: readonly Entry[]; again(): void }) {
   return (
     <div class="wide">
-      <table class="keys">
+      <table class="key-table">
         <thead>
           <tr>
             <th scope="col">Key</th>

@@ -66,7 +66,7 @@ function Subject({ summary }: { summary: TraceSummary | undefined }) {
   const more = Math.max(0, keys.length - most) + Math.max(0, files.length - most);
   if (keys.length + files.length === 0) return null;
   return (
-    <p class="chips about">
+    <p class="chips">
       <Chips keys={keys} files={files} most={most} />
       {more > 0 && (
         <button type="button" class="quiet" onClick={() => setMost(Number.POSITIVE_INFINITY)}>

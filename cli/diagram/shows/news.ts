@@ -9,9 +9,6 @@ import { ALL_TO_ALL } from "../terms.js";
 /** `txns` are the transactions that have advanced, oldest first. */
 export type News = { txns: string[]; lives: Life[] };
 
-/** A long recovery is cut short, so that the picture soon shows the present again. */
-const FRAMES_MOST = 14;
-
 export function newsBetween(before: Status, after: Status): News {
   const txns = after.nodes.flatMap((node) => {
     const earlier = before.nodes.find(({ id }) => id === node.id);
@@ -31,25 +28,28 @@ function newRecordsOf(before: NodeStatus | undefined, after: NodeStatus): LogTai
   return (after.details?.logTail ?? []).filter((entry) => !isKnown(entry));
 }
 
-export function isSame(one: Life, other: Life): boolean {
+function isSame(one: Life, other: Life): boolean {
   return one.node === other.node && one.at === other.at && one.state === other.state;
 }
 
-/** The frames after `sinceMs` in which a node does more than to ask in vain. With `afterBreaks`, they begin after the last restart. */
-export function framesToReplay({ diagram, moments, flights }: Film, sinceMs: number, afterBreaks: boolean): number[] {
-  const from = afterBreaks ? (diagram.breaks.at(-1)?.row ?? -1) : -1;
-  const numbers = moments.flatMap(({ first, last, turns }, index) => {
+/** The frames in which a node does more than to ask in vain. */
+export function framesToReplay({ diagram, moments, flights }: Film): number[] {
+  return moments.flatMap(({ first, last }, index) => {
     const number = index + 1;
     const hasRow = [...diagram.marks, ...diagram.breaks].some(({ row }) => first <= row && row <= last);
     const hasMessage = flights.some(({ arrow, leaves, arrives }) => {
       return !ALL_TO_ALL.has(arrow.body.kind) && (leaves === number || (arrives === number && isTaken(arrow)));
     });
-    return (hasRow || hasMessage) && first > from && turns.some(({ ms }) => ms > sinceMs) ? [number] : [];
+    return hasRow || hasMessage ? [number] : [];
   });
-  return numbers.slice(-FRAMES_MOST);
 }
 
-export function lifeCaption({ node, state, epoch, reason = "" }: Life): Caption {
+export function lifeCaption({
+  node,
+  state,
+  epoch,
+  reason = "",
+}: Pick<Life, "node" | "state"> & Partial<Pick<NodeStatus, "epoch" | "reason">>): Caption {
   const why = reason.replace(/^./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
   switch (state) {
     case "starting":

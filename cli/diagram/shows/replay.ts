@@ -21,11 +21,10 @@ type Steps = readonly (readonly Step[])[];
 /** A caption explains only what decides the outcome, so that a replay stays short. */
 const DECISIVE = /commit point|is locked by|gives up|blocks|presumes/;
 
-/** Reads the traces of these transactions, and of those that have taken a key from them. `isShown` ones need no second replay. */
+/** Reads the traces of these transactions, and of those that have taken a key from them. */
 export async function replaysOf(
   txns: readonly string[],
   read: (txn: string) => Promise<Trace | undefined>,
-  isShown: (txn: string) => boolean,
 ): Promise<Replay[]> {
   const diagrams = new Map<string, Diagram>();
   // A set that grows during a loop is followed to its new end.
@@ -35,7 +34,7 @@ export async function replaysOf(
     if (!diagram) continue;
     diagrams.set(diagram.txn, diagram);
     const { winner } = diagram.end;
-    if (winner !== undefined && txns.includes(txn) && !isShown(winner)) wanted.add(winner);
+    if (winner !== undefined && txns.includes(txn)) wanted.add(winner);
   }
   let stories: Diagram[][] = [];
   for (const diagram of [...diagrams.values()].sort((one, other) => one.startedAt - other.startedAt)) {

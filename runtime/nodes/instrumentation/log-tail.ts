@@ -22,6 +22,11 @@ export function tailWith(tail: readonly LogTailEntry[], appends: readonly Append
   return appends.length === 0 ? tail : [...tail, ...appends.slice(-KEPT).map(entryOf)].slice(-KEPT);
 }
 
+/** A flush also writes all earlier records. If the last record was not flushed at once, the end of the log is unknown. */
+export function tailAfterCrash(tail: readonly LogTailEntry[]): readonly LogTailEntry[] {
+  return tail.at(-1)?.forced ? tail : [];
+}
+
 function entryOf({ record, forced }: Append): LogTailEntry {
   const entry: LogTailEntry = { kind: record.kind, forced };
   if ("txn" in record) entry.txn = record.txn;

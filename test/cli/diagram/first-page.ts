@@ -26,17 +26,19 @@ const VIEWS = fileURLToPath(new URL("../../../../cli/dashboard/views/", import.m
 const stdin = { contents: 'export * from "./headline.js"; export * from "./living/cards.js";', resolveDir: VIEWS };
 const { outputFiles } = await build({ stdin, bundle: true, format: "esm", write: false });
 const views: {
-  headlinesOf(status: Status, ofJobs: []): { says: string; so: string }[];
+  headlinesOf(status: Status, ofJobs: []): { says: string; so: string; advice?: string }[];
   presentCards(status: Status, traffic: undefined, latest: Replay | undefined): Card[];
   replayedCards(status: Status, replay: Replay, scene: object): Card[];
 } = await import(`data:text/javascript;base64,${Buffer.from(outputFiles[0]?.contents ?? []).toString("base64")}`);
 
 /** The replays between two polls of the status, and the page after them. */
 export async function pageAfter(before: Status, status: Status, read: (txn: string) => Promise<Trace>): Promise<Page> {
-  const replays = await replaysOf(newsBetween(before, status).txns, read, () => false);
+  const replays = await replaysOf(newsBetween(before, status).txns, read);
   return {
     stories: replays.map((replay) => storyOf(replay, status)),
-    headlines: views.headlinesOf(status, []).map(({ says, so }) => `${says} ${so}`),
+    headlines: views
+      .headlinesOf(status, [])
+      .map(({ says, so, advice }) => [says, so, advice].filter(Boolean).join(" ")),
     cards: views.presentCards(status, undefined, replays.at(-1)),
   };
 }

@@ -1,6 +1,7 @@
 /** What the cards of the first page say: the present status of each node, or its state in the frame that is replayed. */
 
 import type { LogTailEntry, NodeState, NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
+import { tailAfterCrash } from "../../../../runtime/nodes/instrumentation/log-tail.js";
 import { listed } from "../../../../runtime/support/text.js";
 import { labelsOf } from "../../../diagram/bars.js";
 import { CLIENT } from "../../../diagram/causality.js";
@@ -30,6 +31,9 @@ export type NodeCard = Face & {
 /** Below this width, a card puts each fact on a line of its own. */
 export const COMPACT_WIDTH = 200;
 
+/** The space between the rows leaves room for two headlines on a screen of 768 pixels. */
+const SKY = 88;
+
 const LOOKS: Readonly<Record<NodeState, Member["state"]>> = {
   up: "up",
   starting: "starting",
@@ -51,8 +55,8 @@ export function seatingFor(status: Status, width: number, isCounted: boolean): S
   );
   const least = width < NARROW ? 100 : 118;
   const card = { least, high: isCompact(status, width) ? 204 : 164 };
-  if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card };
-  return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card };
+  if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card, sky: SKY };
+  return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card, sky: SKY };
 }
 
 export function isCompact({ nodes }: Status, width: number): boolean {
@@ -117,9 +121,8 @@ function logAtCrash({ id, epoch }: NodeStatus, replay: Replay): readonly LogTail
   const isThisCrash = replay.films.some(({ diagram }) =>
     diagram.trace.lives.some((life) => life.node === id && life.epoch === epoch && life.state !== "up"),
   );
-  // A crash can take back a record that was not flushed.
-  const log = replay.holdingsAt(id, replay.frames.length - 1)?.log.filter(({ forced }) => forced);
-  return isThisCrash && log?.length ? log : undefined;
+  const log = tailAfterCrash(replay.holdingsAt(id, replay.frames.length - 1)?.log ?? []);
+  return isThisCrash && log.length > 0 ? log : undefined;
 }
 
 function supervisorCard(nodes: readonly Pick<NodeStatus, "id" | "state">[]): NodeCard {
@@ -161,7 +164,7 @@ function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Sce
   const { locks, log = [] } = replay.holdingsAt(id, number) ?? {};
   if (node.state !== "up") {
     const { word } = conditionOf(node, { nodes: [], inDoubt: [] });
-    return { ...card, says: word, log: log.filter(({ forced }) => forced), isLogPartial: true };
+    return { ...card, says: word, log: tailAfterCrash(log), isLogPartial: true };
   }
   if (!member) return { ...card, says: "takes no part" };
   const { state, phase, says, wait, locked, fresh } = member;
@@ -169,11 +172,11 @@ function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Sce
   // A restart can bring back a lock whose release was not flushed.
   const hasCrashed = replay.breaksAt(id, number).length > 0;
   const all = [...new Set([...(held ?? []), ...(hasCrashed || !held ? locked : [])])];
+  const isLogOld = hasCrashed && replay.stepsAt(id, number).at(-1)?.epoch === replay.stepsAt(id)[0]?.epoch;
   const isKnown = role !== "coordinator" && (held !== undefined || all.length > 0);
   return {
     ...{ ...card, state, phase, says: linesOf(says, wait), locks: isKnown ? all.join(", ") : undefined },
-    ...{ log: hasCrashed ? log.filter(({ forced }, index) => forced || index >= log.length - fresh) : log },
-    ...{ isLogPartial: true, isFresh: fresh > 0 },
+    ...{ log: isLogOld ? tailAfterCrash(log) : log, isLogPartial: true, isFresh: fresh > 0 },
   };
 }
 

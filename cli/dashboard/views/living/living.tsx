@@ -10,7 +10,7 @@ import type { Replay } from "../../../diagram/shows/replay.js";
 import { stageFor } from "../../../diagram/stage.js";
 import { recordLabel } from "../../../diagram/terms.js";
 import type { Refusal } from "../../live/ask.js";
-import { reachable } from "../../live/cluster.js";
+import { followClosely, reachable } from "../../live/cluster.js";
 import { samples } from "../../live/samples.js";
 import { may } from "../../live/session.js";
 import { conditionOf } from "../../live/states.js";
@@ -22,7 +22,7 @@ import { type Choice, type Interaction, useMenu } from "../../player/menu.js";
 import { Messages, motionBetween, Ways } from "../../player/messages.js";
 import { actOnNode } from "../node-actions.js";
 import { isCompact, type NodeCard, presentCards, replayedCards, SUPERVISOR, seatingFor } from "./cards.js";
-import { type Pace, SPEEDS } from "./pace.js";
+import { SPEEDS } from "./pace.js";
 import { type Clip, Reel } from "./reel.js";
 import { busyWays, type Traffic, trafficOf } from "./traffic.js";
 
@@ -45,18 +45,23 @@ export function LivingCluster({ status }: { status: Status }) {
   const recent = useMemo(() => trafficOf(samples.value), [samples.value]);
   const mayReplay = status.traced === true && may("trace") && !recent?.isBusy;
   useEffect(() => reel.observe(status, mayReplay), [status]);
-  useEffect(() => () => reel.close(), []);
+  useEffect(() => () => reel.showPresent(), []);
+  useEffect(followClosely, []);
   const [clip, latest, traffic] = [reel.clip.value, reel.latest.value, mayReplay ? undefined : recent];
-  const shown = { status, clip, latest, traffic };
+  const [shown, life, isReading] = [{ status, clip, latest, traffic }, reel.life.value, reel.pace.isReading.value];
   // A frame is a new clip in every repaint, but keeps its caption.
-  const [subject, number] = clip?.kind === "frame" ? [clip.replay, clip.number] : [clip];
-  const caption = useMemo(() => captionFor(shown), [status, latest, traffic, subject, number]);
+  const caption = useMemo(
+    () => captionFor(shown, life, isReading),
+    [status, latest, traffic, life, isReading, clip?.replay, clip?.number],
+  );
   return (
     <section
       class="player living"
       aria-label="The cluster"
-      data-showing={clip?.kind ?? (traffic ? "rates" : "present")}
+      data-showing={clip ? "frame" : traffic ? "rates" : "present"}
     >
+      <Controls reel={reel} isReplaying={clip !== undefined} />
+      <Label reel={reel} replay={clip?.replay} />
       <div class="on-stage" ref={box}>
         {width > 0 && (
           <Picture
@@ -72,28 +77,44 @@ export function LivingCluster({ status }: { status: Status }) {
           <span class="faint">{visible(caption.means)}</span>
         </p>
       </div>
-      <Controls pace={reel.pace} clip={clip} />
       <Alert>{failure && !hasRestarted(failure.node, status) ? failure.text : undefined}</Alert>
     </section>
   );
 }
 
+/** Says whether the picture shows the present or the past. */
+function Label({ reel, replay }: { reel: Reel; replay: Replay | undefined }) {
+  const subject = useMemo(() => replay && visible(`of ${replay.title}. ${replay.variant}.`), [replay]);
+  return (
+    <div class="tense">
+      <strong>{replay ? "Replay" : reachable.value ? "Live" : "Last known state"}</strong>{" "}
+      <span class="subject" title={subject}>
+        {subject ?? (reel.pace.isPaused.value && "The next write will stop at its first step.")}
+      </span>
+      {replay && (
+        <button type="button" class="strong" onClick={() => reel.showPresent()}>
+          Now
+        </button>
+      )}
+    </div>
+  );
+}
+
 /** The buttons stay enabled, because a disabled one would drop the focus. */
-function Controls({ pace, clip }: { pace: Pace; clip: Clip | undefined }) {
-  const replay = clip?.kind === "frame" ? clip.replay : undefined;
-  const subject = useMemo(() => replay && `Slow-motion replay of ${replay.title}. ${replay.variant}.`, [replay]);
-  const isPaused = pace.isPaused.value;
-  const present = reachable.value ? "This is the cluster as it is now." : "This is the last known state.";
-  const idle = isPaused ? "The next replay will stop at its first step." : present;
+function Controls({ reel, isReplaying }: { reel: Reel; isReplaying: boolean }) {
+  const { pace, latest } = reel;
   return (
     <div class="controls">
-      <button type="button" class="play" onClick={() => pace.toggle()}>
-        {isPaused ? "Play" : "Pause replay"}
+      <button type="button" onClick={() => reel.replayLatest()} aria-disabled={!latest.value}>
+        Replay slowly
       </button>
-      <button type="button" onClick={() => replay && pace.step(-1)} aria-disabled={!replay} aria-label="One step back">
+      <button type="button" class="play" onClick={() => pace.toggle(isReplaying)}>
+        {pace.isPaused.value ? "Play" : "Pause replay"}
+      </button>
+      <button type="button" onClick={() => reel.step(-1)} aria-disabled={!isReplaying} aria-label="One step back">
         ‹
       </button>
-      <button type="button" onClick={() => clip && pace.step(1)} aria-disabled={!clip} aria-label="One step forward">
+      <button type="button" onClick={() => reel.step(1)} aria-disabled={!latest.value} aria-label="One step forward">
         ›
       </button>
       <select
@@ -107,7 +128,6 @@ function Controls({ pace, clip }: { pace: Pace; clip: Clip | undefined }) {
           </option>
         ))}
       </select>
-      <span class="faint subject">{visible(subject ?? (clip ? "Replay of a change in a node's state." : idle))}</span>
     </div>
   );
 }
@@ -119,20 +139,15 @@ function hasRestarted(before: NodeStatus, { nodes }: Status): boolean {
 type Shown = { status: Status; clip: Clip | undefined; latest: Replay | undefined; traffic: Traffic | undefined };
 type PictureProps = Shown & { width: number; interaction: Interaction | undefined };
 
-function Picture({ status, clip, latest, traffic, width, interaction }: PictureProps) {
-  const frame = clip?.kind === "frame" ? clip : undefined;
+function Picture({ status, clip: frame, latest, traffic, width, interaction }: PictureProps) {
   const isCounted = frame?.replay.films.every(({ diagram }) => diagram.costs.way === "counted") === true;
   const stage = useMemo(() => stageFor(seatingFor(status, width, isCounted), width), [status, width, isCounted]);
   const [clicks, menu] = useMenu(interaction, stage);
-  const life = clip?.kind === "life" ? clip.life : undefined;
   const scenes = useMemo(
     () => frame && ([frame.replay.sceneAt(frame.number - 1), frame.replay.sceneAt(frame.number)] as const),
     [frame?.replay, frame?.number],
   );
-  const present = useMemo(
-    () => presentCards(life ? withLife(status, life) : status, traffic, latest),
-    [status, life, traffic, latest],
-  );
+  const present = useMemo(() => presentCards(status, traffic, latest), [status, traffic, latest]);
   const motion = frame && scenes && motionBetween(...scenes, frame.share);
   const cards = frame && motion ? replayedCards(status, frame.replay, motion.shown) : present;
   const hasRoom = stage.boxes.get(CLIENT)?.height === stage.boxes.get(status.nodes[0]?.id ?? "")?.height;
@@ -152,19 +167,13 @@ function Picture({ status, clip, latest, traffic, width, interaction }: PictureP
         >
           {card.locks !== undefined && <Locks text={card.locks} />}
           {card.log && <LogEnd log={card.log} empty={card.isLogPartial ? "…" : "–"} />}
-          {hasRoom && ABOUT[card.lane] && <span class="about">{ABOUT[card.lane]}</span>}
+          {hasRoom && ABOUT[card.lane] && <span class="purpose">{ABOUT[card.lane]}</span>}
         </Card>
       ))}
       {motion && <Messages motion={motion} stage={stage} clicks={undefined} />}
       {menu}
     </div>
   );
-}
-
-/** The status as it was at an earlier moment in the life of one node. */
-function withLife(status: Status, { node: id, state }: Life): Status {
-  const then = ({ details, ...node }: NodeStatus): NodeStatus => ({ ...node, state, pid: undefined });
-  return { ...status, nodes: status.nodes.map((node) => (node.id === id && node.state !== state ? then(node) : node)) };
 }
 
 function Host({ card: { host, mailbox, state } }: { card: NodeCard }) {
@@ -194,9 +203,9 @@ function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string })
   );
 }
 
-function captionFor({ status, clip, latest, traffic }: Shown): Caption {
-  if (clip?.kind === "life") return lifeCaption(clip.life);
-  if (clip) return clip.replay.captionAt(clip.number);
+function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undefined, isReading: boolean): Caption {
+  if (clip && isReading) return clip.replay.captionAt(clip.number);
+  if (clip) return { says: clip.replay.ending, means: "Pause or step to read what each message means." };
   const hint = status.chaos ? "Click a node to kill or restart it." : "";
   if (traffic) {
     const why = traffic.isBusy
@@ -204,11 +213,14 @@ function captionFor({ status, clip, latest, traffic }: Shown): Caption {
       : "Single messages are shown only for traced transactions.";
     return { says: "These are the rates of the last few seconds.", means: `${why} ${hint}` };
   }
+  const hung = status.nodes.find(({ state }) => state === "silent");
+  if (hung) return lifeCaption({ ...hung, node: hung.id });
+  if (life) return lifeCaption(life);
   // The film of an open transaction can be older than the status.
   const isCurrent = latest?.films.every(({ diagram: { txn, end } }) => {
     return status.inDoubt.some((doubt) => doubt.txn === txn) === (end.outcome === "undecided" || end.blocked);
   });
-  if (latest && isCurrent) return { says: latest.ending, means: `The last replay was ${latest.title}. ${hint}` };
+  if (latest && isCurrent) return { says: latest.ending, means: `The last write was ${latest.title}. ${hint}` };
   const invitation = status.traced && may("trace") ? "Write a key below or at the prompt, and watch it travel." : "";
   return {
     says: "Each node is an actor with its own mailbox, locks and write-ahead log.",

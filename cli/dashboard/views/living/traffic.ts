@@ -15,7 +15,7 @@ export type Traffic = {
 };
 
 const WINDOW_MS = 2500;
-/** A replay takes about five seconds, and two transactions can wait for it. */
+/** With more transactions in a window, each replay would be replaced before it shows anything. */
 const FEW = 5;
 
 /** Undefined if no transaction has ended lately. */

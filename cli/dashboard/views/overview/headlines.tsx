@@ -1,7 +1,7 @@
 /** The top of the first page: the most urgent headline, and the others in smaller type below it. */
 
 import { hrefOf } from "../../parts/route.js";
-import { Text } from "../../parts/text.js";
+import { Text, visible } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
 import { PauseButton } from "../jobs/queue-actions.js";
 import { askToRestart } from "../node-actions.js";
@@ -18,7 +18,9 @@ export function Headlines({ headlines, chaos = false }: { headlines: readonly He
 
 type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2" };
 
-function Headlined({ headline: { tone, says, so, txn, restart, pausing, link }, chaos, Heading }: HeadlinedProps) {
+function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
+  const { tone, says, so, advice, txn, restart, pausing, link } = headline;
+  const pieces = advice ? visible(` ${advice}`).split("`") : [];
   return (
     <div class={`state ${tone}`} data-tone={tone}>
       <Heading>
@@ -26,6 +28,7 @@ function Headlined({ headline: { tone, says, so, txn, restart, pausing, link }, 
       </Heading>
       <p>
         <Text>{so}</Text>
+        {pieces.map((piece, index) => (index % 2 === 1 ? <code key={piece}>{piece}</code> : piece))}
       </p>
       {(pausing || link || txn !== undefined || (chaos && restart !== undefined)) && (
         <p class="filters">

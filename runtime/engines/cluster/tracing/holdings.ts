@@ -4,7 +4,7 @@ import { letsGo } from "../../../../actors/record.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Holdings, Step } from "../../../api/cluster/tracing.js";
-import { tailWith } from "../../../nodes/instrumentation/log-tail.js";
+import { tailAfterCrash, tailWith } from "../../../nodes/instrumentation/log-tail.js";
 import { subjectsOf } from "../../../nodes/instrumentation/trace-filter.js";
 
 /** The most transactions, and the most keys of each, that a step names. */
@@ -38,7 +38,7 @@ export class HoldingsTracker {
     const known = this.#nodes.get(line.node) ?? { locks: [], log: [], epoch: line.epoch };
     if (known.epoch === line.epoch) return known;
     const open = subjectsOf(line);
-    return { locks: known.locks.filter(({ txn }) => open.has(txn)), log: known.log.filter(({ forced }) => forced) };
+    return { locks: known.locks.filter(({ txn }) => open.has(txn)), log: tailAfterCrash(known.log) };
   }
 }
 

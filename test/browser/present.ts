@@ -1,0 +1,110 @@
+/** The first page shows the present, or says that it does not. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Browser } from "playwright-core";
+import { until } from "../../cli/terminal/polling.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
+import type { Test } from "../tap.js";
+import { Visit } from "./browser.js";
+import { PICTURES } from "./pictures.js";
+import type { Stage } from "./stage.js";
+
+const LAPTOP = { width: 1366, height: 768 };
+const KEYSTROKE_MS = 60;
+const REPLAY = ".living[data-showing=frame]";
+const PRESENT = ".living[data-showing=present]";
+
+/** Takes a sample after every change of the page, so that no contradiction is too brief to be seen. */
+const SAMPLE = `window.contradictions = new Set();
+  new MutationObserver(() => {
+    const text = (selector) => document.querySelector(selector)?.textContent ?? "";
+    const { top, bottom, height } = document.querySelector(".living .tense").getBoundingClientRect();
+    if (/^Replay.*Now$/.test(text(".living .tense")) && height > 0 && top >= 0 && bottom <= innerHeight) return;
+    const [headline, isDown] = [text("main h1"), text("[data-member=c1] .says") === "down"];
+    const isWrong =
+      document.querySelector(".living .parcel") ||
+      isDown !== (text("[data-node=c1] .mark") === "down") ||
+      (isDown ? /All is well/ : /c1(, which)? is down/).test(headline) ||
+      (headline.startsWith("Blocked") && !text(".living .is-blocked .holds").includes("stock"));
+    if (isWrong) contradictions.add(headline + " " + text(".living"));
+  }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true })`;
+
+async function fitsLaptop(t: Test, { page }: Visit): Promise<number> {
+  const bottom = await page.evaluate<number>(
+    'document.querySelector(".living").getBoundingClientRect().bottom + scrollY',
+  );
+  t.ok(bottom <= LAPTOP.height, `the picture, its caption and its controls end at ${bottom} pixels`);
+  return bottom;
+}
+
+/** A paused replay never ends by itself, so only an interruption can bring the present back. */
+export async function holdReplay(visit: Visit): Promise<void> {
+  await until("a replay is paused", async () => {
+    await visit.press("One step forward", ".living");
+    return visit.page.locator(REPLAY).isVisible();
+  });
+}
+
+export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  const { page } = visit;
+  const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
+  await page.setViewportSize(LAPTOP);
+  await visit.see(".living [data-member=n1] .log-end");
+  await page.evaluate(SAMPLE);
+  for (const [line] of readme.matchAll(/(?<=^ayes> ).*/gm)) {
+    await sleep(line.length * KEYSTROKE_MS);
+    if (/^(tx|restart) /.test(line)) await holdReplay(visit);
+    await stage.run(line);
+    if (!line.startsWith("tx ")) continue;
+    await visit.see(`${PRESENT} [data-member=c1].is-down .log-end`, /end.*commit sale/);
+    await visit.see(`${PRESENT} .caption`, /^Blocked/);
+    await visit.see("[data-tone=blocked]");
+    await page.locator("main h1").click();
+    const clip = { x: 0, y: 0, width: LAPTOP.width, height: (await fitsLaptop(t, visit)) + 10 };
+    await page.screenshot({ path: join(PICTURES, "first-page.png"), clip });
+  }
+  await visit.see(`${PRESENT} [data-member=c1][data-state=up]`);
+  await visit.see(`${PRESENT} [data-member=n3] .holds`, "unlocked");
+  t.same(await page.evaluate("[...contradictions]"), []);
+}
+
+export async function hangInterrupts(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  const pid = (await stage.ask<Status>("v1/status")).nodes.find(({ id }) => id === "n2")?.pid as number;
+  await holdReplay(visit);
+  process.kill(pid, "SIGSTOP");
+  try {
+    await visit.see(`${PRESENT} [data-member=n2].is-silent`);
+    await visit.see(".state code", `kill -9 ${pid}`);
+    await fitsLaptop(t, visit);
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
+  await visit.see("[data-tone=good]");
+}
+
+/** The page's clock moves only when the test moves it. */
+export async function replayIsBrief(browser: Browser, stage: Stage): Promise<void> {
+  const visit = await Visit.beginAt(browser, stage.url, LAPTOP.width);
+  const { page } = visit;
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await page.clock.install({ time: 0 });
+  await visit.open("cluster");
+  await page.clock.pauseAt(3_600_000);
+  let writes = 0;
+  // A page that has missed a status does not replay what happened meanwhile, so the writes are repeated.
+  await until("the newest of two writes is replayed", async () => {
+    writes += 1;
+    await stage.run(`put older ${writes}; put newer ${writes}`);
+    for (let polls = 0; polls < 8; polls += 1) {
+      await page.clock.runFor(400);
+      await stage.ask("v1/status");
+      if (await page.locator(REPLAY, { hasText: `put newer = ${writes}.` }).isVisible()) return true;
+    }
+    return false;
+  });
+  await page.clock.runFor(5000);
+  await visit.miss(REPLAY);
+  await page.close();
+}
