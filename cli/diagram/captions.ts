@@ -244,8 +244,8 @@ function explanationOf({ received, written, sent }: Events, diagram: Diagram): s
       source === REGISTER ||
       (body.kind === "vote" && body.vote === "no"),
   );
-  const mark =
-    written.find(({ record }) => record.kind !== "regrouped") ?? (sent.length === 0 ? written[0] : undefined);
+  const marks = diagram.costs.way === "counted" ? written.toReversed() : written;
+  const mark = marks.find(({ record }) => record.kind !== "regrouped") ?? (sent.length === 0 ? written[0] : undefined);
   if (mark && !decisive) return meaningOf({ is: "record", of: mark }, diagram);
   const [arrow] = decisive
     ? [decisive]

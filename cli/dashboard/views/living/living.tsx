@@ -88,7 +88,7 @@ function Label({ reel, replay }: { reel: Reel; replay: Replay | undefined }) {
   return (
     <div class="tense">
       <strong>{replay ? "Replay" : reachable.value ? "Live" : "Last known state"}</strong>{" "}
-      <span class="subject" title={subject}>
+      <span class="subject clip" title={subject}>
         {subject ?? (reel.pace.isPaused.value && "The next write will stop at its first step.")}
       </span>
       {replay && (
