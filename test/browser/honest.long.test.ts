@@ -136,7 +136,7 @@ if (browser) {
     await stage.run("put later 1");
     await until("it is traced", async () => (await stage.run("trace")).includes("later"));
     await visit.press("Play the last one");
-    await visit.see(".about .chip", "later");
+    await visit.see(".chips .chip", "later");
     const slider = page.getByRole("slider", { name: "Moment" });
     await until("the slider is in sight", async () => ((await slider.boundingBox())?.y ?? 700) < 700);
     const hint = await page.evaluate("getComputedStyle(document.querySelector('.detail')).position");
@@ -201,7 +201,7 @@ if (browser) {
     await stage.block();
     await visit.see(".state h1", 'Blocked: the write to "tea" waits for c1, which is down.');
     await page.getByRole("link", { name: "See what happened" }).click();
-    await visit.see(".about .chip", "tea");
+    await visit.see(".chips .chip", "tea");
     await visit.press("Restart c1", "main");
     await visit.press("Restart", "dialog");
     await visit.see(".ending.good");

@@ -51,6 +51,7 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
   const { page } = visit;
   const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
   await page.setViewportSize(LAPTOP);
+  await page.getByRole("combobox", { name: "Speed" }).selectOption("1");
   await visit.see(".living [data-member=n1] .log-end");
   await page.evaluate(SAMPLE);
   for (const [line] of readme.matchAll(/(?<=^ayes> ).*/gm)) {
