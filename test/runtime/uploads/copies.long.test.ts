@@ -2,6 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { writeFile } from "node:fs/promises";
+import { Client } from "pg";
 import { exported } from "../../../cli/commands/export/exporter.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
@@ -72,8 +73,13 @@ for (const kind of sampledKinds("MariaDB")) {
       };
       const uploads = app.uploads("flushed", customStorage({ id: "mine", size: () => 0, delete: remove }));
       await uploads.sweep();
-      position = (await database.query("select pg_current_wal_insert_lsn() as at"))[0]?.at;
-      await uploads.delete("a.png").then(() => uploads.sweep());
+      const transaction = new Client({ connectionString: database.url });
+      await transaction.connect();
+      await transaction.query("begin");
+      await uploads.delete("a.png", { transaction });
+      position = (await transaction.query("select pg_current_wal_insert_lsn() as at")).rows[0].at;
+      await transaction.query("commit").finally(() => transaction.end());
+      await uploads.sweep();
       t.same(flushed, [{ is: true }], "the commit is on disk before its file is deleted");
     }
     await app.close();

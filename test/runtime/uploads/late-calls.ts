@@ -16,21 +16,19 @@ const CALLS: Record<string, (app: Store, gate: Promise<void>) => Promise<Call>> 
     const validate = (value: unknown) => gate.then(() => ({ value }));
     queues += 1;
     const queue = app.queue(`late${queues}`, { "~standard": { version: 1, vendor: "test", validate } });
-    await app.send("tables", null);
     return {
       start: (transaction) => queue.send("mail", { transaction }),
       written: async () => (await queue.counts()).waiting > 0,
     };
   },
   async replace(app, gate) {
-    queues += 1;
-    const storage = customStorage({ id: "slow", size: () => gate.then(() => 1), delete: () => (isDeleted = true) });
-    const uploads = app.uploads(`late${queues}`, storage);
+    const deleted: string[] = [];
+    const storage = customStorage({ id: "slow", size: () => gate.then(() => 1), delete: (one) => deleted.push(one) });
+    const uploads = app.uploads("late", storage);
     const { key } = await uploads.reserve(png);
-    let isDeleted = false;
     return {
       start: (transaction) => uploads.replace("old.png", key, { transaction }),
-      written: () => uploads.sweep().then(async () => isDeleted || !(await uploads.discard(key))),
+      written: () => uploads.sweep().then(async () => deleted.includes("old.png") || !(await uploads.discard(key))),
     };
   },
 };
