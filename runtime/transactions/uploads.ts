@@ -146,7 +146,6 @@ export class StoreUploads implements Uploads {
   /** The transaction gets the change before this waits for anything, because the transaction can end during a wait. */
   #change(transaction: unknown, kept: string[], deleted: string[], delayMs: unknown = 0): Promise<void> | undefined {
     if (kept.length + deleted.length === 0) return undefined;
-
     const sends = deleted.map((key) =>
       this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs")),
     );
@@ -181,12 +180,14 @@ export class StoreUploads implements Uploads {
 
   /** The commit decides. The earlier check of the jobs lets the function catch the refusal. */
   async #inFunction(t: Attempt, keeping: Keeping | undefined, sends: readonly Send[]): Promise<void> {
+    // The getter throws if the function has ended, which a deletion must notice too.
+    const branches = t.openBranches;
     if (!keeping) {
       for (const send of sends) t.jobDraft.addUndoable(send);
       // The deletions are part of the transaction now, so the call must not reject. Without an id, they name the label.
       return void (await this.#storage.identify()?.catch(() => undefined));
     }
-    const [view, { withdrawal }] = [jobTransactionOf(t, this.#engine, t.openBranches), keeping];
+    const [view, { withdrawal }] = [jobTransactionOf(t, this.#engine, branches), keeping];
     const check = async (): Promise<void> => {
       if (!(await this.#jobs.store.writer.mayWithdraw(view, withdrawal))) throw withdrawal.refusal();
       await keeping.confirm();
