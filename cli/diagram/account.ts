@@ -180,18 +180,12 @@ function roundsOf({ passages, points }: Order): Rounds {
     .sort((one, other) => one.leaves.row - other.leaves.row);
   for (const { leaves, arrives, body, target } of said) {
     // No message causes an election or a recovery, so their rounds follow those before the crash or the restart.
-    const life = points.findLast((point) => point.life && point.row < leaves.row);
-    if (life && target !== CLIENT && !depths.has(leaves))
-      depths.set(
-        leaves,
-        Math.max(
-          0,
-          ...points
-            .slice(0, life.row)
-            .filter(({ step }) => step)
-            .map(depthOf),
-        ),
-      );
+    const isNotified = leaves.step?.inputs.some((event) => event.kind === "peer" && !event.up);
+    const cause = points.findLast(({ life, row }) => life && row < leaves.row) ?? (isNotified && leaves);
+    if (cause && target !== CLIENT && !depths.has(leaves)) {
+      const before = points.filter(({ step, row }) => step && row < cause.row);
+      depths.set(leaves, Math.max(0, ...before.map(depthOf)));
+    }
     // A node that asks a person goes on where it was.
     const asked = body.kind === "verdict" && said.find((one) => one.body.kind === "consider" && one.source === target);
     if (arrives) depths.set(arrives, Math.max(depthOf(arrives), asked ? depthOf(asked.leaves) : depthOf(leaves) + 1));

@@ -99,8 +99,8 @@ function Moment({ past, moment, asked, change }: MomentProps) {
   return (
     <>
       <p class="event" role="status">
-        {event ? <Text>{event.text}</Text> : "Before the first one."}
-        {event?.txn !== undefined && <a href={hrefOf("transactions", event.txn)}> its trace</a>}
+        {event ? <Text>{event.text}</Text> : "Before the first one."}{" "}
+        {event?.txn !== undefined && <a href={hrefOf("transactions", event.txn)}>its trace</a>}
       </p>
       <Nodes nodes={nodes} />
       {inDoubt && <PastDoubts doubts={inDoubt} />}
