@@ -10,6 +10,7 @@ import { FORCED_MUTANTS } from "./forced.js";
 import { JOB_MUTANTS } from "./jobs.js";
 import { JOURNAL_MUTANTS } from "./journal.js";
 import { LEAK_MUTANTS } from "./leaks.js";
+import { MEMBER_MUTANTS } from "./members.js";
 import { MUTANTS, type Mutant } from "./mutants.js";
 import { ONE_PHASE_MUTANTS } from "./one-phase.js";
 import { POSITION_MUTANTS } from "./positions.js";
@@ -35,6 +36,7 @@ export const ALL: readonly Mutant[] = [
   ...FORCED_MUTANTS,
   ...REGISTER_MUTANTS,
   ...BY_VOTES_MUTANTS,
+  ...MEMBER_MUTANTS,
   ...ONE_PHASE_MUTANTS,
   ...JOB_MUTANTS,
   ...SAGA_MUTANTS,

@@ -129,7 +129,8 @@ async function byTest(file: string): Promise<Hunt> {
     return { found: false, seeds: 0, by: `${basename(file)} has exceeded its time limit` };
   // The file ends at its first failure, so the last test that has begun is the one that failed.
   const begun = [...output.matchAll(/^(?:# Subtest:|not ok \d+ -) (.*?)( # .*)?$/gm)].at(-1)?.[1];
-  const failed = (/^ *not ok \d/m.test(output) && begun) || "";
+  // A subtest that runs concurrently with others prints only why it has bailed out.
+  const failed = (/^ *not ok \d/m.test(output) ? begun : /^Bail out! (.+)/m.exec(output)?.[1]) ?? "";
   if (code !== 0 && failed === "") throw new Error(`${file} did not run: ${output}`);
   const skipped = /^ok \d+ - .* # SKIP (.+)$/m.exec(output)?.[1];
   return { found: code !== 0, seeds: 0, by: `${basename(file)}: ${failed}`, ...(code === 0 && skipped && { skipped }) };
