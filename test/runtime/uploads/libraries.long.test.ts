@@ -40,6 +40,7 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
       const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
       await t.test(name, (t) => check(t, client, owned, first));
+      if (name === "Prisma") await t.test("nested transactions of Prisma", (t) => checkNested(t, client));
       await client.close();
     }
   });
@@ -93,4 +94,27 @@ async function check(t: Test, client: Client, { query }: OwnedDatabase, first: r
     return libraryNameOf(tx) === "Drizzle" ? call(tx, "execute", text) : client.run(tx, text);
   };
   if (isAsynchronous) await checkLateCalls(t, app, { begin, run });
+}
+
+async function checkNested(t: Test, client: Client): Promise<void> {
+  await using app = await join({ db: client.store() }, { log: () => undefined });
+  const scene = new Scene(app);
+  const [old, key] = [await scene.kept(), await scene.write()];
+  await client.transact({ id: "nested", item: "picture" }, [(tx) => failNested(tx, client, scene, old, key)]);
+  t.same(await scene.survivors(), [old]);
+}
+
+/** Prisma takes one statement at a time, so the rollback of a nested transaction can come after any statement of a call. */
+async function failNested(tx: object, client: Client, { uploads }: Scene, old: string, key: string): Promise<void> {
+  for (const after of [null, key]) {
+    for (let statements = 0; statements < 12; statements += 1) {
+      let outcome: Promise<unknown> | undefined;
+      const nested = call(tx, "$transaction", async (transaction: object) => {
+        outcome = Promise.allSettled([uploads.replace(old, after, { transaction })]);
+        for (let count = 0; count < statements; count += 1) await client.run(transaction, "select 1");
+        throw ROLLBACK;
+      });
+      await Promise.resolve(nested).catch((error) => (error === ROLLBACK ? outcome : Promise.reject(error)));
+    }
+  }
 }

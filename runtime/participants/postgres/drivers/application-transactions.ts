@@ -21,7 +21,13 @@ import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../s
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { runPrisma } from "./prisma-extensions.js";
-import { type EndListeners, endOfKyselyConnection, endOfPgClient, endOfPrismaTransaction } from "./transaction-ends.js";
+import {
+  type EndListeners,
+  endOfKyselyConnection,
+  endOfPgClient,
+  endOfPrismaTransaction,
+  pinToPrismaScope,
+} from "./transaction-ends.js";
 import { marking } from "./transaction-marks.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
@@ -207,9 +213,10 @@ function inTypeorm(given: object, end: End): Ask {
 
 function inPrisma(tx: object, end: End): AskAs {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
+  const inScope = pinToPrismaScope(tx);
   return apart(tx, async (text, parameters) => {
     try {
-      const rows = await runPrisma(tx, text, parameters);
+      const rows = await inScope(() => runPrisma(tx, text, parameters));
       end.listeners ??= endOfPrismaTransaction(tx);
       return rows;
     } catch (error) {

@@ -3,6 +3,7 @@
  * hold one lock of the whole server during the commit's flush, and would keep the application from preparing the transaction.
  */
 
+import { notOpen } from "../../database/application-transaction.js";
 import type { EndListener, TransactionEnd } from "../../database/connections.js";
 import { executeQueryOf } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
@@ -18,8 +19,13 @@ const PRISMA_SCOPE = Symbol.for("prisma.client.transaction.scope_context");
 /** More transactions than a pool has connections. */
 const MAX_OPEN = 2000;
 
-/** `scopes` has an entry for the transaction and for each nested one that is open. */
-type PrismaTransaction = { listeners: EndListeners; scopes: readonly unknown[] };
+/** `scopes` has an entry for the transaction and for each nested one that is open. `sent` settles after our nested statements. */
+type PrismaTransaction = {
+  listeners: EndListeners;
+  scopes: readonly unknown[];
+  undoneScopes: Set<unknown>;
+  sent?: Promise<unknown>;
+};
 
 /** By the connection of `pg`, or by our replacement for the method of a connection of Kysely. */
 const byConnection = new WeakMap<object, EndListeners>();
@@ -67,27 +73,54 @@ export function endOfKyselyConnection(connection: object): EndListeners {
 
 /** Prisma hides its connection, but ends each transaction through a method of its engine. */
 export function endOfPrismaTransaction(tx: object): EndListeners | undefined {
+  return prismaTransactionOf(tx)?.listeners;
+}
+
+/** After the rollback of a nested transaction, Prisma would run the remaining statements of a call in the outer transaction. */
+export function pinToPrismaScope(tx: object): (send: () => unknown) => unknown {
+  const nested = scopesOf(tx).slice(1);
+  const transaction = nested.length > 0 && prismaTransactionOf(tx);
+  return (send) => {
+    if (!transaction) return send();
+    if (nested.some((scope) => transaction.undoneScopes.has(scope))) throw notOpen("Prisma");
+    const answer = Promise.resolve(send());
+    transaction.sent = Promise.allSettled([transaction.sent, answer]).then(() => undefined);
+    return answer;
+  };
+}
+
+function scopesOf(tx: object): readonly unknown[] {
+  return (propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeState", "stack") ?? []) as readonly unknown[];
+}
+
+function prismaTransactionOf(tx: object): PrismaTransaction | undefined {
   const [engine, scope] = [objectAt(tx, "_engine"), Reflect.get(tx, PRISMA_SCOPE)];
   const id: unknown = Reflect.get(tx, PRISMA_ID) ?? propertyAt(scope, "txId");
   if (id === undefined || !hasAll(engine, ["transaction"])) return undefined;
   const open = byPrismaEngine.get(engine) ?? watchPrismaEngine(engine);
-  const scopes = (propertyAt(scope, "scopeState", "stack") ?? []) as readonly unknown[];
   // A transaction that has ended before its send or its nested transaction would stay here for ever.
   if (open.size >= MAX_OPEN) open.delete(open.keys().next().value);
-  const transaction = open.get(id) ?? { listeners: new Set(), scopes };
+  const transaction = open.get(id) ?? { listeners: new Set(), scopes: scopesOf(tx), undoneScopes: new Set() };
   open.set(id, transaction);
-  return transaction.listeners;
+  return transaction;
 }
 
 function watchPrismaEngine(engine: object): Map<unknown, PrismaTransaction> {
   const open = new Map<unknown, PrismaTransaction>();
   const original: (...given: unknown[]) => unknown = Reflect.get(engine, "transaction");
   const transaction = (...given: unknown[]): unknown => {
-    const answer = Reflect.apply(original, engine, given);
+    const send = (): unknown => Reflect.apply(original, engine, given);
     const [action, id] = [given[0], propertyAt(given[2], "id")];
     const ending = open.get(id);
+    if (!ending) return send();
     // A nested transaction has the id of the outer one.
-    if (!ending || ending.scopes.length > 1) return answer;
+    if (ending.scopes.length > 1) {
+      if (action !== "rollback") return send();
+      ending.undoneScopes.add(ending.scopes.at(-1));
+      // Prisma sends a rollback sooner than a query that it has received before.
+      return ending.sent?.then(send) ?? send();
+    }
+    const answer = send();
     open.delete(id);
     reportAfter(answer, ending.listeners, action === "commit" ? "committed" : "rolled back");
     return answer;
