@@ -20,6 +20,8 @@ const OWN_SAVEPOINTS = ["ayes_open", "ayes_batch"];
 const SENDING = ["query", "execute", "executeQuery"];
 /** The history is a property of the connection, so that it is also found through a proxy. */
 const HISTORY = Symbol("transaction history");
+/** Our own transactions begin and end within other messages, so a history may never be cleared. Beyond this size, it refuses old calls. */
+const MAX_ENTRIES = 1000;
 
 const observers = new WeakSet<object>();
 /** The number of the latest call. */
@@ -49,7 +51,12 @@ class History {
     const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
     if (verb === "savepoint") this.#savepoints.push({ name, after: latest });
     else if (verb === "release") this.#savepoints.length = Math.max(index, 0);
-    else this.undone.push({ after: this.#savepoints[index]?.after ?? 0, upTo: latest });
+    else {
+      this.undone.push({ after: this.#savepoints[index]?.after ?? 0, upTo: latest });
+      this.#savepoints.length = index + 1;
+    }
+    if (this.#savepoints.length > MAX_ENTRIES) this.#savepoints.shift();
+    if (this.undone.length > MAX_ENTRIES) this.undone.splice(0, 2, { after: 0, upTo: this.undone[1]?.upTo ?? latest });
   }
 }
 
@@ -68,7 +75,7 @@ export class TransactionPin {
     const known: History | undefined = Object.getOwnPropertyDescriptor(connection, HISTORY)?.value;
     this.#history = known ?? new History();
     this.#isLent = isLent(connection);
-    if (!known) Object.defineProperty(connection, HISTORY, { value: this.#history, configurable: true });
+    if (!known) Reflect.defineProperty(connection, HISTORY, { value: this.#history, configurable: true });
     // Some applications replace `query` for each checkout, and remove our observer when they restore the method.
     for (const name of methods) if (!known || name === "query") observeMethod(connection, name, this.#history);
   }
