@@ -41,6 +41,8 @@ export class Source implements AsyncIterable<Uint8Array> {
   #state: State = "new";
   /** Runs before the first chunk is read. Its result runs after the last chunk, and can refuse the content by rejecting. */
   guard: (() => (size: number) => Promise<void>) | undefined;
+  /** Whether `stop` discards the rest of an HTTP request. Otherwise its connection stalls, and the server must close it. */
+  drainsRequest = false;
 
   /** Never throws. A source that is not valid fails when it is read. */
   static of(given: FileSource): Source {
@@ -126,7 +128,7 @@ export class Source implements AsyncIterable<Uint8Array> {
     if (this.#state !== "new" || (opened.has(stream) && isOneShot(stream))) throw usedUp();
     // `fetch` cancels a body that nobody reads yet when its response is garbage-collected, which can be after the call.
     const mustDeliver = this.#wasRead || opened.get(stream) === true || (isWebStream(stream) && isDisturbed(stream));
-    const reader = this.#minipass ?? readerOf(stream);
+    const reader = this.#minipass ?? readerOf(stream, this.drainsRequest);
     opened.set(stream, mustDeliver);
     this.#reader = reader;
     this.#state = "reading";
@@ -203,7 +205,7 @@ function* slicesOf(bytes: Uint8Array): Iterable<Uint8Array> {
   for (let start = 0; start < bytes.length; start += CHUNK_BYTES) yield bytes.subarray(start, start + CHUNK_BYTES);
 }
 
-function readerOf(stream: Stream): Reader {
+function readerOf(stream: Stream, drainsRequest: boolean): Reader {
   if (isWebStream(stream)) {
     const reader = stream.getReader();
     const release = (): void => reader.releaseLock();
@@ -216,15 +218,18 @@ function readerOf(stream: Stream): Reader {
       cancel: () => reader.cancel().finally(release),
     };
   }
+  const isRequest = typeof Object(stream).method === "string";
+  const drained = drainsRequest && isRequest && stream instanceof Readable ? stream : undefined;
   const chunks = (async function* () {
-    yield* stream;
+    yield* drained?.iterator({ destroyOnReturn: false }) ?? stream;
   })();
   return {
     next: () => chunks.next(),
     cancel(isWaiting) {
       // `return` waits for the pending chunk. Destroying the request of an HTTP server would also close the socket for its response.
-      if (isWaiting && isNodeStream(stream) && typeof Object(stream).method !== "string") stream.destroy?.();
-      return chunks.return();
+      if (isWaiting && isNodeStream(stream) && !isRequest) stream.destroy?.();
+      // Without a listener for data, Node pauses the stream again when it notices that the iterator has ended.
+      return chunks.return().then(() => drained?.on("data", ignore).resume());
     },
   };
 }

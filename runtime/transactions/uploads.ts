@@ -68,6 +68,7 @@ export class StoreUploads implements Uploads {
   async write(keyOf: unknown, given: FileSource | BlobLike, options: unknown = {}): ReturnType<Uploads["write"]> {
     const blob = isBlob(given) ? given : undefined;
     const source = Source.of((blob?.stream() ?? given) as FileSource);
+    source.drainsRequest = true;
     try {
       const fields = [...OF_RESERVE, "type", "signal", "parameters"];
       const { type = "", signal, parameters = {}, ...terms } = requireObject(options, "the options", fields);

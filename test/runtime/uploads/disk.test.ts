@@ -1,8 +1,11 @@
 /** Writes to a folder: their sources and keys, what a failure leaves, and deletions that fail. It needs no server. */
 
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
+import { createServer } from "node:http";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { until } from "../../../cli/terminal/polling.js";
@@ -248,6 +251,22 @@ test("a source is refused with its first byte above the limit", async (t, scene)
   const { key } = await scene.uploads.write(png, "123", { maxBytes: 3 });
   await scene.uploads.delete("").then(() => scene.uploads.sweep());
   t.same([read, scene.files()], [4, [key]]);
+});
+
+test("the connection of a request that is too large serves the next request", async (t, { uploads }) => {
+  const server = createServer((request, response) =>
+    uploads.write(png, request, { maxBytes: 3 }).then(
+      () => response.end("stored"),
+      ({ code }) => response.end(code),
+    ),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.teardown(() => void server.close());
+  const socket = connect(Object(server.address()).port, "127.0.0.1");
+  const put = (bytes: number, connection: string): string =>
+    `PUT / HTTP/1.1\r\nhost: shop\r\nconnection: ${connection}\r\ncontent-length: ${bytes}\r\n\r\n${"x".repeat(bytes)}`;
+  socket.write(put(1_000_000, "keep-alive") + put(3, "close"));
+  t.match((await socket.toArray()).join(""), /too-large.*stored/s);
 });
 
 test("nothing is written below an empty mount point", async (t, scene) => {
