@@ -46,7 +46,10 @@ export class ReceivedFailures {
   blame(thrown: unknown): boolean {
     const stored = this.all.filter(({ row }) => row && this.#journal.rowOf(row.name)?.thrown);
     const errors = new Set(stored.map(({ error }) => error));
-    const found = new Set(causesIn(thrown, (error) => errors.has(error)));
+    // With `strict`, a call passes on only a copy of the error of a step within it.
+    const found = new Set(
+      causesIn(errors.has(thrown) ? thrown : this.originalOf(thrown), (error) => errors.has(error)),
+    );
     this.#thrown = stored.filter(({ error }) => found.has(error));
     return this.#thrown.length > 0;
   }

@@ -87,6 +87,18 @@ export const STRICT_CASES: Cases = {
     t.same(shop.effects, ["wallet", "wallet", "ship"]);
   },
 
+  async "a final failure that a call passes on ends the job, and needs reopen"(t, s) {
+    const shop = new Shop();
+    const order = (job: Job) => job.call("all", () => shop.order(job));
+    await s.queue.send(null, { id: "a" });
+    t.same(await s.queue.drain(order, STRICT), { done: 0, failed: 1 });
+    await t.rejects(s.remote.retry("a"), REFUSED);
+    shop.down = [];
+    await s.remote.retry("a", { reopen: ["ship"] });
+    await s.queue.drain(order, STRICT);
+    t.same(shop.effects, ["refund", "ship"]);
+  },
+
   async "a strict retry reopens the failures that no step has followed"(t, s) {
     const shop = new Shop();
     const order = (job: Job) =>
