@@ -7,6 +7,7 @@ import { LIMITS } from "../api/limits.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
 import { inUnits } from "../support/text.js";
+import type { PendingCommits } from "./commits/pending-commits.js";
 import type { JobChange, JobStore, JobTransaction, JobWriter, NewJob, Withdrawal } from "./job-store.js";
 import type { AttemptMeter } from "./observability/attempt-meter.js";
 import { startSend } from "./observability/spans.js";
@@ -17,7 +18,7 @@ import { checkJobId, checkNewJob, namedQueue, refuseForUploads, requireValidData
 /** What a transaction function needs of the jobs of its store. */
 export type JobSink = {
   readonly store: Pick<JobStore, "usesTables">;
-  readonly sagas: Pick<JobWriter, "write">;
+  readonly sagas: Pick<JobWriter, "write"> & { readonly commits: Pick<PendingCommits, "deletionOf"> };
   readonly meter: Pick<AttemptMeter, "noteSent">;
   /** How long a job of this queue is kept after it is cancelled. */
   keepMsOf(queue: string): number;

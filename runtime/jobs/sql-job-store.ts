@@ -115,6 +115,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
   }
 
   withdrawIn(...given: Parameters<JobWriter["withdrawIn"]>): Promise<void> | undefined {
+    noteInserted(given[2]);
     return this.#table.withdrawIn(...given);
   }
 
@@ -123,10 +124,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
   }
 
   sendIn(...given: Parameters<JobWriter["sendIn"]>): Promise<void> | undefined {
-    // Within a transaction function, the object can be the handle of `t.join`.
-    const scope = currentScope();
-    if (scope) scope.hasInsertedJobs = true;
-    for (const job of given[1]) job.traceparent = withTransaction(job.traceparent, scope?.txn);
+    noteInserted(given[1]);
     return this.#table.sendIn(...given);
   }
 
@@ -313,4 +311,11 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     this.#adoption.note(queue);
     this.#withoutKeyLeases.delete(queue);
   }
+}
+
+/** Within a transaction function, the application's transaction can be the handle of `t.join`. */
+function noteInserted(jobs: readonly NewJob[]): void {
+  const scope = currentScope();
+  if (scope && jobs.length > 0) scope.hasInsertedJobs = true;
+  for (const job of jobs) job.traceparent = withTransaction(job.traceparent, scope?.txn);
 }

@@ -87,6 +87,8 @@ export async function runFunction<T>(
   }
   const finishing = last.result.outcome === "committed" && last.run.finish();
   if (finishing) await finishing;
+  const deleting = jobs.sagas.commits.deletionOf(branches);
+  if (deleting) await deleting;
   return last.result;
 }
 

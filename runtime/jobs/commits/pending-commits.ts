@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Rounds } from "../../async/background-loop.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { type Deferred, deferred } from "../../async/deferred.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
@@ -39,8 +40,10 @@ export class PendingCommits {
   readonly #reports: JobReports;
   readonly #deleting: Rounds;
   #scanning: Rounds | undefined;
+  #participants: Coordinator | undefined;
+  #firstScan: Promise<unknown> | undefined;
   /** The transactions of this process that have committed everywhere, until their keys are deleted. */
-  readonly #finished = new Set<string>();
+  readonly #finished = new Map<string, Deferred | undefined>();
   /** The transactions that the previous scan has found. Newer ones are left to their own processes. */
   #found = new Set<string>();
 
@@ -51,22 +54,35 @@ export class PendingCommits {
   }
 
   /** Call this before a transaction with jobs commits. */
-  add(t: JobTransaction, branches: Branches): void {
+  add(t: JobTransaction, branches: Branches, sendsJobs: boolean): void {
     const { txn } = branches;
     t.put<Pending>(keyOf(txn), { txn, databases: lateDatabases(branches), at: Date.now() });
     t.afterAttempt?.(() => {
       if (!branches.isCommitted) return;
-      this.#finished.add(txn);
+      this.#finished.set(txn, sendsJobs ? deferred() : undefined);
       this.#deleting.wake(0);
     });
   }
 
+  /** A sender waits for the deletion of its key, because it may exit right after the commit, and its workers may lack the databases. */
+  deletionOf(branches: Branches | undefined): Promise<unknown> | undefined {
+    const deleted = branches && this.#finished.get(branches.txn);
+    return deleted && within(Math.min(ANSWER_MS, branches.leftMs), deleted.promise);
+  }
+
   /** Resolves with undefined when the job may start, or with an ending that delays it without using an attempt. */
   async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
-    // A job that has waited before must not hold up other jobs again.
+    // Only a new job waits in its slot, so that a backlog of such jobs does not hold up the queue.
     const ageMs = job.startedAt - job.sentAt;
-    const until = performance.now() + (job.hasHistory && ageMs > WAIT_MS ? 0 : Math.min(WAIT_MS, job.leaseMs / 2));
+    const waitMs = Math.min(WAIT_MS, job.leaseMs / 4);
+    const until = performance.now() + (ageMs > WAIT_MS ? 0 : waitMs);
     if (await this.wait(job, transactionsOf(job), () => performance.now() < until)) return undefined;
+    if (this.#participants) {
+      // A script that drains a queue ends before the periodic scans, which report the failures, have confirmed anything.
+      this.#firstScan ??= within(waitMs, this.#scan(this.#participants, true)).catch(() => undefined);
+      await this.#firstScan;
+      if (await this.wait(job, transactionsOf(job), () => false)) return undefined;
+    }
     const delayMs = Math.round(Math.min(DELAY.mostMs, Math.max(DELAY.leastMs, ageMs / 4)));
     return { kind: "released", job, keepMs, delayMs, isUnstarted: true };
   }
@@ -84,6 +100,7 @@ export class PendingCommits {
 
   /** Starts to check for the keys of transactions that a crash or an outage has left to recovery. */
   recoverWith(participants: Coordinator): void {
+    this.#participants = participants;
     this.#scanning = this.#loop(() => this.#scan(participants), SCAN_MS);
     this.#scanning.wake(SCAN_MS);
   }
@@ -115,21 +132,24 @@ export class PendingCommits {
   }
 
   #deleteFinished(): Promise<void> {
-    return inBatches([...this.#finished], BATCH_SIZE, async (txns) => {
+    return inBatches([...this.#finished.keys()], BATCH_SIZE, async (txns) => {
       await commit(this.#keys, (t) => void txns.map((txn) => t.del(keyOf(txn))));
-      for (const txn of txns) this.#finished.delete(txn);
+      for (const txn of txns) {
+        this.#finished.get(txn)?.resolve();
+        this.#finished.delete(txn);
+      }
     });
   }
 
   /** A key exists only after the decision to commit, so a database that no longer lists its transaction as prepared has committed. */
-  async #scan({ members, keyHolder, defaultDecider }: Coordinator): Promise<void> {
+  async #scan({ members, keyHolder, defaultDecider }: Coordinator, includesNew = false): Promise<void> {
     const voters = members.filter((member) => member.decides === false && member !== keyHolder);
     // A read must not create the tables for keys in an application that has none.
     if (voters.length === 0 || (defaultDecider && !keyHolder)) return;
     const all: Pending[] = [];
     for await (const { value } of entriesOf<Pending>(this.#keys, { prefix: hiddenKey(["committing"]) }))
       all.push(value);
-    const left = all.filter(({ txn }) => this.#found.has(txn));
+    const left = all.filter(({ txn }) => includesNew || this.#found.has(txn));
     this.#found = new Set(all.map(({ txn }) => txn));
     for (const { name, asParticipant } of voters) {
       const own = left.filter(({ databases }) => databases.includes(name));

@@ -123,7 +123,7 @@ export class Sagas {
     const txn = pendingTxn(t.branches);
     const isPlain = (change: JobChange): boolean => change.kind === "done" && !isChild(change.job);
     if (txn && t.branches && (currentScope()?.hasInsertedJobs || !changes.every(isPlain))) {
-      this.commits.add(t, t.branches);
+      this.commits.add(t, t.branches, currentScope()?.hasInsertedJobs || changes.some(({ kind }) => kind === "send"));
       for (const one of changes)
         if (one.kind === "send") one.job.traceparent = withTransaction(one.job.traceparent, txn);
     }

@@ -1,7 +1,8 @@
 /** Nothing that a transaction has caused starts before all of its participants have committed, even in a process that has none of them. */
 
+import { cpSync } from "node:fs";
 import { until } from "../../../cli/terminal/polling.js";
-import { type Job, type StoreTransaction, sqlite } from "../../../runtime/client.js";
+import { disk, type Job, type StoreTransaction, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -51,6 +52,50 @@ t.test("a worker without the database waits for recovery in another process", { 
   await using _successor = await join({ db: db(), stock });
   await until("both jobs have run", () => Object.keys(stock.seen).length === 2);
   t.same(stock.seen, { sent: true, inserted: true });
+});
+
+t.test("short-lived processes leave no job behind", { skip: NO_SQLITE }, async (t) => {
+  const [stock, folder, copy] = [new Stock(), temporaryFolder(t), temporaryFolder(t)];
+  const db = (at = folder) => sqlite(() => openSqlite(`${at}/shop.db`));
+  await using sender = await join({ db: db(), stock });
+  const send = (name: string) => sender.transaction((t) => stock.write(t, name).then(() => t.send(name, null)));
+  await send("recovered");
+  stock.trouble.clear();
+  await send("exited");
+  // The copy is what `process.exit()` would leave at this moment.
+  cpSync(folder, copy, { recursive: true });
+  await using worker = await join({ db: db(copy) });
+  await worker.queue("exited").drain(() => stock.read("exited"));
+  await until("recovery has committed", () => stock.committed.has("recovered"));
+  await using script = await join({ db: db(copy), stock });
+  await script.queue("recovered").drain(() => stock.read("recovered"));
+  t.same(stock.seen, { exited: true, recovered: true });
+});
+
+t.test("jobs that wait for a database do not hold up their queue", { skip: NO_SQLITE }, async (t) => {
+  const [stock, folder] = [new Stock(), temporaryFolder(t)];
+  await using app = await join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)), stock }, { aborts: "throw" });
+  await app.transaction(async (t) => {
+    await stock.write(t, "late");
+    for (let n = 0; n < 30; n++) t.send("labels", "late");
+  });
+  const id = await app.send("labels", "other");
+  app.work("labels", ({ data }) => data, { concurrency: 1 });
+  t.equal(await app.queue("labels").result(id), "other");
+});
+
+t.test("a file that is replaced through the handle of t.join waits too", { skip: NO_SQLITE }, async (t) => {
+  const [stock, folder] = [new Stock(), temporaryFolder(t)];
+  await using app = await join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)), stock });
+  const uploads = app.uploads("files", disk(temporaryFolder(t)));
+  const write = async () => (await uploads.write((id) => id, Buffer.from("text"))).key;
+  const [before, after] = [await write(), await write()];
+  await uploads.keep(before);
+  await app.transaction(async (t) => {
+    await uploads.replace(before, after, { transaction: await t.join("db") });
+    await stock.write(t, "picture");
+  });
+  t.match(await takeWarning('ayes-uploads.files is waiting for "stock"'), /to commit/);
 });
 
 t.test("steps, parents, compensations and waits do too", async (t) => {
