@@ -20,9 +20,10 @@ type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2"
 
 function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
   const { tone, says, so, advice, txn, restart, pausing, link } = headline;
+  const hasButtons = Boolean(pausing || link || txn !== undefined || (chaos && restart !== undefined));
   const pieces = advice ? visible(` ${advice}`).split("`") : [];
   return (
-    <div class={`state ${tone}`} data-tone={tone}>
+    <div class={`state ${tone}`} data-tone={tone} data-buttons={String(hasButtons)}>
       <Heading>
         <Text>{says}</Text>
       </Heading>
@@ -30,7 +31,7 @@ function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
         <Text>{so}</Text>
         {pieces.map((piece, index) => (index % 2 === 1 ? <code key={piece}>{piece}</code> : piece))}
       </p>
-      {(pausing || link || txn !== undefined || (chaos && restart !== undefined)) && (
+      {hasButtons && (
         <p class="filters">
           {pausing && <PauseButton {...pausing} />}
           {link && (
