@@ -65,18 +65,12 @@ const DOUBT_HEADER = ["in doubt", "age", "keys", "waiting for", "phases"];
 
 /** A line about the cluster, a table of nodes, and one of transactions in doubt if there are any. */
 function statusText(view: View, status: Status): string {
-  // These columns appear only where there is something to say. They come last and keep their places, for the sake of scripts.
-  const isExplained = !view.terminal && status.nodes.some(({ reason }) => reason !== undefined);
-  const ruled = isExplained || status.nodes.some(({ validator }) => validator !== undefined);
-  const header = [...NODE_HEADER, ...(ruled ? ["validator"] : []), ...(isExplained ? ["reason", "next"] : [])];
-  const explanationOf = ({ reason = "-", next = "-" }: NodeStatus): string[] =>
-    [reason, next].map((text) => harmless(text.replaceAll(/\s+/g, " ")));
+  // A column only where there is something to say. It is the last one, for the sake of scripts.
+  const ruled = status.nodes.some(({ validator }) => validator !== undefined);
   const nodes = table(
     view,
-    header,
-    status.nodes.map((node) =>
-      [...nodeRow(view, node), validatorOf(node), ...explanationOf(node)].slice(0, header.length),
-    ),
+    ruled ? [...NODE_HEADER, "validator"] : NODE_HEADER,
+    status.nodes.map((node) => [...nodeRow(view, node), ...(ruled ? [validatorOf(node)] : [])]),
     "host",
   );
   const parts = [nodes, ...reasons(view, status.nodes)];
@@ -84,6 +78,9 @@ function statusText(view: View, status: Status): string {
   if (doubts !== "") parts.push("", doubts);
   const forced = status.forced ?? [];
   if (forced.length > 0) parts.push("", ...forced.map((one) => harmless(`${one.txn}  ${forcedText(one)}`)));
+  // In a pipe the failures come last, so that the tables keep their rows and columns for scripts.
+  const failing = view.terminal ? [] : status.nodes.filter(({ next }) => next !== undefined);
+  if (failing.length > 0) parts.push("", ...failing.map((node) => harmless(`${node.id}: ${whyAway(node)}`)));
   return view.terminal ? [headline(view, status), "", ...parts].join("\n") : parts.join("\n");
 }
 
