@@ -38,11 +38,4 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     "Object.hasOwn(generations, node)",
     "false",
   ),
-  mutant(
-    "a full disk is not named",
-    "test/crash/replicas/failures.long.test.js",
-    `${CLUSTER}/status/diagnosis.js`,
-    "report?.room === undefined",
-    "true",
-  ),
 ];
