@@ -3,8 +3,8 @@
 import type { JobCounts, JobError, JobInfo } from "../../../runtime/api/jobs.js";
 import type { StepInfo, Undoing } from "../../../runtime/api/sagas.js";
 import type { JobStatus, ScheduleStatus } from "../../../runtime/jobs/inspection.js";
+import { STEP_KINDS, statusOf } from "../../../runtime/jobs/job-status.js";
 import type { QueueStats } from "../../../runtime/jobs/job-store.js";
-import { STEP_KINDS, statusOf } from "../../diagram/job-status.js";
 import { spanText } from "../../diagram/spans.js";
 import { readable } from "../../statements/value-text.js";
 import { harmlessTable } from "../../terminal/table.js";

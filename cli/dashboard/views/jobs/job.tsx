@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
-import { hasExpiredLease } from "../../../diagram/job-status.js";
+import { hasExpiredLease } from "../../../../runtime/jobs/job-status.js";
 import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";
 import { valueText } from "../../parts/key.js";

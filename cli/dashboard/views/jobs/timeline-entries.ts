@@ -2,8 +2,8 @@
 
 import type { JobError } from "../../../../runtime/api/jobs.js";
 import type { StepInfo } from "../../../../runtime/api/sagas.js";
+import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../../runtime/jobs/job-status.js";
 import { CANCELLED_BY_HANDLER } from "../../../../runtime/support/job-reasons.js";
-import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../diagram/job-status.js";
 import { clockText, jobStatusOf } from "./labels.js";
 import type { ShownJob } from "./requests.js";
 

@@ -1,10 +1,10 @@
 /** Internal jobs stay out of the application's limits, the retries of steps are visible, and an id belongs to one job at a time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { statusOf } from "../../../../cli/diagram/job-status.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
 import { jobsOf } from "../../../../runtime/jobs/inspection.js";
+import { statusOf } from "../../../../runtime/jobs/job-status.js";
 import { handedBack } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { dataKey, sentKey } from "../../../../runtime/jobs/keys/layout.js";

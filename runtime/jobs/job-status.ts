@@ -1,7 +1,7 @@
 /** Says what a job is doing, more precisely than its state does. The dashboard and `ayes jobs` use the same words. */
 
-import type { JobInfo } from "../../runtime/api/jobs.js";
-import type { SagaInfo, StepInfo } from "../../runtime/api/sagas.js";
+import type { JobInfo } from "../api/jobs.js";
+import type { SagaInfo, StepInfo } from "../api/sagas.js";
 
 export type Tone = "good" | "warn" | "bad" | "accent" | "faint";
 
