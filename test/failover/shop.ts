@@ -19,6 +19,12 @@ const NAMES = ["failing", "other"] as const;
 /** An order is retried until its deadline, so the deadline outlasts a failover on a busy machine. */
 const DEADLINE_MS = 40_000;
 
+// A failover can keep a job waiting for the commit in the other database. Every other warning still fails the test.
+const printers = process.listeners("warning");
+process.removeAllListeners("warning").on("warning", (warning) => {
+  if (!/ is waiting for "\w+" to commit /.test(warning.message)) for (const print of printers) print(warning);
+});
+
 export class Shop {
   /** Every run of the transaction function, as `ORDER#NUMBER`. */
   readonly attempts: string[] = [];

@@ -364,7 +364,9 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     await expired();
     await server.process.kill();
     await t.rejects(expired(), { code: "store-away" });
-    await Promise.all([server.process.restart(), sleep(3000)]);
+    // The lease must end during the outage, because the grace period starts with the first poll after the restart.
+    await sleep(3000);
+    await server.process.restart();
     t.strictSame((await expired()).jobs, []);
     await until("the grace period has passed", async () => (await expired()).jobs.length === jobs.length);
   },
