@@ -67,7 +67,7 @@ export type * from "./api/sagas.js";
 export type * from "./api/store.js";
 export type * from "./api/throwing.js";
 export type * from "./api/transactions.js";
-export type * from "./api/uploads/uploads.js";
+export type * from "./api/uploads.js";
 export type * from "./api/watches.js";
 export {
   type OpenedParticipant,

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path/posix";
 import { fileURLToPath } from "node:url";
-import { SHORT_SUITE } from "./suite-costs.js";
+import { SHORT_SUITE } from "./runner/costs.js";
 import { t } from "./tap.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -79,7 +79,7 @@ const SECRETS: Record<string, RegExp> = {
   "preact/hooks": /^cli\/dashboard\//,
   "@preact/signals": /^cli\/dashboard\//,
   uplot: /^cli\/dashboard\/parts\/plot\.tsx$/,
-  rolldown: /^(test\/(library|suite-bundle)\.ts$|cli\/build\/)/,
+  rolldown: /^(test\/runner\/(library|bundle)\.ts$|cli\/build\/)/,
   vite: /^cli\/build\//,
   "playwright-core": /^test\/browser\//,
 };
@@ -142,7 +142,7 @@ const entries = new Set([
   "test/mutants/run.ts",
   "test/servers/versions.ts",
   "test/storm/run.ts",
-  "test/suite.ts",
+  "test/runner/suite.ts",
   "test/workload/run.ts",
 ]);
 
@@ -325,7 +325,7 @@ t.test("tests get their clusters, servers and joined databases from the fixture"
 
 t.test("the short suite stays within its budget, and reaches every source folder", async (t) => {
   const listed = sources.filter(({ path }) => SHORT_SUITE.has(path));
-  t.equal(listed.length, SHORT_SUITE.size, "every file in test/short-suite.txt exists");
+  t.equal(listed.length, SHORT_SUITE.size, "every file in test/runner/short-suite.txt exists");
   const seconds = [...SHORT_SUITE.values()].reduce((sum, cost) => sum + cost, 0);
   t.ok(seconds <= SHORT_SUITE_MOST_S, `its lines add up to ${Math.round(seconds)} s`);
   const reached = listed.flatMap(({ path, imports }) => [

@@ -33,7 +33,7 @@ import type {
 } from "./reads.js";
 import type { Committed, ThrowingCollection } from "./throwing.js";
 import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
-import type { UploadStorage, Uploads, UploadsOptions } from "./uploads/uploads.js";
+import type { UploadStorage, Uploads, UploadsOptions } from "./uploads.js";
 import type { Watching } from "./watches.js";
 
 /**

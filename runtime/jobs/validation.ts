@@ -6,7 +6,7 @@ import type { CloseOptions, JobHandler, JobState, RateLimit } from "../api/jobs.
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
-import { isUploadQueue } from "../api/uploads/queues.js";
+import { isUploadQueue } from "../api/upload-queues.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodePayload, encodePayload, withTags } from "../encoding/payloads.js";

@@ -12,7 +12,7 @@ import type { CloseOptions, Job, JobHandler, WorkOptions } from "../api/jobs.js"
 import type { Result } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
-import type { UploadStorage } from "../api/uploads/uploads.js";
+import type { UploadStorage } from "../api/uploads.js";
 import { facadeOf, handedOut, handled, type Method, type Methods } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
 import { describe } from "../support/json-shape.js";

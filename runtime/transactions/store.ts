@@ -37,7 +37,7 @@ import type {
   Transaction,
   TransactionFunction,
 } from "../api/transactions.js";
-import type { UploadStorage, Uploads, UploadsOptions } from "../api/uploads/uploads.js";
+import type { UploadStorage, Uploads, UploadsOptions } from "../api/uploads.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { AyesError } from "../api/errors.js";
 import type { FileSource } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
-import type { BlobLike, Swept, Uploads } from "../api/uploads/uploads.js";
+import type { BlobLike, Swept, Uploads } from "../api/uploads.js";
 import { checkSignal } from "../async/abort-signals.js";
 import { within } from "../async/deadline.js";
 import { handled } from "../async/handled-promises.js";

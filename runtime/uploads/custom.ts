@@ -2,7 +2,7 @@
 
 import { Readable } from "node:stream";
 import { AyesError } from "../api/errors.js";
-import type { CustomStorageOptions, UploadStorage } from "../api/uploads/uploads.js";
+import type { CustomStorageOptions, UploadStorage } from "../api/uploads.js";
 import { mustBe } from "../validation/expectations.js";
 import { type Content, checkObjectKey, checkStorageId, Storage } from "./storage.js";
 

@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { AyesError } from "../api/errors.js";
-import { UPLOAD_QUEUES } from "../api/uploads/queues.js";
+import { UPLOAD_QUEUES } from "../api/upload-queues.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { draftOf } from "../jobs/job-draft.js";

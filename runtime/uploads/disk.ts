@@ -6,7 +6,7 @@ import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile } from "../../storage/system.js";
 import { AyesError } from "../api/errors.js";
-import type { UploadStorage } from "../api/uploads/uploads.js";
+import type { UploadStorage } from "../api/uploads.js";
 import { messageOf, propertyOf, tryOr } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { idsOf, MARK, markFolder } from "./folder-mark.js";

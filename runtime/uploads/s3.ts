@@ -2,7 +2,7 @@
 
 import type * as Sdk from "@aws-sdk/client-s3";
 import { AyesError } from "../api/errors.js";
-import type { S3ClientLike, S3Options, UploadStorage } from "../api/uploads/uploads.js";
+import type { S3ClientLike, S3Options, UploadStorage } from "../api/uploads.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";

@@ -1,7 +1,7 @@
 /** What `s3`, `disk` and `customStorage` implement, the keys that they take, and the errors that their failures become. */
 
 import { AyesError } from "../api/errors.js";
-import type { UploadStorage } from "../api/uploads/uploads.js";
+import type { UploadStorage } from "../api/uploads.js";
 import { unlessAborted } from "../async/abort-signals.js";
 import { withinOrThrow } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";

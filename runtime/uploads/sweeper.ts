@@ -5,7 +5,7 @@
 
 import { setMaxListeners } from "node:events";
 import { AyesError } from "../api/errors.js";
-import type { Swept } from "../api/uploads/uploads.js";
+import type { Swept } from "../api/uploads.js";
 import { Rounds } from "../async/background-loop.js";
 import { within } from "../async/deadline.js";
 import { KeyedQueue } from "../async/keyed-queue.js";

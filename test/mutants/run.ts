@@ -2,7 +2,7 @@
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { shardOf } from "../shard.js";
+import { shardOf } from "../runner/shard.js";
 import { ALL } from "./all.js";
 import type { Hunt } from "./hunt.js";
 import { examine } from "./lab.js";

@@ -2,7 +2,7 @@
 
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { FollowedFailure } from "../../api/sagas.js";
-import { isWithdrawable } from "../../api/uploads/queues.js";
+import { isWithdrawable } from "../../api/upload-queues.js";
 import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { decodeValue } from "../../encoding/values.js";

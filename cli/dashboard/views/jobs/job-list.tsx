@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
-import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
+import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
 import { countText } from "../../parts/amounts.js";
 import { Cell } from "../../parts/cell.js";
 import { hrefOf } from "../../parts/route.js";

@@ -1,7 +1,7 @@
 /** The page of a job: what it is doing, what an operator can do about that, its timeline and its data. */
 
 import type { ComponentChildren } from "preact";
-import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
+import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
 import { hasExpiredLease } from "../../../../runtime/jobs/job-status.js";
 import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";

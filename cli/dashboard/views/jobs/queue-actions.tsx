@@ -4,7 +4,7 @@ import { type Signal, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
 import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
-import { isUploadQueue } from "../../../../runtime/api/uploads/queues.js";
+import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
 import type { BulkAction } from "../../../../runtime/jobs/selection/summary.js";
 import { part, type Refusal, tell } from "../../live/ask.js";
 import { countText, many } from "../../parts/amounts.js";

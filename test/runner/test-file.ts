@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { TAKE_ALL } from "./sample.js";
+import { TAKE_ALL } from "../sample.js";
 
 /** A file that runs this long is taken to hang. The slowest files take four to five minutes on a busy machine. */
 const LIMIT_S = 900;

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { t } from "./tap.js";
+import { t } from "../tap.js";
 import { runFile } from "./test-file.js";
 
 const HOLDS = 'import { test } from "node:test"; test("holds", () => {});';

@@ -4,20 +4,20 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { until } from "../cli/terminal/polling.js";
-import { freePorts } from "./contract/ports.js";
-import { temporaryFolder } from "./storage/folder.js";
-import { costLines, leftOutLines, outgrownLines, SHORT_SUITE } from "./suite-costs.js";
-import { RETRIED } from "./suite-retries.js";
-import { contains, type Test, t } from "./tap.js";
+import { until } from "../../cli/terminal/polling.js";
+import { freePorts } from "../contract/ports.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { contains, type Test, t } from "../tap.js";
+import { costLines, leftOutLines, outgrownLines, SHORT_SUITE } from "./costs.js";
+import { RETRIED } from "./retries.js";
 
-const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
 /** Every generated file logs its start and its end, and knows whether this is its first run. */
 const PRELUDE = `
   import { appendFileSync, readFileSync } from "node:fs";
-  import t from "${new URL("./node_modules/tap/index.js", import.meta.url)}";
-  import { skipUnlessChosen, skipWithout } from "${new URL("./requirements.js", import.meta.url)}";
+  import t from "${new URL("../node_modules/tap/index.js", import.meta.url)}";
+  import { skipUnlessChosen, skipWithout } from "${new URL("../requirements.js", import.meta.url)}";
   const name = process.argv[1];
   const isFirstRun = !readFileSync("runs", "utf8").includes("start " + name);
   appendFileSync("runs", "start " + name + "\\n");
@@ -95,7 +95,7 @@ t.test("only the listed files get a second run", async (t) => {
 });
 
 t.test("the seed is printed, and consecutive seeds reach every case and every pair of cases", async (t) => {
-  const code = `import { sample, seeds } from "${new URL("./sample.js", import.meta.url)}";
+  const code = `import { sample, seeds } from "${new URL("../sample.js", import.meta.url)}";
     t.pass("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
   for (const [seed, taken] of ["a1,3 1,2", "b1,3 3,4", "a2 5,6", "b2 7,8"].entries()) {
     const { stdout } = runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined });
@@ -145,7 +145,9 @@ t.test("a file is reported as outgrown on a fast machine and on a slow one", asy
       const seconds = { "7.ts": 9, "8.ts": 4, "unlisted.ts": 60 }[file] ?? 2;
       return { file, workedMs: 1000 * seconds * slowness, tookMs: 0 };
     });
-    t.same(outgrownLines(costs, listed), ["OUTGROWN: 7.ts costs 9.0 s, but test/short-suite.txt allows for 2 s"]);
+    t.same(outgrownLines(costs, listed), [
+      "OUTGROWN: 7.ts costs 9.0 s, but test/runner/short-suite.txt allows for 2 s",
+    ]);
     t.same(outgrownLines(costs.slice(0, 10), listed), [], "a few files do not show the speed of the machine");
   }
 });

@@ -5,8 +5,8 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const PLACE = fileURLToPath(new URL("./node_modules/tap", import.meta.url));
-const INSTALLED = dirname(createRequire(new URL("../../package.json", import.meta.url)).resolve("tap/package.json"));
+const PLACE = fileURLToPath(new URL("../node_modules/tap", import.meta.url));
+const INSTALLED = dirname(createRequire(new URL("../../../package.json", import.meta.url)).resolve("tap/package.json"));
 
 /**
  * To know the test whose error it is, the library has hooks on all promises, which slow down what is tested. Tests of a file

@@ -4,13 +4,13 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { affectedTests } from "./changes.js";
+import { SHORT_SUITE } from "./costs.js";
+import { exampleFiles, isExample } from "./examples.js";
 import { shardOf } from "./shard.js";
-import { affectedTests } from "./suite-changes.js";
-import { SHORT_SUITE } from "./suite-costs.js";
-import { exampleFiles, isExample } from "./suite-examples.js";
 
-const COMPILED = fileURLToPath(new URL(".", import.meta.url));
-const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const COMPILED = fileURLToPath(new URL("..", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 /** These files take longest, so they begin first. Otherwise a processor would be idle while the last of them runs. */
 const LONGEST = [
   /(browser\/(dashboard|hand)|store-kill|machines\/page|lost-coordinator|\/simulation)\./,

@@ -6,15 +6,15 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
-import { IS_SOURCE, type References, referencesOf } from "./suite-references.js";
+import { IS_SOURCE, type References, referencesOf } from "./references.js";
 
 /** These files decide how every test is built. */
 export const BUILD_FILES: readonly string[] = [
   "package.json",
   "package-lock.json",
   "cli/build/bundle.ts",
-  "test/library.ts",
-  "test/suite-bundle.ts",
+  "test/runner/library.ts",
+  "test/runner/bundle.ts",
 ];
 /** The files of one folder tend to fail together, so each counts this much less than the one before it. */
 const SAME_FOLDER = 0.8;

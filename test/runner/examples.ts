@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { skipWithout } from "./requirements.js";
+import { skipWithout } from "../requirements.js";
 import { type Ended, endedWith, runProgram, type Totals } from "./test-file.js";
 
-const PROJECTS = fileURLToPath(new URL("../../test/examples/projects/", import.meta.url));
+const PROJECTS = fileURLToPath(new URL("../../../test/examples/projects/", import.meta.url));
 const VITEST = "node_modules/vitest/vitest.mjs";
 const JEST = "node_modules/jest/bin/jest.js";
 /** One file tries every client library against real servers, which takes several minutes on a busy machine. */

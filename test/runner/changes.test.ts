@@ -3,9 +3,9 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { temporaryFolder } from "./storage/folder.js";
-import { affectedTests, BUILD_FILES } from "./suite-changes.js";
-import { type Test, t } from "./tap.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
+import { affectedTests, BUILD_FILES } from "./changes.js";
 
 const imports = (...paths: string[]): string => paths.map((path) => `import '${path}';`).join("\n");
 const locates = (path: string): string => `new URL(${JSON.stringify(path)}, import.meta.url);`;
@@ -60,7 +60,7 @@ t.test("a test is selected if it imports, starts or reads a changed file", async
 t.test("a change to the bundler selects every test, and each file of the build exists", async (t) => {
   t.equal(selected(t, { "cli/build/bundle.ts": "" }).length, TESTS.length);
   t.same(
-    BUILD_FILES.filter((path) => !existsSync(new URL(`../../${path}`, import.meta.url))),
+    BUILD_FILES.filter((path) => !existsSync(new URL(`../../../${path}`, import.meta.url))),
     [],
   );
 });

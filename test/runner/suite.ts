@@ -1,6 +1,6 @@
 /**
  * Runs test files and reports them as TAP. The closing lines repeat the failures, give the processor time, and name the flaky
- * files, the skipped tests and what the short suite has left out. `suite-selection.ts` selects the files.
+ * files, the skipped tests and what the short suite has left out. `selection.ts` selects the files.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
@@ -11,22 +11,22 @@ import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { bundledTest, bundleTests } from "./suite-bundle.js";
-import { type Cost, costLines, leftOutLines, outgrownLines } from "./suite-costs.js";
-import { isExample, runExample } from "./suite-examples.js";
-import { isRetried } from "./suite-retries.js";
-import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
+import { bundledTest, bundleTests } from "./bundle.js";
+import { type Cost, costLines, leftOutLines, outgrownLines } from "./costs.js";
+import { isExample, runExample } from "./examples.js";
+import { isRetried } from "./retries.js";
+import { type Selection, selectionOf, USAGE } from "./selection.js";
 import { type Ended, killPrograms, runFile, type Totals } from "./test-file.js";
 // Both make starts cheap, and most of what a test takes is starts.
 import "./library.js";
-import "../cli/build/bundle.js";
-import { seed, TAKE_ALL } from "./sample.js";
+import "../../cli/build/bundle.js";
+import { seed, TAKE_ALL } from "../sample.js";
 
-const FOLDER = fileURLToPath(new URL(".", import.meta.url));
-const SOURCES = fileURLToPath(new URL("../../test/", import.meta.url));
+const FOLDER = fileURLToPath(new URL("..", import.meta.url));
+const SOURCES = fileURLToPath(new URL("../../../test/", import.meta.url));
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
-const PAGES = fileURLToPath(new URL("../cli/dashboard-page/embedded.cjs", import.meta.url));
+const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", import.meta.url));
 /** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
 const CLOSEST = 30;
 /** Building the shared bundle costs more than it saves for fewer files. Without it, a stack trace names each module. */

@@ -1,7 +1,7 @@
 /** Files in S3 or in a folder that commit together with the rows that refer to them. */
 
-import type { FileSource } from "../files.js";
-import type { Signal } from "../signal.js";
+import type { FileSource } from "./files.js";
+import type { Signal } from "./signal.js";
 
 /** Where the files are. `s3()`, `disk()` and `customStorage()` return it. */
 export interface UploadStorage {

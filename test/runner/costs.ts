@@ -7,7 +7,7 @@ import type { Ended } from "./test-file.js";
 export type Cost = Pick<Ended, "file" | "workedMs" | "tookMs">;
 
 const FILES_NAMED = 20;
-const SHORT_LIST = readFileSync(new URL("../../test/short-suite.txt", import.meta.url), "utf8");
+const SHORT_LIST = readFileSync(new URL("../../../test/runner/short-suite.txt", import.meta.url), "utf8");
 /** The median of fewer files says too little about the speed of the machine. */
 const FEWEST_COMPARED = 20;
 /** A file has outgrown the short suite if it takes this much longer than its line says. Smaller differences are noise. */
@@ -31,7 +31,7 @@ export function outgrownLines(costs: readonly Cost[], listed = SHORT_SUITE): str
     .filter(({ expected, found }) => found / slowness > TOLERANCE.factor * expected + TOLERANCE.seconds)
     .map(
       ({ file, expected, found }) =>
-        `OUTGROWN: ${file} costs ${(found / slowness).toFixed(1)} s, but test/short-suite.txt allows for ${expected} s`,
+        `OUTGROWN: ${file} costs ${(found / slowness).toFixed(1)} s, but test/runner/short-suite.txt allows for ${expected} s`,
     );
 }
 

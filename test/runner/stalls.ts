@@ -6,8 +6,8 @@
 import { writeSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import threads, { type WorkerOptions } from "node:worker_threads";
-import { Random } from "../cli/prove/simulation/random.js";
-import { seed } from "./sample.js";
+import { Random } from "../../cli/prove/simulation/random.js";
+import { seed } from "../sample.js";
 
 /** One stall outlasts the inquiry after 500 ms, and the other the two seconds after which a node is shown as `silent`. */
 const STALLS_MS = [700, 2500];

@@ -7,13 +7,13 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { digestOf, MADE_OF } from "../runtime/support/entry-files.js";
+import { digestOf, MADE_OF } from "../../runtime/support/entry-files.js";
 
-const COMPILED = new URL("../", import.meta.url);
+const COMPILED = new URL("../../", import.meta.url);
 const DIST = fileURLToPath(COMPILED);
 const BUNDLED = join(DIST, "suite");
 /** These files test the runner, the build or the compiled modules themselves, so they run where the compiler has put them. */
-const UNBUNDLED = /^test\/([^/]+\.test\.js$|suite[^/]*$|package\/.*\.test\.js$|mutants\/)/;
+const UNBUNDLED = /^test\/([^/]+\.test\.js$|runner\/|package\/.*\.test\.js$|mutants\/)/;
 /** Each of these modules forms a chunk with what it imports, unless an earlier chunk has that already. */
 const CHUNKS = [
   "runtime/client.js",
