@@ -1,4 +1,4 @@
-/** Types the README, the scenarios and both tutorials into an interactive shell in an empty folder, and compares the screen with the page. */
+/** Types the README, the tutorials and other pages into an interactive shell in an empty folder, and compares the screen with the page. */
 
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -114,7 +114,9 @@ t.test("an order and its mail", { skip: NO_TERMINAL || NO_POSTGRES }, async (t) 
   await follow(t, textOf("docs/start/tutorial.md"), { DATABASE_URL });
 });
 
-for (const path of ["README.md", "docs/start/scenarios.md", "docs/start/two-phase-commit.md"]) {
+const PAGES = ["README.md", "docs/start/scenarios.md", "docs/start/two-phase-commit.md", "docs/reference/prompt.md"];
+
+for (const path of PAGES) {
   t.test(path, { skip: NO_TERMINAL }, async (t) => {
     // The tests in test/machines type the laboratory.
     const [page = ""] = textOf(path).split("\n## A laboratory");
