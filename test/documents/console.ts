@@ -82,8 +82,8 @@ export function shownOf(text: string): string[] {
     return last.replaceAll(/\u001b\[[0-9;?]*[a-zA-Z]/g, "").trimEnd();
   });
   while (lines.at(-1) === "") lines.pop();
-  // Whether a statement waits long enough for this note depends on the machine.
-  return lines.filter((line) => !line.startsWith("(still waiting: "));
+  // Whether a statement waits long enough for these notes depends on the machine.
+  return lines.filter((line) => !/^\((still waiting: |\S+ waited for an undecided write)/.test(line));
 }
 
 /** Ids, times, sizes and numbers of three digits and more are others each time; all else is as the page says. */
