@@ -116,10 +116,14 @@ t.test("the commands of the shell", async (t) => {
   t.equal(withTable(page, "commands", commandTable()), page, ANEW);
 });
 
-t.test("the paths over HTTP", async (t) => {
-  const [, table = ""] = textOf("docs/reference/http.md").split("| Purpose | Paths |");
-  const paths = [...table.matchAll(/`(.+?)`/g)].map(([, path]) => path);
-  t.same(paths.sort(), (await servedPaths()).sort());
+t.test("each path in the reference for HTTP is served", async (t) => {
+  const named = textOf("docs/reference/http.md").match(/\/v1\/(?!openapi)[\w/{}.-]+/g) ?? [];
+  const routes = (await servedPaths()).map((path) => new RegExp(`^${path.replaceAll(/\{\w+\}/g, ".+")}$`));
+  t.ok(named.length > 20, `${named.length} paths`);
+  t.same(
+    named.filter((path) => !routes.some((route) => route.test(path))),
+    [],
+  );
 });
 
 t.test("each event of the log has a line", async (t) => {

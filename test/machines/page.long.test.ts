@@ -11,8 +11,6 @@ import { Shell } from "./shell.js";
 
 const hasTerminal = spawnSync("sh", ["-c", "command -v script"]).status === 0;
 const skip = NO_MACHINES || (hasTerminal ? "" : "needs script");
-/** Time to pull a plug on a slow machine. */
-const DELAY = "--delay-ms 15000";
 
 const NAMES = ["A", "B", "C"];
 
@@ -38,7 +36,7 @@ const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scena
   .split(/^(?:## A laboratory|### 1\.|### On one computer)/m);
 
 t.test("a cluster on several machines", { skip }, async (t) => {
-  await follow(t, commandsIn(textOf("docs/operations/machines.md").replaceAll("--delay-ms 5000", DELAY)));
+  await follow(t, commandsIn(textOf("docs/operations/machines.md")));
 });
 
 t.test("the laboratory on three computers, and a fresh start", { skip }, async (t) => {
