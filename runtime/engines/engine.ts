@@ -53,6 +53,8 @@ export type Capabilities = {
   constraints?: Constraining;
   /** Queues for contended keys. */
   turns?: Turns;
+  /** For an engine without `turns`: queues this process behind others that want these keys. Returns undefined if it cannot. */
+  lockTurn?: (keys: readonly string[]) => TurnLock | undefined;
   /** Counts keys without reading them. */
   count?: Cluster["count"];
   /** Lists the first keys with a prefix, without waiting for in-doubt transactions. */
@@ -78,6 +80,13 @@ export type Capabilities = {
   expiresByClientClocks?: boolean;
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
+};
+
+export type TurnLock = {
+  /** Resolves when the function may run, with whether another process was in the way. It also resolves after a failure. */
+  readonly granted: Promise<boolean>;
+  /** Must be called once, also by a function that has stopped waiting. */
+  release(): void;
 };
 
 /** `expiresAt`: in milliseconds since 1970. */

@@ -9,6 +9,7 @@ import type { Row } from "./applications.js";
 import { commitRows } from "./commits.js";
 import { counterRows } from "./counters.js";
 import { besideRows } from "./databases/beside-rows.js";
+import { hotKeyRows } from "./databases/hot-key.js";
 import { orderRows } from "./databases/orders.js";
 import { storeRows } from "./databases/stores.js";
 import { fileRows } from "./files.js";
@@ -58,6 +59,7 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   sagas: () => sagaRows(ROUNDS),
 };
 const NAMED: typeof USUAL = {
+  "hot-key": () => hotKeyRows(ROUNDS, FOR_MS),
   sleeping: () => sleepingRows(ROUNDS),
   workers: () => workerRows(ROUNDS),
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside),

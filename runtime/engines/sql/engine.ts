@@ -26,6 +26,7 @@ import { withFunctionRecord } from "../idempotency.js";
 import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
+import { TurnLocks } from "./turn-locks.js";
 import { LOCKS_MOST } from "./writes.js";
 
 export type SqlOptions = {
@@ -59,6 +60,7 @@ export class SqlEngine implements Engine {
   readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
   readonly #keys: SqlKeys;
+  readonly #turnLocks: TurnLocks;
   readonly #jobDatabase: JobDatabase;
   readonly #onClose: SqlOptions["onClose"];
   #isClosed = false;
@@ -68,11 +70,13 @@ export class SqlEngine implements Engine {
     const jobs = new JobCommits(this.#jobDatabase);
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
+    this.#turnLocks = new TurnLocks(participants, homes);
     this.#onClose = onClose;
     this.doubt = doubtsOf(participants);
     this.capabilities = {
       participants,
       export: keys,
+      lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       maxLockedKeys: LOCKS_MOST,
       commitInBranch: (branches, operations, checks, changes) => keys.commitWith(branches, operations, checks, changes),
       jobStore: (access, outages) => new SqlJobStore(jobs, access, outages),
@@ -117,7 +121,7 @@ export class SqlEngine implements Engine {
     if (this.#isClosed) return;
     this.#isClosed = true;
     try {
-      await this.#keys.close();
+      await Promise.all([this.#keys.close(), this.#turnLocks.close()]);
       await this.capabilities.participants?.close();
     } finally {
       await this.#onClose?.();

@@ -50,6 +50,14 @@ export const DIALECT: Dialect = {
     const others = new Set(read.map(numberIn).filter((number) => !own.has(number)));
     return [...among([0, ...others], "lock in share mode"), ...among([...own], "for update")];
   },
+  turnLocks: (keys, place) => {
+    const names = keys.map((key) => `'ayes-turn-${new Hash().text(place + key).digest()}'`).sort();
+    const waits = names.map((name) => `case when get_lock(${name}, 0) then 0 when get_lock(${name}, 1) then 1 end`);
+    return {
+      take: `select ${waits.join(" + ")} as waits`,
+      release: `select ${names.map((name) => `coalesce(release_lock(${name}), 0)`).join(" + ")} as released`,
+    };
+  },
   occupy: (table, keys) => {
     const rows = keys.map((key) => `(${bytesOf(key)}, x'', x'', 0)`);
     return `${insert(table, ["encoded", "name", "version", "expires"], rows)} on duplicate key update expires = expires`;

@@ -5,7 +5,7 @@ import type { Dialect, Snapshots } from "../database/adapter.js";
 import { parameter, parametersOf, q, render, type Statement, trusted } from "../database/fragment.js";
 import { hexOf, insertOrReplace, plainText } from "../database/statements.js";
 import { onPrimary } from "./connection.js";
-import { lockAll } from "./keys/advisory-locks.js";
+import { lockAll, takeTurn } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";
 import { failUnless } from "./refusals.js";
 
@@ -110,6 +110,7 @@ export function dialectOf(facts: Facts): Dialect {
       return failUnless(isAbsent, q`'key-exists ' || ${digits}`);
     },
     lock: (locks) => [lockAll(locks)],
+    turnLocks: (keys, place) => ({ take: takeTurn(keys, place) }),
   };
 }
 

@@ -11,11 +11,11 @@ import { asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { Admission } from "../../async/admission.js";
-import { Deadline } from "../../async/deadline.js";
+import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { coreKey, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { TURN_MS, TurnService } from "../../engines/cluster/key-queues/turn-service.js";
-import type { Engine } from "../../engines/engine.js";
+import type { Capabilities, Engine, TurnLock } from "../../engines/engine.js";
 import { HotKeys } from "../../engines/hot-keys.js";
 import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
@@ -41,6 +41,9 @@ export class TurnTaking {
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
   /** Whether other processes write the keys without these turns. */
   readonly #areLocal: boolean;
+  readonly #lockTurn: Capabilities["lockTurn"];
+  /** The lock that extends the turn to other processes, and whether one of them was in its way. */
+  #lock: (TurnLock & { metRival?: boolean }) | undefined;
   readonly #hot: HotKeys;
   readonly #since = performance.now();
   #held: { keys: string[]; shares: readonly string[]; ticket: string; since: number } | undefined;
@@ -55,7 +58,8 @@ export class TurnTaking {
   #failure: Failure;
   #hasLeft = false;
 
-  constructor(turns: Turns | undefined, areLocal = false) {
+  constructor(turns: Turns | undefined, areLocal = false, lockTurn?: Capabilities["lockTurn"]) {
+    this.#lockTurn = lockTurn;
     this.#turns = turns;
     this.#areLocal = areLocal;
     this.#hot = turns ? HotKeys.of(turns) : new HotKeys();
@@ -65,7 +69,7 @@ export class TurnTaking {
   static forFunction(engine: Engine): TurnTaking {
     if (engine.capabilities.turns) return new TurnTaking(engine.capabilities.turns);
     if (!localTurns.has(engine)) localTurns.set(engine, withoutValues(new TurnService()));
-    return new TurnTaking(localTurns.get(engine), true);
+    return new TurnTaking(localTurns.get(engine), true, engine.capabilities.lockTurn);
   }
 
   /** How long a turn takes at present. */
@@ -76,6 +80,11 @@ export class TurnTaking {
   /** Whether others have kept it from its turn. A commit without the turn would make their transactions fail as well. */
   get isCrowdedOut(): boolean {
     return this.#failure === "too-many";
+  }
+
+  /** Whether `enter` would refuse the function again. Its run would only take time from the function that has the turn. */
+  get staysRefused(): boolean {
+    return this.isCrowdedOut && this.#refusal !== undefined && keysIn(this.#refusal).some((key) => this.#hot.has(key));
   }
 
   /** Waits for a turn at a key before the first run, if others have lost it lately. */
@@ -132,7 +141,7 @@ export class TurnTaking {
   async wait(why: Why, read: readonly string[], pause: number, patienceMs: number): Promise<void> {
     const [key] = keysIn(why);
     if (key === undefined) return void (await sleep(pause));
-    if (this.#areLocal) await sleep(pause);
+    if (this.#areLocal && !this.#lock) await sleep(pause);
     if (why !== this.#refusal) this.#hot.add(key);
     // Without a turn, its next commit waits in line for what it only writes: the function need not hold that while it runs.
     const wanted = (this.#held ? [...read, key] : read).filter((one) => this.#hot.has(one));
@@ -161,8 +170,11 @@ export class TurnTaking {
     const { keys, ticket = "", since } = this.#held ?? {};
     if (since !== undefined) this.#hot.turnTime.note(Math.min(performance.now() - since, TURN_MS));
     this.#held = undefined;
+    const lock = this.#lock;
+    this.#lock = undefined;
+    lock?.release();
     const note = (metRival: boolean) => {
-      for (const key of keys ?? []) this.#hot[metRival ? "add" : "remove"](key);
+      for (const key of keys ?? []) this.#hot[metRival || lock?.metRival ? "add" : "remove"](key);
     };
     if (keys) this.#turns?.end(ticket, this.#leaves).then(note, () => undefined);
   }
@@ -263,8 +275,16 @@ export class TurnTaking {
     } catch (error) {
       return asAyesError(error).code === "overloaded" ? "too-many" : "no-turns";
     }
-    if (this.#hasLeft) this.end();
-    return undefined;
+    if (this.#hasLeft) return void this.end();
+    const written = keys.filter((one) => !shares.includes(one));
+    this.#lock = use.reads && written.length > 0 ? this.#lockTurn?.(written) : undefined;
+    const lock = this.#lock;
+    if (!lock) return undefined;
+    const metRival = await within(deadline.deadlineMs, lock.granted);
+    lock.metRival = metRival !== false;
+    if (metRival !== TIMED_OUT) return undefined;
+    this.end();
+    return "too-many";
   }
 }
 

@@ -5,9 +5,10 @@ import type { Locks } from "../../database/adapter.js";
 import { type Database, onPrimary } from "../connection.js";
 import { stateOf } from "../errors.js";
 
-/** The first number of our advisory locks: on keys, and on the order of commits. */
+/** The first number of our advisory locks: on keys, on the order of commits, and for turns at keys. */
 export const KEY_LOCKS = 0x61796b73;
 export const ORDER_LOCKS = 0x61796f72;
+const TURN_LOCKS = 0x61797475;
 
 /** How long to wait for one writer. A prepared transaction can hold its locks indefinitely. */
 const WRITER_MS = 1000;
@@ -35,6 +36,15 @@ export function lockAll({ written, read, isAlone }: Locks): string {
 /** Takes locks one after the other, and returns no row: Prisma cannot read what these functions return. */
 export function locking(locks: readonly string[]): string {
   return `select 1 as locked where ${locks.map((lock) => `${lock} is null`).join(" or ")}`;
+}
+
+/** See `turnLocks` of `Dialect`. */
+export function takeTurn(keys: readonly string[], place: string): string {
+  const waits = numbersOf(keys.map((key) => place + key)).map((number) => {
+    const lock = `advisory_xact_lock(${TURN_LOCKS}, ${number})`;
+    return `case when pg_try_${lock} then 0 when pg_${lock} is not null then 1 end`;
+  });
+  return `select (${waits.join(" + ")})::text as waits`;
 }
 
 /** The locks of these keys, in the order in which all transactions take them. */
