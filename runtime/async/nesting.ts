@@ -5,6 +5,7 @@ import { AyesError } from "../api/errors.js";
 
 const inside = new AsyncLocalStorage<Scope>();
 const running = new Set<Scope>();
+const rejectionListeners = new Map<Scope | undefined, (error: unknown) => void>();
 
 /** The code of one run of a function. Timers and queues that it starts stay in its scope, and are free once that has ended. */
 export class Scope {
@@ -21,6 +22,8 @@ export class Scope {
 
   end(): void {
     running.delete(this);
+    if (rejectionListeners.delete(this) && rejectionListeners.size === 0)
+      process.off("unhandledRejection", reportRejection).off("uncaughtExceptionMonitor", reportRejection);
     // Turn off the hooks of Node 20 and 22, which make each promise of the whole program two to three times as slow.
     if (running.size === 0) inside.disable();
   }
@@ -29,6 +32,23 @@ export class Scope {
 export function currentScope(): Scope | undefined {
   const scope = inside.getStore();
   return scope && running.has(scope) ? scope : undefined;
+}
+
+/** Reports the unhandled rejections of the current scope until it ends. The process treats them as it would without Ayes. */
+export function onUnhandledRejection(listener: (error: unknown) => void): void {
+  const scope = currentScope();
+  if (!scope) return;
+  if (rejectionListeners.size === 0) {
+    // A first listener for rejections would keep Node from raising them as exceptions.
+    if (process.listenerCount("unhandledRejection") > 0) process.on("unhandledRejection", reportRejection);
+    else process.on("uncaughtExceptionMonitor", reportRejection);
+  }
+  rejectionListeners.set(scope, listener);
+}
+
+/** Node emits both events in the context of the rejected promise. */
+function reportRejection(error: unknown): void {
+  rejectionListeners.get(currentScope())?.(error);
 }
 
 export function isInside(): boolean {

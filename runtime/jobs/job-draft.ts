@@ -50,6 +50,7 @@ export class JobDraft {
   #keyBytes = 0;
   /** The withdrawals whose check has not ended. */
   #unchecked = 0;
+  #written = 0;
   readonly #validations: Promise<unknown>[] = [];
   /** The jobs of `t.send()` that can be duplicates. */
   readonly #named: NewJob[] = [];
@@ -59,6 +60,11 @@ export class JobDraft {
 
   constructor(onRollback: OnRollback) {
     this.#onRollback = onRollback;
+  }
+
+  /** Whether a change has come too late for `write`. */
+  get hasUnwritten(): boolean {
+    return !this.isEmpty && this.#changes.length > this.#written;
   }
 
   get isEmpty(): boolean {
@@ -170,13 +176,17 @@ export class JobDraft {
     for (const callback of this.#onEnd.splice(0)) callback(ended);
   }
 
+  requireChecked(): void {
+    if (this.#unchecked === 0) return;
+    const detail = "the transaction function returned before uploads.keep() had finished. Nothing was written";
+    throw new AyesError("invalid", detail, { next: "await each call of keep() and replace()" });
+  }
+
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     if (this.#isAmbiguous) throw ambiguousRollback();
-    if (this.#unchecked > 0) {
-      const detail = "the transaction function returned before uploads.keep() had finished. Nothing was written";
-      throw new AyesError("invalid", detail, { next: "await each call of keep() and replace()" });
-    }
+    this.requireChecked();
+    this.#written = this.#changes.length;
     if (this.#named.length > 0)
       this.onEnd((ended) => "outcome" in ended && ended.outcome === "committed" && sink.meter.noteSent(this.#named));
     const kept = this.#changes.filter((change) => !this.#undone.has(change)).filter(keepsRecipient);

@@ -160,12 +160,22 @@ export class Branches {
     this.#stopKeepingAlive?.();
   }
 
+  /** The statements that have no answer yet. */
+  get pending(): Promise<unknown>[] {
+    if (this.#isOver) return [];
+    return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? branch.pending : []));
+  }
+
+  requireBegun(): void {
+    const [name] = this.#beginning;
+    if (name !== undefined) throw errors.joinNotAwaited(name);
+  }
+
   /** The first step of every commit: waits for statements in flight. Throws if a branch would be missing from the commit. */
   seal(): Promise<unknown> {
     this.close();
     if (this.#closedStore !== undefined) throw errors.poolClosed(this.coordinator.labelOf(this.#closedStore));
-    const [name] = this.#beginning;
-    if (name !== undefined) throw errors.joinNotAwaited(name);
+    this.requireBegun();
     return afterStatements(this.#deciding?.branch, this.#leftMs());
   }
 

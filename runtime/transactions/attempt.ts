@@ -9,7 +9,7 @@ import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/erro
 import type { TransactionFiles } from "../api/files.js";
 import type { TransactionFolder } from "../api/folders.js";
 import type { SendOptions } from "../api/jobs.js";
-import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import type { Check, Key, Operation, Storable, Value } from "../api/operations.js";
 import type { JoinOptions } from "../api/participants.js";
 import type {
@@ -24,7 +24,7 @@ import type {
   SnapshotScan,
 } from "../api/reads.js";
 import type { Transaction } from "../api/transactions.js";
-import { facadeOf, handled, type Method } from "../async/handled-promises.js";
+import { facadeOf, handled } from "../async/handled-promises.js";
 import { shownKey } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
@@ -36,18 +36,17 @@ import { warnOfOptions } from "../validation/options.js";
 import { checkScan, scanOf } from "../validation/reads.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
-import { DraftCollection, type During } from "./collections.js";
+import { DraftCollection } from "./collections.js";
 import { Enlisted } from "./enlisted.js";
 import type { Stagings } from "./files/stagings.js";
 import { AttemptFiles, type Rows } from "./files/transaction-files.js";
+import { PendingCalls, returnedBefore } from "./pending-calls.js";
 import { NOTHING, Reads, readsTooMuch, together, type Wanted } from "./read-set.js";
-import { entriesOf, keysOf, pageOf } from "./scans.js";
+import { entriesInGrowingPages, keysOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
 export type Look = (query: SnapshotQuery, replica: string | undefined) => Promise<Snapshot>;
-
-const PAGE_GROWTH = 4;
 
 type Wish = Wanted & { resolve(): void; reject(error: unknown): void };
 
@@ -69,8 +68,7 @@ export class Attempt implements Transaction {
   #flaw: Why | undefined;
   #refusal: Why | undefined;
   readonly #afterCommit = new AfterCommit();
-  /** Calls that will write, and have not yet. */
-  readonly #writing = new Set<{ name: string }>();
+  readonly #calls = new PendingCalls();
   #isOver = false;
 
   constructor(look: Look, stagings: Stagings, enlisted = new Enlisted(), replica?: string, expected: Wanted = NOTHING) {
@@ -123,29 +121,31 @@ export class Attempt implements Transaction {
     return this.#draft.overlay(copyOf(this.#reads.page(query) as ScanPage), asked);
   }
 
-  /** Pages grow, unless their size is named: with each one all pages before it are checked again. */
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>> {
-    let limit = query?.limit ?? DEFAULT_ENTRIES;
-    const entries = entriesOf(query, (rest) => {
-      const page = { ...rest, limit };
-      if (query?.limit === undefined) limit = Math.min(LIMITS.pageEntries, limit * PAGE_GROWTH);
-      return this.scan(page);
-    });
-    return facadeOf(entries) as AsyncIterable<Entry<T>>;
+    return facadeOf(entriesInGrowingPages(query, (page) => this.scan(page))) as AsyncIterable<Entry<T>>;
   }
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return DraftCollection.of(this, this.#during, about, schema);
+    return DraftCollection.of(this, this.#calls, about, schema);
   }
 
   folder(name: string): TransactionFolder {
     this.#requireOpen();
     const folder = this.#enlisted.folders.of(name);
-    const write: TransactionFolder["write"] = (path, source) =>
-      this.#during("t.folder().write", folder.write(path, this.#stagings.sources.take(source, { folder: name, path })));
-    const remove: TransactionFolder["delete"] = (path) => this.#during("t.folder().delete", folder.delete(path));
-    return facadeOf(folder, { write: write as Method, delete: remove as Method });
+    const calls = this.#calls;
+    return facadeOf<TransactionFolder>({
+      read: (path) => calls.track(folder.read(path)),
+      stat: (path) => calls.track(folder.stat(path)),
+      exists: (path) => calls.track(folder.exists(path)),
+      list: (prefix) => calls.track(folder.list(prefix)),
+      write: (path, source) =>
+        calls.write(
+          "t.folder().write",
+          folder.write(path, this.#stagings.sources.take(source, { folder: name, path })),
+        ),
+      delete: (path) => calls.write("t.folder().delete", folder.delete(path)),
+    });
   }
 
   join(name: string, options?: JoinOptions): Promise<never> {
@@ -153,7 +153,7 @@ export class Attempt implements Transaction {
       this.#requireOpen();
       return this.#enlisted.join(name, options) as Promise<never>;
     });
-    return handled(joining);
+    return this.#calls.track(joining);
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
@@ -164,7 +164,7 @@ export class Attempt implements Transaction {
   del(key: Key, options: { existed: true }): Promise<boolean>;
   del(key: Key, options?: { existed?: true }): Promise<boolean> | undefined {
     if (options) warnOfOptions("t.del", options, { existed: "checked" });
-    if (options?.existed) return handled(this.#during("t.del", this.#delSeen(key)));
+    if (options?.existed) return this.#calls.write("t.del", this.#delSeen(key));
     this.write({ op: "del", key });
     return undefined;
   }
@@ -180,7 +180,7 @@ export class Attempt implements Transaction {
   }
 
   clear(query: ClearQuery): Promise<number> {
-    return handled(this.#during("t.clear", clearIn(this, query)));
+    return this.#calls.write("t.clear", clearIn(this, query));
   }
 
   add(key: Key, delta: number, options?: unknown): void {
@@ -241,7 +241,7 @@ export class Attempt implements Transaction {
       write: (operation) => this.write(operation),
       written: (path) => this.#draft.file(path),
       forget: (path) => this.#draft.forgetFile(path),
-      during: this.#during,
+      calls: this.#calls,
       spoil: (path) => {
         this.#flaw ??= { code: "check-failed", file: path, detail: "the file has changed since it was read" };
       },
@@ -261,25 +261,21 @@ export class Attempt implements Transaction {
     return this.#afterCommit.run();
   }
 
-  /** Notes work that is to end with a write. */
-  readonly #during: During = async (name, work) => {
-    const call = { name };
-    this.#writing.add(call);
-    try {
-      return await work;
-    } finally {
-      this.#writing.delete(call);
+  /** Is called when the function has returned. Waits for what it has not awaited, or throws. */
+  settle(): Promise<void> {
+    this.jobDraft.requireChecked();
+    // Released programs rely on the time that jobs take to be written, so with jobs these calls are waited for too.
+    if (this.jobDraft.isEmpty) {
+      this.#calls.requireWritten();
+      this.#enlisted.branches?.requireBegun();
     }
-  };
+    return this.#calls.settle(this.#enlisted.branches);
+  }
 
-  /** Throws if the function has ended before something that it was to write. */
+  /** Throws if code that was not awaited has begun a write or sent a job since `settle`. */
   requireWritten(): void {
-    const [call] = this.#writing;
-    if (call)
-      throw new AyesError(
-        "invalid",
-        `the transaction function returned before ${call.name}() had finished. Nothing was written. Await the call`,
-      );
+    this.#calls.requireWritten();
+    if (this.jobDraft.hasUnwritten) throw returnedBefore("t.send");
   }
 
   /** Refuses all further calls. */
@@ -327,12 +323,13 @@ export class Attempt implements Transaction {
    */
   #wish(wanted: Wanted): Promise<void> {
     if (this.#reads.size + wanted.keys.length + wanted.scans.length > LIMITS.checks) throw readsTooMuch();
-    return new Promise((resolve, reject) => {
+    const reading = new Promise<void>((resolve, reject) => {
       this.#wishes.push({ ...wanted, resolve, reject });
       if (this.#asking) return;
       this.#asking = true;
       queueMicrotask(() => void this.#ask());
     });
+    return this.#calls.track(reading);
   }
 
   async #ask(): Promise<void> {

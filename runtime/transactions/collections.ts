@@ -31,6 +31,7 @@ import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { type Clearing, clear, clearIn } from "./clear.js";
+import { PendingCalls } from "./pending-calls.js";
 import { entriesOf } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
@@ -246,34 +247,29 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   }
 }
 
-/** Notes a call that writes in the end, so that a function which does not await it is told so. */
-export type During = <T>(name: string, work: Promise<T>) => Promise<T>;
-
-const unnoted: During = (_, work) => work;
-
 type Writing = Pick<Transaction, "get" | "put" | "del" | "scan" | "keys">;
 
 /** A collection in a transaction function. */
 export class DraftCollection<T, Input = T> implements TransactionCollection<T, Input> {
   readonly #t: Writing;
   readonly #layout: Layout<T, Input>;
-  readonly #during: During;
+  readonly #calls: PendingCalls;
 
-  constructor(t: Writing, layout: Layout<T, Input>, during = unnoted) {
+  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls()) {
     this.#t = t;
     this.#layout = layout;
-    this.#during = during;
+    this.#calls = calls;
   }
 
   /** Takes the name and schema from a collection that the program has, or as they are given. */
   static of<T, Input>(
     t: Transaction,
-    during: During,
+    calls: PendingCalls,
     about: CollectionName | AnyCollection<T, Input>,
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return new DraftCollection(t, layout, during);
+    return new DraftCollection(t, layout, calls);
   }
 
   key(id: CollectionId): Key {
@@ -281,7 +277,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   get(id: CollectionId): Promise<ReadResult<T>> {
-    return handled(this.#get(id));
+    return this.#calls.track(this.#get(id));
   }
 
   async #get(id: CollectionId): Promise<ReadResult<T>> {
@@ -294,7 +290,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
-    return handled(this.#during("update", this.#update(id, change)));
+    return this.#calls.write("update", this.#update(id, change));
   }
 
   async #update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
@@ -310,11 +306,11 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   clear(query: CollectionQuery = {}): Promise<number> {
-    return handled(this.#during("clear", clearIn(this.#t, this.#layout.range(query), this.#layout.has)));
+    return this.#calls.write("clear", clearIn(this.#t, this.#layout.range(query), this.#layout.has));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {
-    return handled(this.#layout.page(query, (range) => this.#t.scan(range)));
+    return this.#calls.track(this.#layout.page(query, (range) => this.#t.scan(range)));
   }
 
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {

@@ -77,8 +77,7 @@ export async function runFunction<T>(
       stagings.endAttempt();
       const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs));
       await unlessAborted(signal, waiting, () => undefined);
-      // After a stall, another attempt would only time out and hide the real reason.
-      if (deadline.hasExpired) break;
+      if (run.isRetryPointless(attempts + 1)) break;
     }
   } finally {
     turns.leave();
@@ -207,6 +206,7 @@ class Run {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
           const worked = await work(attempt);
+          await attempt.settle();
           const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches);
           if (writing) await writing;
           return worked;
@@ -258,6 +258,12 @@ class Run {
   /** Runs the work for after the commit, if there is any. */
   finish(): Promise<void> | undefined {
     return this.#attempt.finish();
+  }
+
+  /** After a stall, that attempt would only time out and hide the real reason. The last attempt commits even without its turn. */
+  isRetryPointless(attempt: number): boolean {
+    const { deadline, turns, settings } = this.#shared;
+    return deadline.hasExpired || (turns.staysRefused && attempt < settings.maxAttempts && !settings.signal?.aborted);
   }
 
   /** Whether another attempt may end otherwise. */

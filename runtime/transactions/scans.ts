@@ -1,9 +1,9 @@
 /** Goes through the pages of a range. */
 
 import { AyesError } from "../api/errors.js";
-import { LIMITS } from "../api/limits.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Check, Key } from "../api/operations.js";
-import type { KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
+import type { Entry, KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
 import { grouped } from "../support/text.js";
 
 /** Whether this is a query, and not a prefix. */
@@ -54,6 +54,21 @@ export function scanOfOneMoment(snapshot: (query: SnapshotQuery) => Promise<Snap
     return page;
   };
   return (query: ScanQuery = {}) => pageOf({ ...query, limit: query.limit ?? LIMITS.lightOperations }, scan);
+}
+
+const PAGE_GROWTH = 4;
+
+/** A transaction checks all earlier pages again with each page. So its pages grow, unless the query has a limit. */
+export function entriesInGrowingPages(
+  query: ScanQuery | undefined,
+  scan: (query: ScanQuery) => Promise<ScanPage>,
+): AsyncGenerator<Entry> {
+  let limit = query?.limit ?? DEFAULT_ENTRIES;
+  return entriesOf(query, (rest) => {
+    const page = { ...rest, limit };
+    if (query?.limit === undefined) limit = Math.min(LIMITS.pageEntries, limit * PAGE_GROWTH);
+    return scan(page);
+  });
 }
 
 export async function* entriesOf<Query, Found>(

@@ -37,6 +37,10 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
     return this.#gate.hasFailedWith(error);
   }
 
+  get pending(): Promise<unknown>[] {
+    return this.#gate.pending;
+  }
+
   lastAnswers(): Promise<void> | undefined {
     return this.#gate.lastAnswers();
   }

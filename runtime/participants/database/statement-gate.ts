@@ -44,6 +44,10 @@ export class Gate {
     return !this.#isClosed && !this.#loss && this.#underWay.size === 0;
   }
 
+  get pending(): Promise<unknown>[] {
+    return [...this.#underWay];
+  }
+
   /** Whether a call came after the end. */
   get wasCalledLate(): boolean {
     return this.#wasCalledLate;

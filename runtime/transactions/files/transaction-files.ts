@@ -15,12 +15,12 @@ import {
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
-import { handled } from "../../async/handled-promises.js";
+import { facadeOf, handled } from "../../async/handled-promises.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
-import type { During } from "../collections.js";
+import type { PendingCalls } from "../pending-calls.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { downloadFailed, readingOf } from "./reading.js";
@@ -37,8 +37,7 @@ export type Rows = {
   forget(path: string): void;
   /** Fails the attempt because a file has changed. */
   spoil(path: string): void;
-  /** Notes a call that writes in the end. */
-  during: During;
+  calls: PendingCalls;
 };
 
 export class AttemptFiles implements TransactionFiles {
@@ -53,7 +52,7 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
-    return this.#rows.during("t.files.write", this.#write(path, source, options));
+    return this.#rows.calls.write("t.files.write", this.#write(path, source, options));
   }
 
   async #write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
@@ -81,7 +80,7 @@ export class AttemptFiles implements TransactionFiles {
       );
     }
     const { version } = statIn(checked, await this.#rows.row(key));
-    const traffic = await this.#stagings.traffic();
+    const traffic = facadeOf(await this.#stagings.traffic(), {}, this.#rows.calls.track);
     const file = await traffic
       .openFile(checked)
       .catch(ifGone)
@@ -113,7 +112,7 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   delete(path: string): Promise<void> {
-    return this.#rows.during("t.files.delete", this.#delete(path));
+    return this.#rows.calls.write("t.files.delete", this.#delete(path));
   }
 
   async #delete(path: string): Promise<void> {
@@ -125,11 +124,11 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   copy(source: string, target: string): Promise<void> {
-    return this.#rows.during("t.files.copy", this.#transfer(source, target, "copy"));
+    return this.#rows.calls.write("t.files.copy", this.#transfer(source, target, "copy"));
   }
 
   rename(source: string, target: string): Promise<void> {
-    return this.#rows.during("t.files.rename", this.#transfer(source, target, "rename"));
+    return this.#rows.calls.write("t.files.rename", this.#transfer(source, target, "rename"));
   }
 
   async #transfer(source: string, target: string, kind: "copy" | "rename"): Promise<void> {

@@ -4,7 +4,7 @@ import { join as joinPath } from "node:path";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { Decider } from "../../../runtime/api/participants.js";
-import { mysql, postgres, sqlite } from "../../../runtime/client.js";
+import { mysql, postgres, sqlite, type Transaction } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
@@ -19,16 +19,14 @@ type Database<Handle> = {
   store: Decider<Handle>;
   run(handle: Handle, text: string): unknown;
   count(handle: Handle): Promise<unknown>;
-  /** Whether its answers need no wait: then all statements are over before the commit. */
-  answersAtOnce?: true;
 };
 
-async function forget<Handle>(t: Test, { store, run, count, answersAtOnce }: Database<Handle>): Promise<void> {
+async function forget<Handle>(t: Test, { store, run, count }: Database<Handle>): Promise<void> {
   await using shop = await join({ orders: store }, { aborts: "throw" });
   const within = <T>(work: (handle: Handle) => T) =>
     shop.transaction(async (t) => work((await t.join("orders")) as Handle));
   /** The rows and the key that a function leaves, which writes a row and the key, and does not wait for `rest`. */
-  const left = async (rest: (write: () => unknown) => Promise<unknown>) => {
+  const left = async (rest: (write: () => unknown, t: Pick<Transaction, "get" | "put">) => Promise<unknown>) => {
     await within((handle) => run(handle, "delete from entries"));
     await shop.del("sold");
     const ended = await shop
@@ -36,7 +34,7 @@ async function forget<Handle>(t: Test, { store, run, count, answersAtOnce }: Dat
         const handle = (await t.join("orders")) as Handle;
         await run(handle, INSERT);
         t.put("sold", 1);
-        rest(() => run(handle, INSERT)).catch(() => undefined);
+        rest(() => run(handle, INSERT), t).catch(() => undefined);
         return "committed";
       })
       .catch((error: Error) => error.message);
@@ -53,12 +51,15 @@ async function forget<Handle>(t: Test, { store, run, count, answersAtOnce }: Dat
     await write();
     await write();
   };
-  const refused =
-    'the transaction function returned before all of its statements were sent to database "orders". Nothing was written. Await every statement inside the transaction function';
-  const expected = answersAtOnce
-    ? { ended: "committed", rows: 3, key: 1 }
-    : { ended: refused, rows: 0, key: undefined };
+  const expected = { ended: "committed", rows: 3, key: 1 };
   t.strictSame(await left(twice), expected, "a statement that follows the answer to another one");
+  const mixed = async (write: () => unknown, t: Pick<Transaction, "get" | "put">) => {
+    await write();
+    await t.get("price");
+    await write();
+    t.put("sold", 2);
+  };
+  t.strictSame(await left(mixed), { ...expected, key: 2 }, "statements and calls of t that follow each other");
 }
 
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
@@ -94,6 +95,5 @@ t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
     store: sqlite(() => openSqlite(file)),
     run: (database, text) => database.prepare(text).run(),
     count: async (database) => (database.prepare(COUNT).get() as { count: number }).count,
-    answersAtOnce: true,
   });
 });
