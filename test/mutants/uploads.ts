@@ -19,7 +19,7 @@ const BY_TEST: Record<string, Row[]> = {
     ["keep does not need the file", "uploads/keeping", "if (size === undefined)", "if (false)"],
     ["a synchronous keep does not need the file", CALLS, "keeping?.confirmNow();", ";"],
     ["keep overlooks a deletion in its function", "jobs/job-draft", "touches(one, withdrawal))", "false)"],
-    ["keep need not be awaited", "jobs/job-draft", "this.#unchecked > 0", "false"],
+    ["keep need not be awaited", "jobs/job-draft", "this.#unchecked === 0", "true"],
     ["delete leaves a file provisional", "uploads/deletions", "delayMs, true", "delayMs, false"],
     ["a write is not renewed", "uploads/provisional", "this.#tick(source)", "undefined"],
   ],
