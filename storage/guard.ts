@@ -3,7 +3,17 @@
  * tell an emptied file from a new one, nor an older copy from the present one.
  */
 
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { Broken } from "../actors/protocol.js";
 import type { Position, Reach } from "../actors/transaction.js";
@@ -182,7 +192,7 @@ export function writeDurably(folder: string, name: string, text: string): void {
   const draft = join(folder, `${name}.draft`);
   const file = openSync(draft, "w", 0o600);
   handOver(file, folder);
-  writeSync(file, text);
+  writeFileSync(file, text);
   fsyncSync(file);
   closeSync(file);
   replaceFile(draft, join(folder, name));

@@ -184,7 +184,7 @@ export function leftOf(runs: readonly number[], behind: number, owed: number): n
 
 /** The pages of the longest value that fits into these runs so many times. */
 export function longestIn(runs: readonly number[], times: number): number {
-  let [low, high] = [0, Math.max(...runs)];
+  let [low, high] = [0, runs.reduce((longest, run) => Math.max(longest, run), 0)];
   while (low < high) {
     const length = Math.ceil((low + high) / 2);
     if (sumOf(runs.map((run) => Math.floor(run / length))) >= times) low = length;

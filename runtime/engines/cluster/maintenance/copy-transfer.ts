@@ -3,7 +3,7 @@
  * participant is away nothing is written, so a copy that is made meanwhile holds all that was committed.
  */
 
-import { closeSync, createReadStream, fsyncSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
+import { closeSync, createReadStream, fsyncSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
@@ -62,7 +62,7 @@ export async function fetchCopy(line: Line, folder: string): Promise<void> {
       const hear = (frame: unknown) => {
         const piece = frame as Piece;
         if ("whole" in piece) return resolve();
-        writeSync(files.get(piece.file) ?? openIn(draft, piece.file, files), piece.bytes);
+        writeFileSync(files.get(piece.file) ?? openIn(draft, piece.file, files), piece.bytes);
         line.send({ next: true });
       };
       line.open({ hear, end: lost });
