@@ -36,7 +36,7 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly unconstrain: Cluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
   readonly backup: Cluster["backup"] = () => this.keeping.backup();
   readonly compact: Cluster["compact"] = (...args) => this.keeping.compact(...args);
-  readonly status: Cluster["status"] = () => this.#admin.status();
+  readonly status: Cluster["status"] = (options) => this.#admin.status(options);
   readonly locks: Cluster["locks"] = () => this.#admin.locks();
   readonly log: Cluster["log"] = (...args) => this.#admin.log(...args);
   readonly share: Cluster["share"] = () => this.#admin.share();

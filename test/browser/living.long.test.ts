@@ -132,7 +132,7 @@ async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Pr
   await stage.run("put stock 8");
   await visit.see(`${showing("present")} .caption`, "The last write");
   const other = await Stage.begin(t, ["--replicas", "1"]);
-  await visit.page.route("**/v1/status", async (route) => route.fulfill({ json: await other.ask("v1/status") }));
+  await visit.page.route("**/v1/status?*", async (route) => route.fulfill({ json: await other.ask("v1/status") }));
   await visit.miss(card("n2"));
   await visit.see(".living .caption", "Each node is an actor");
   await visit.page.unrouteAll({ behavior: "wait" });

@@ -7,6 +7,9 @@ const Status = z
   .object({ nodes: z.array(Anything), inDoubt: z.array(Anything) })
   .catchall(z.any())
   .openapi("Status");
+const Quick = z
+  .enum(["true", "false"])
+  .describe("For polling: a slow node keeps its previous report, and has `unansweredMs`.");
 const Locks = z.object({ locks: z.array(Anything) }).openapi("Locks");
 const Log = z.object({ node: z.string(), records: z.array(Anything) }).openapi("Log");
 
@@ -27,6 +30,7 @@ export const statusOperations: Operations = {
   },
   readStatus: {
     summary: "Get the status of nodes and in-doubt transactions",
+    request: { query: z.object({ quick: Quick }).partial() },
     responses: { 200: json(Status, "The current status of the cluster."), ...DOWN },
   },
   readEngineStatus: {

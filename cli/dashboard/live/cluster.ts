@@ -71,7 +71,7 @@ async function look(): Promise<void> {
   const waiting = setInterval(miss, PATIENCE_MS);
   try {
     await loadSession();
-    const found = await ask<Status | EngineStatus>("v1/status");
+    const found = await ask<Status | EngineStatus>("v1/status", { quick: "true" });
     // Faults are offered only to those who may cause them.
     const status = "engine" in found ? undefined : { ...found, chaos: found.chaos && may("crash") };
     if (status) sample(status);

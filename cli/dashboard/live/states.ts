@@ -2,6 +2,7 @@
 
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
+import { listed } from "../../../runtime/support/text.js";
 
 export type Tone = "good" | "warn" | "bad";
 type Condition = { word: string; tone: Tone; why: string | undefined };
@@ -39,6 +40,14 @@ export function conditionOf(node: NodeStatus, { nodes, inDoubt }: ClusterState):
   const missing = blockersOf(node.id, first, nodes).join(", ");
   const what = held.length === 1 ? "a transaction" : `${held.length} transactions`;
   return { word: "blocked", tone: "warn", why: `it has prepared ${what} and cannot decide without ${missing}` };
+}
+
+/** Names the nodes that are late with their status. They may only be busy, so they still count as up. */
+export function delayText(nodes: readonly NodeStatus[]): string | undefined {
+  const late = nodes.filter(({ state, unansweredMs }) => state === "up" && unansweredMs !== undefined);
+  if (late.length === 0) return undefined;
+  const seconds = (Math.min(...late.map(({ unansweredMs = 0 }) => unansweredMs)) / 1000).toFixed(1);
+  return `${listed(late.map(({ id }) => id))} ${late.length === 1 ? "has" : "have"} not answered for ${seconds} s.`;
 }
 
 /** Finds the nodes that a transaction waits for and that do not serve. */

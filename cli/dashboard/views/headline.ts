@@ -7,6 +7,7 @@ import { spanText } from "../../diagram/spans.js";
 import {
   awayText,
   blockersOf,
+  delayText,
   isReplica,
   missingFor,
   needsRestart,
@@ -165,6 +166,8 @@ function writesWithout({ state }: NodeStatus): string {
 }
 
 function well({ nodes, inDoubt }: Status): Headline {
+  const delay = delayText(nodes);
+  if (delay) return { tone: "warn", says: delay, so: "A busy node can be this slow." };
   const busy = inDoubt.length > 0 ? `${many(inDoubt.length, "transaction")} under way.` : "No transaction is open.";
   return { tone: "good", says: `All is well: ${many(nodes.length, "node")} are up.`, so: busy };
 }

@@ -167,7 +167,10 @@ export interface Cluster<Joined = NoStores>
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the state of each node, the in-doubt transactions and the transaction counts. */
-  status(): Promise<Status>;
+  status(options?: {
+    /** For polling at least every two seconds. A node that takes over 400 ms keeps its previous report, and has `unansweredMs`. */
+    quick?: boolean;
+  }): Promise<Status>;
   /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
   /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */

@@ -44,6 +44,8 @@ export type NodeStatus = {
   reason?: string;
   /** What to do about a node that will not recover by itself. */
   next?: string;
+  /** Only with `quick`: how long the node has not answered, in milliseconds. After two seconds, it counts as `silent`. */
+  unansweredMs?: number;
   /** The point at which the node will crash, if `crash()` has set one. */
   armed?: CrashPoint;
   /** The node's validator, unless it is `always`. */

@@ -90,7 +90,7 @@ export const CALLS = {
   transact: { ...WRITE, takes: ["operations", "transactOptions"], deadlineMs: "asked" },
   changes: { ...READ, takes: ["changesQuery"], deadlineMs: "asked" },
   outcome: { ...READ, takes: ["id"] },
-  status: { ...READ, takes: [] },
+  status: { ...READ, takes: ["any"] },
   metrics: { ...READ_ALL, takes: [] },
   keys: { ...READ, takes: ["prefix?", "limit"] },
   locks: { ...READ, takes: [] },

@@ -18,7 +18,7 @@ export type Guards = { opened(): Assembly; withChaos(): Assembly };
 
 export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }: Guards): ClusterAdmin {
   const { tracing, decisions, folders, backups: keeping, nodes, inspection, faults } = assembly;
-  const status = async () => describeCluster(parts, opened());
+  const status: ClusterAdmin["status"] = async (options) => describeCluster(parts, opened(), options?.quick === true);
   const queues = clusterStatsReader(() => opened().sharing);
   return {
     tracing,
@@ -60,11 +60,16 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
   };
 }
 
-async function describeCluster({ folder, shape, options, distance }: Parts, assembly: Assembly): Promise<Status> {
+async function describeCluster(
+  { folder, shape, options, distance }: Parts,
+  assembly: Assembly,
+  isQuick: boolean,
+): Promise<Status> {
   const { supervisor, faults, repairs, files, tally, tracing } = assembly;
   const { hosts = "threads", chaos = false } = options;
-  const seen = await statusOf(supervisor.children(), shape, (host) => faults.isPaused(host));
-  assembly.monitor.failures.note(seen.nodes);
+  const seen = await statusOf(supervisor.children(), shape, (host) => faults.isPaused(host), { isQuick });
+  // A quick status can be older than what the log has already reported.
+  if (!isQuick) assembly.monitor.failures.note(seen.nodes);
   const tasks = [...repairs.tasks, ...files.mender.tasks];
   const { cluster, protocol, membership, register } = shape;
   const delayMs = pausesMs("2pc", distance);

@@ -170,7 +170,9 @@ export class Assembly {
 
   /** What the operator is told of, without the figures that take long to count. */
   #look(): ReturnType<typeof statusOf> {
-    return statusOf(this.supervisor.children(), this.#parts.shape, (host) => this.faults.isPaused(host), true);
+    return statusOf(this.supervisor.children(), this.#parts.shape, (host) => this.faults.isPaused(host), {
+      isBrief: true,
+    });
   }
 
   #transportOf({ shape, sockets, options: { detour } }: Parts): PortTransport | SocketTransport {

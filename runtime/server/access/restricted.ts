@@ -46,7 +46,7 @@ import {
 import { requireChecks, scopedChanges, scopedCount, scopedKeys, scopedSnapshot } from "./scoped-reads.js";
 import { ScopedTraffic } from "./scoped-traffic.js";
 
-/** These calls ask every node, and take no arguments. */
+/** These calls ask every node, so their callers share a run. A quick status must not wait for an ordinary one. */
 const REPORTS: readonly Method[] = ["status", "metrics", "locks", "listDoubt"];
 /** All servers of a process share its event loop and its heap. */
 const pacer = new ReadPacer();
@@ -56,8 +56,10 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
   const { prefixes } = rights.grant;
   const answering = prefixes === undefined ? partsOf(cluster) : scopedCluster(cluster, prefixes);
   const reports = new Map(REPORTS.map((method) => [method, new SharedRuns(() => perform(answering, method, []))]));
+  const quickStatus = new SharedRuns(() => perform(answering, "status", [{ quick: true }]));
   const parts = partsFrom(async (method, args) => {
     requireCall(rights, method);
+    if (method === "status" && Object(args[0]).quick === true) return quickStatus.run();
     if (method !== "snapshot" && method !== "traces")
       return reports.get(method)?.run() ?? perform(answering, method, args);
     const { deadlineMs } = checkReadOptions(method === "snapshot" ? args[1] : undefined);
@@ -106,7 +108,7 @@ function scopedCluster(cluster: Cluster, prefixes: readonly unknown[]): ScopedPa
       return filterResult(await filterErrors(running, scope), scope);
     },
     outcome: async (txn) => filterOutcome(await cluster.outcome(txn), scope),
-    status: () => filterStatus(cluster, scope, tally.traffic),
+    status: async (options) => filterStatus(await cluster.status(options), scope, tally.traffic),
     locks: async () => filterLocks(await cluster.locks(), scope),
     constraints: async () => filterConstraints(await cluster.constraints(), scope),
   };

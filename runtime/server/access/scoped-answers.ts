@@ -1,7 +1,6 @@
 /** Hides keys, files and ranges outside a token's prefixes from answers. */
 
 import { fileKey } from "../../../actors/data/file.js";
-import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Constraint } from "../../api/cluster/constraints.js";
 import type { LockStatus, Status } from "../../api/cluster/status.js";
 import type { Key } from "../../api/composite-keys.js";
@@ -67,8 +66,8 @@ export function filterConstraints(constraints: readonly Constraint[], scope: Sco
  * Nodes that are up, and doubts about keys within the prefixes. Sizes, which count other keys, are left out; `traffic`
  * counts the transactions of this token's prefixes only.
  */
-export async function filterStatus(cluster: Cluster, scope: Scope, traffic: Status["traffic"]): Promise<Status> {
-  const { forced: _forced, tasks: _tasks, nodes, inDoubt, ...status } = await cluster.status();
+export function filterStatus(whole: Status, scope: Scope, traffic: Status["traffic"]): Status {
+  const { forced: _forced, tasks: _tasks, nodes, inDoubt, ...status } = whole;
   const seen = inDoubt.flatMap(({ keys, files = [], ...doubt }) => {
     const [own, paths] = [filterKeys(keys, scope), filterFiles(files, scope)];
     return own.length + paths.length > 0 ? [{ ...doubt, keys: own, ...(paths.length > 0 && { files: paths }) }] : [];

@@ -34,6 +34,8 @@ export const COMPACT_WIDTH = 200;
 /** The space between the rows leaves room for two headlines on a screen of 768 pixels. */
 const SKY = 88;
 
+const LATE = { state: "silent", says: "slow to answer" } as const;
+
 const LOOKS: Readonly<Record<NodeState, Member["state"]>> = {
   up: "up",
   starting: "starting",
@@ -68,6 +70,7 @@ export function isCompact({ nodes }: Status, width: number): boolean {
 export function presentCards(status: Status, traffic: Traffic | undefined, latest: Replay | undefined): NodeCard[] {
   const nodes = status.nodes.map((node) => {
     const card = nodeCard(node, status, traffic);
+    if (card.state === "up" && !node.reason && node.unansweredMs !== undefined) return { ...card, ...LATE };
     return card.state === "down" && latest ? { ...card, log: logAtCrash(node, latest) } : card;
   });
   const rates = traffic && [rateText(traffic.committed, "commits"), rateText(traffic.aborted, "aborts")].join("\n");

@@ -13,7 +13,7 @@ import type { Refusal } from "../../live/ask.js";
 import { followClosely, reachable } from "../../live/cluster.js";
 import { samples } from "../../live/samples.js";
 import { may } from "../../live/session.js";
-import { conditionOf } from "../../live/states.js";
+import { conditionOf, delayText } from "../../live/states.js";
 import { countText } from "../../parts/amounts.js";
 import { Alert, visible } from "../../parts/text.js";
 import { useWidth } from "../../parts/width.js";
@@ -61,7 +61,7 @@ export function LivingCluster({ status }: { status: Status }) {
       data-showing={clip ? "frame" : traffic ? "rates" : "present"}
     >
       <Controls reel={reel} isReplaying={clip !== undefined} />
-      <Label reel={reel} replay={clip?.replay} />
+      <Label reel={reel} replay={clip?.replay} delay={delayText(status.nodes)} />
       <div class="on-stage" ref={box}>
         {width > 0 && (
           <Picture
@@ -82,12 +82,13 @@ export function LivingCluster({ status }: { status: Status }) {
   );
 }
 
-/** Says whether the picture shows the present or the past. */
-function Label({ reel, replay }: { reel: Reel; replay: Replay | undefined }) {
+/** Says whether the picture shows the present or the past. A slow node does not end a replay that a person is reading. */
+function Label({ reel, replay, delay }: { reel: Reel; replay: Replay | undefined; delay: string | undefined }) {
   const subject = useMemo(() => replay && visible(`of ${replay.title}. ${replay.variant}.`), [replay]);
   return (
     <div class="tense">
       <strong>{replay ? "Replay" : reachable.value ? "Live" : "Last known state"}</strong>{" "}
+      {replay && delay && <strong class="delay clip">{delay}</strong>}
       <span class="subject clip" title={subject}>
         {subject ?? (reel.pace.isPaused.value && "The next write will stop at its first step.")}
       </span>

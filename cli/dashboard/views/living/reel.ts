@@ -9,7 +9,7 @@ import type { Life, Trace } from "../../../../runtime/api/cluster/tracing.js";
 import { framesToReplay, newsBetween } from "../../../diagram/shows/news.js";
 import { type Replay, replaysOf } from "../../../diagram/shows/replay.js";
 import { ask, part } from "../../live/ask.js";
-import { conditionOf } from "../../live/states.js";
+import { conditionOf, delayText } from "../../live/states.js";
 import { Pace } from "./pace.js";
 
 /** A frame of a replay, of whose movement `share` is over. */
@@ -44,7 +44,8 @@ export class Reel {
     const open = status.inDoubt.slice(0, 1).map(({ txn }) => txn);
     const { txns, lives } = isContinued ? newsBetween(before.status, status) : { txns: open, lives: [] };
     const hasChanged = !before || situationOf(before.status) !== situationOf(status);
-    if (hasChanged || (!mayReplay && !this.pace.isReading.value)) this.showPresent();
+    if (hasChanged) this.showPresent();
+    this.#endUnlessReading(!mayReplay || delayText(status.nodes) !== undefined);
     if (hasChanged || lives.length > 0) this.life.value = lives.at(-1);
     // For a transaction without a trace, the server would read the logs of all nodes.
     const wasTraced = !isContinued || before.status.traced === true;
@@ -102,6 +103,10 @@ export class Reel {
       this.clip.value = { replay, number: shown[place] as number, share };
     });
     if (!signal.aborted) this.#end();
+  }
+
+  #endUnlessReading(isInTheWay: boolean): void {
+    if (isInTheWay && !this.pace.isReading.value) this.#end();
   }
 
   #end(): void {

@@ -6,11 +6,12 @@ import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus, Status } from "../../../api/cluster/status.js";
 import type { InDoubtStatus } from "../../../api/operations.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
-import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
+import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import { roleOf } from "../data-folder/cluster-file.js";
 import { diagnose, type Seen } from "./diagnosis.js";
+import { type Inspected, inspectQuickly } from "./quick-reports.js";
 
 type Wait = NonNullable<InDoubtStatus["waits"]>[string];
 
@@ -19,14 +20,17 @@ export async function statusOf(
   children: readonly Child[],
   shape: Shape,
   isPaused: (host: Host) => boolean,
-  isBrief = false,
+  { isBrief = false, isQuick = false } = {},
 ): Promise<Pick<Status, "nodes" | "inDoubt" | "forced" | "leader">> {
   const paused = children.map(({ host }) => host !== undefined && isPaused(host));
-  const reports = await Promise.all(
-    children.map((child, index) => (paused[index] ? undefined : inspect(child, isBrief))),
+  const inspected = await Promise.all(
+    children.map((child, index) =>
+      paused[index] ? undefined : isQuick ? inspectQuickly(child) : inspect(child, isBrief),
+    ),
   );
+  const reports = inspected.map((one) => one?.report);
   const nodes = children.map((child, index) => ({
-    ...nodeStatus(child, reports[index], { children, reports, shape }),
+    ...nodeStatus(child, inspected[index], { children, reports, shape }),
     ...(paused[index] && {
       state: "silent" as const,
       reason: "it is paused (SIGSTOP)",
@@ -48,11 +52,12 @@ export async function statusOf(
   return { nodes, ...found, ...(leader !== undefined && { leader }) };
 }
 
-function inspect(child: Child, isBrief: boolean): Promise<NodeReport | undefined> {
-  return callIfUp(child, (control) => control.inspect(isBrief), ANSWER_MS);
+async function inspect(child: Child, isBrief: boolean): Promise<Inspected> {
+  return { report: await callIfUp(child, (control) => control.inspect(isBrief), ANSWER_MS) };
 }
 
-function nodeStatus(child: Child, report: NodeReport | undefined, seen: Seen): NodeStatus {
+function nodeStatus(child: Child, inspected: Inspected | undefined, seen: Seen): NodeStatus {
+  const { report, unansweredMs } = inspected ?? {};
   const { spec, host, epoch, restarts, armed } = child;
   const validator = report?.validator ?? spec.validator ?? ALWAYS;
   return {
@@ -63,6 +68,7 @@ function nodeStatus(child: Child, report: NodeReport | undefined, seen: Seen): N
     epoch,
     restarts,
     ...diagnose(child, report, seen),
+    ...(unansweredMs !== undefined && { unansweredMs }),
     ...(armed && armed.host === host && { armed: armed.at }),
     ...(validator.rule !== "always" && { validator }),
     ...(report?.details && { details: report.details }),

@@ -23,6 +23,6 @@ export const statusRoutes: readonly Route[] = [
     operationId: "readStatus",
     method: "get",
     path: "/v1/status",
-    answer: async (_, { cluster }) => ok(await cluster.status()),
+    answer: async ({ req }, { cluster }) => ok(await cluster.status({ quick: req.query("quick") === "true" })),
   },
 ];

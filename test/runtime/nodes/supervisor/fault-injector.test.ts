@@ -1,6 +1,7 @@
 /** Faults that a running cluster is given: a node that stops for a while, a link that is cut or slow; and counts. */
 
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
+import type { NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { spanOf, Tally } from "../../../../runtime/diagnostics/transaction-counts.js";
@@ -38,6 +39,31 @@ t.test("a slow link is slow, and keeps its order", async (t) => {
   t.ok(performance.now() - beganAt >= 235, "the request for a vote and the vote cross it");
   await cluster.delay("c1", "n2", 0);
   t.equal((await cluster.status()).links, undefined);
+});
+
+t.test("a quick status does not wait for a hung node, and has advice only after the node's timeout", async (t) => {
+  const link = await connectLink(serving.url);
+  t.teardown(() => link.close());
+  const pid = (await stateOf("n2"))?.pid as number;
+  t.teardown(() => void process.kill(pid, "SIGCONT"));
+  const overLink = async (): Promise<NodeStatus | undefined> => (await link.status({ quick: true })).nodes[2];
+  const overHttp = async (): Promise<NodeStatus | undefined> =>
+    ((await (await fetch(`${serving.url}/v1/status?quick=true`)).json()) as Status).nodes[2];
+  for (const read of [overLink, overHttp]) {
+    // A machine that stalls can miss the time before the timeout, so the hang is repeated.
+    const hang = async (): Promise<NodeStatus | undefined> => {
+      process.kill(pid, "SIGCONT");
+      await poll(read, (node) => node?.details !== undefined && node.unansweredMs === undefined);
+      process.kill(pid, "SIGSTOP");
+      return read();
+    };
+    const late = await poll(hang, (node) => node?.unansweredMs !== undefined);
+    t.match(late, { state: "up", unansweredMs: Number, details: Object });
+    t.equal(late?.next, undefined);
+  }
+  const silent = await poll(overLink, (node) => node?.state === "silent" && node.unansweredMs !== undefined);
+  t.match(silent, { state: "silent", unansweredMs: Number, next: /kill -9/ });
+  t.equal(silent?.details, undefined);
 });
 
 t.test("a node that is paused neither answers nor dies", async (t) => {
