@@ -55,7 +55,7 @@ if (browser) {
     t.same(await visit.texts("nav a"), ["History", "Transactions"], "nothing that only a running cluster has");
     await visit.see("output", "commit 3 of 3");
     await visit.see(".past-doubts li", "blocked");
-    await visit.see(".past-doubts li", "c1: decided committed");
+    await visit.see(".past-doubts li", "c1: decided committed; n1: prepared");
     await visit.see(".past-locks li", "n1");
     await visit.see(".compared tr", HOSTILE);
     await visit.see(".compared tr:has-text('a') td", "3");

@@ -20,6 +20,12 @@ export function Text({ children, most = 400 }: { children: string; most?: number
   );
 }
 
+/** Advice from the server, in which commands stand between backticks. */
+export function Advice({ children }: { children: string }) {
+  const pieces = visible(children).split("`");
+  return <>{pieces.map((piece, index) => (index % 2 === 1 ? <code key={piece}>{piece}</code> : piece))}</>;
+}
+
 /** Several lines of it, as they stand. */
 export function Lines({ children, class: named }: { children: string; class?: string | undefined }) {
   const lines = children.split("\n").map(visible).join("\n");

@@ -41,7 +41,7 @@ export function Login({ enter, problem }: LoginProps) {
         <fieldset>
           <legend>You are</legend>
           {PARTS.map((one) => (
-            <label key={one.part} class={part === one.part ? "part chosen" : "part"}>
+            <label key={one.part} class={part === one.part ? "part is-selected" : "part"}>
               <input type="radio" name="part" checked={part === one.part} onChange={() => setPart(one.part)} />
               <span>
                 <b>{one.title}</b>

@@ -14,7 +14,7 @@ export function SignIn() {
     void signIn(token).then(hurry, setProblem);
   };
   return (
-    <section>
+    <section class="sign-in">
       <div class="head">
         <h1>Sign in</h1>
         <p class="faint">

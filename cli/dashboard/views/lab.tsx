@@ -147,6 +147,7 @@ function Step({ step: { say, found }, number }: { step: StepResult; number: numb
         <strong>{number}.</strong> {say}
       </p>
       <ul class="claims">
+        {found.length > 0 && <li class="faint">After this step:</li>}
         {found.map(({ that, holds }) => (
           <li key={that} class={holds ? "good" : "bad"}>
             {holds ? "✓" : "✗ check failed:"} <Text>{that}</Text>

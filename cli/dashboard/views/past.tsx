@@ -116,7 +116,9 @@ function Nodes({ nodes }: { nodes: readonly PastNode[] }) {
       {nodes.map(({ id, role, state, problems, epoch, turn, position, lacks = 0, locks = 0 }) => (
         <li key={id} class="card">
           <strong>{id}</strong> <span class="faint">{role}</span>{" "}
-          <span class={`mark ${state === "whole" || state === "up" ? "good" : "bad"}`}>{state}</span>
+          <span class={`mark ${state === "whole" || state === "up" ? "good" : "bad"}`}>
+            {state === "whole" ? "intact" : state}
+          </span>
           <p class="faint">
             {[
               epoch !== undefined && many(epoch, "start"),
@@ -223,12 +225,11 @@ function PastDoubts({ doubts }: { doubts: readonly PastDoubt[] }) {
         <li key={txn}>
           In doubt: <Transaction id={txn} />{" "}
           <Text>{`(${keys.map(keyText).join(", ")}) waits for ${waitingFor.join(", ") || "no node"}`}</Text>
-          <span class="faint">
-            {" "}
+          <div class="faint">
             {Object.entries(logs)
-              .map(([node, says]) => `${node}: ${says}`)
+              .map(([node, says]) => `${node}: ${says.replace("promised", "prepared")}`)
               .join("; ")}
-          </span>
+          </div>
         </li>
       ))}
     </ul>

@@ -7,7 +7,7 @@ import { conditionOf } from "../live/states.js";
 import { agoText, bytesText, countText } from "../parts/amounts.js";
 import { Cell } from "../parts/cell.js";
 import { Scroller } from "../parts/scroller.js";
-import { Text } from "../parts/text.js";
+import { Advice, Text } from "../parts/text.js";
 import { NodeActions } from "./node-actions.js";
 
 /** What each word means stands below it: nobody else uses them in this sense. */
@@ -71,7 +71,7 @@ function Row({ node, status }: { node: NodeStatus; status: Status }) {
         )}
         {why !== undefined && (
           <span class="why faint">
-            <Text>{why}</Text>
+            <Advice>{why}</Advice>
           </span>
         )}
       </Cell>

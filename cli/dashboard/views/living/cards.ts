@@ -31,8 +31,8 @@ export type NodeCard = Face & {
 /** Below this width, a card puts each fact on a line of its own. */
 export const COMPACT_WIDTH = 200;
 
-/** The space between the rows leaves room for two headlines on a screen of 768 pixels. */
-const SKY = 88;
+/** The space between the rows shrinks for tall cards and for a third row, so that the page fits on a screen of 768 pixels. */
+const SKY = { usual: 88, tallCards: 72, thirdRow: 56 };
 
 const LATE = { state: "silent", says: "slow to answer" } as const;
 
@@ -57,8 +57,10 @@ export function seatingFor(status: Status, width: number, isCounted: boolean): S
   );
   const least = width < NARROW ? 100 : 118;
   const card = { least, high: isCompact(status, width) ? 204 : 164 };
-  if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card, sky: SKY };
-  return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card, sky: SKY };
+  const forTwoRows = width >= WIDE && isCompact(status, width) ? SKY.tallCards : SKY.usual;
+  const sky = width >= WIDE && above.length > 1 ? SKY.thirdRow : forTwoRows;
+  if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card, sky };
+  return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card, sky };
 }
 
 export function isCompact({ nodes }: Status, width: number): boolean {

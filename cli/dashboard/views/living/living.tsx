@@ -49,6 +49,10 @@ export function LivingCluster({ status }: { status: Status }) {
   useEffect(followClosely, []);
   const [clip, latest, traffic] = [reel.clip.value, reel.latest.value, mayReplay ? undefined : recent];
   const [shown, life, isReading] = [{ status, clip, latest, traffic }, reel.life.value, reel.pace.isReading.value];
+  // On a phone, the caption lies below the first screen.
+  useEffect(() => {
+    if (isReading) box.current?.parentElement?.scrollIntoView({ block: "nearest" });
+  }, [isReading]);
   // A frame is a new clip in every repaint, but keeps its caption.
   const caption = useMemo(
     () => captionFor(shown, life, isReading),

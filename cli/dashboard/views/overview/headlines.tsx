@@ -1,7 +1,7 @@
 /** The top of the first page: the most urgent headline, and the others in smaller type below it. */
 
 import { hrefOf } from "../../parts/route.js";
-import { Text, visible } from "../../parts/text.js";
+import { Advice, Text } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
 import { PauseButton } from "../jobs/queue-actions.js";
 import { askToRestart } from "../node-actions.js";
@@ -21,7 +21,6 @@ type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2"
 function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
   const { tone, says, so, advice, txn, restart, pausing, link } = headline;
   const hasButtons = Boolean(pausing || link || txn !== undefined || (chaos && restart !== undefined));
-  const pieces = advice ? visible(` ${advice}`).split("`") : [];
   return (
     <div class={`state ${tone}`} data-tone={tone} data-buttons={String(hasButtons)}>
       <Heading>
@@ -29,7 +28,7 @@ function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
       </Heading>
       <p>
         <Text>{so}</Text>
-        {pieces.map((piece, index) => (index % 2 === 1 ? <code key={piece}>{piece}</code> : piece))}
+        {advice && <Advice>{` ${advice}`}</Advice>}
       </p>
       {hasButtons && (
         <p class="filters">
