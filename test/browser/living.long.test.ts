@@ -8,7 +8,15 @@ import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
 import { CUT_OFF } from "./playground-view.js";
-import { hangInterrupts, holdReplay, readmeIsTyped, replayIsBrief } from "./present.js";
+import {
+  fitsLaptop,
+  hangInterrupts,
+  hiddenTabCatchesUp,
+  holdReplay,
+  LAPTOP,
+  readmeIsTyped,
+  replayIsBrief,
+} from "./present.js";
 import { Stage } from "./stage.js";
 
 const PHONE = { width: 390, scheme: "dark" } as const;
@@ -138,7 +146,7 @@ async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Pr
   await visit.page.unrouteAll({ behavior: "wait" });
 }
 
-async function loadShowsRates(t: Test, visit: Visit, stage: Stage): Promise<void> {
+async function loadShowsRates(_t: Test, visit: Visit, stage: Stage): Promise<void> {
   let isLoaded = true;
   const load = (async () => {
     while (isLoaded) await stage.run("put a 1; put b 2; put c 3");
@@ -147,7 +155,8 @@ async function loadShowsRates(t: Test, visit: Visit, stage: Stage): Promise<void
   await visit.see(`${showing("rates")} [data-member=client]`, "commits/s");
   isLoaded = false;
   await load;
-  t.pass("the cards show rates");
+  await stage.run("put last 1");
+  await visit.see(`${showing("present")} .caption`, "The last write was put last = 1");
 }
 
 async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<void> {
@@ -155,6 +164,9 @@ async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<voi
   await seeLog(visit, "n9");
   await stage.block();
   await visit.see(`${showing("present")} .caption`, /^Blocked.*The last write/);
+  await visit.page.setViewportSize(LAPTOP);
+  await visit.see("[data-tone=blocked]");
+  await fitsLaptop(t, visit);
   for (const look of LOOKS.some(({ width }) => width === PHONE.width) ? LOOKS : [...LOOKS, PHONE]) {
     await visit.wear(look);
     await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
@@ -194,6 +206,9 @@ if (browser) {
   await t.test("two replicas", async (t) => {
     const stage = await Stage.begin(t, ["--replicas", "2"]);
     await t.test("only the newest write is replayed, within five seconds", () => replayIsBrief(browser, stage));
+    await t.test("a page catches up after a hidden tab and after broken responses", (t) =>
+      hiddenTabCatchesUp(t, browser, stage),
+    );
     const visit = await hurried(browser, stage);
     await t.test("another cluster inherits no replay", (t) => otherClusterStartsAfresh(t, visit, stage));
     // The headline shortens a long key.

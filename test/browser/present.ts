@@ -4,14 +4,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser } from "playwright-core";
-import { until } from "../../cli/terminal/polling.js";
+import { poll, until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import type { Test } from "../tap.js";
 import { Visit } from "./browser.js";
 import { PICTURES } from "./pictures.js";
 import type { Stage } from "./stage.js";
 
-const LAPTOP = { width: 1366, height: 768 };
+export const LAPTOP = { width: 1366, height: 768 };
 const KEYSTROKE_MS = 60;
 const REPLAY = ".living[data-showing=frame]";
 const PRESENT = ".living[data-showing=present]";
@@ -31,10 +31,11 @@ const SAMPLE = `window.contradictions = new Set();
     if (isWrong) contradictions.add(headline + " " + text(".living"));
   }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true })`;
 
-async function fitsLaptop(t: Test, { page }: Visit): Promise<number> {
-  const bottom = await page.evaluate<number>(
-    'document.querySelector(".living").getBoundingClientRect().bottom + scrollY',
-  );
+export async function fitsLaptop(t: Test, { page }: Visit): Promise<number> {
+  const measure = (): Promise<number> =>
+    page.evaluate('document.querySelector(".living").getBoundingClientRect().bottom + scrollY');
+  // A node that stalls adds a headline for a moment.
+  const bottom = await poll(measure, (pixels) => pixels <= LAPTOP.height);
   t.ok(bottom <= LAPTOP.height, `the picture, its caption and its controls end at ${bottom} pixels`);
   return bottom;
 }
@@ -73,16 +74,49 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
 
 export async function hangInterrupts(t: Test, visit: Visit, stage: Stage): Promise<void> {
   const pid = (await stage.ask<Status>("v1/status")).nodes.find(({ id }) => id === "n2")?.pid as number;
-  await holdReplay(visit);
-  process.kill(pid, "SIGSTOP");
   try {
+    // A machine that stalls can miss the time before the node's timeout, so the hang is repeated.
+    await until("the label of a paused replay names the late node", async () => {
+      process.kill(pid, "SIGCONT");
+      await visit.see("[data-tone=good]");
+      await holdReplay(visit);
+      process.kill(pid, "SIGSTOP");
+      await visit.see(`.living .delay, ${PRESENT}`);
+      return /n2 has not answered for \d\.\d s/.test(`${await visit.texts(".living .delay")}`);
+    });
     await visit.see(`${PRESENT} [data-member=n2].is-silent`);
     await visit.see(".state code", `kill -9 ${pid}`);
+    await visit.see("[data-node=n2] code", `kill -9 ${pid}`);
     await fitsLaptop(t, visit);
   } finally {
     process.kill(pid, "SIGCONT");
   }
   await visit.see("[data-tone=good]");
+}
+
+/** The page's long timers never fire, so only the return to the tab can make it load. */
+export async function hiddenTabCatchesUp(t: Test, browser: Browser, stage: Stage): Promise<void> {
+  const visit = await Visit.beginAt(browser, stage.url, LAPTOP.width);
+  const { page } = visit;
+  const setHidden = (isHidden: boolean): Promise<unknown> =>
+    page.evaluate(`document.hidden = ${isHidden}; document.dispatchEvent(new Event("visibilitychange"))`);
+  await page.addInitScript(`Object.defineProperty(document, "hidden", { value: true, writable: true });
+    const later = setTimeout;
+    window.setTimeout = (work, ms) => (ms >= 10000 ? 0 : later(work, ms))`);
+  await page.goto(stage.url);
+  await visit.see("main", "Asking the cluster");
+  // Effects run after the next paint.
+  for (const _ of [1, 2, 3]) await page.evaluate("new Promise(requestAnimationFrame)");
+  await setHidden(false);
+  await visit.see(".living .log-end");
+  await page.route("**/v1/status?*", (route) => route.fulfill({ body: '{"cluster":' }));
+  await visit.see(".living .tense", "Last known state");
+  await stage.run("put unseen 1");
+  await page.evaluate("const now = Date.now; Date.now = () => now() + 3600000; undefined");
+  await page.unrouteAll({ behavior: "wait" });
+  await visit.see(`${PRESENT} .caption`, "The last write was put unseen = 1");
+  t.same(visit.wrongs, []);
+  await page.close();
 }
 
 /** The page's clock moves only when the test moves it. */

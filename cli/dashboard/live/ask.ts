@@ -56,9 +56,12 @@ async function send<Answer>(path: string, request: RequestInit, patienceMs = PAT
     const next = request.method === "GET" ? "see whether it runs" : "see whether it runs, and whether this took effect";
     throw new Refusal("unreachable", "the server does not answer", next);
   }
-  const body = (await response.json().catch(() => ({}))) as Answer & Problem;
+  const parsed: unknown = await response.json().catch(() => undefined);
+  const body = (parsed ?? {}) as Answer & Problem;
   isSignedOut.value = isOfLogin(response, body);
   if (isSignedOut.value) throw new Refusal("unauthenticated", "you are not signed in", "reload the page");
+  if (response.ok && parsed === undefined && request.method === "GET")
+    throw new Refusal("unreachable", "the response was cut off or is not JSON", "check the connection");
   if (response.ok) return body;
   if (body.error?.code === "unauthenticated") isStranger.value = true;
   const { code = "assertion", message = `the server answered ${response.status}`, next = "" } = body.error ?? {};

@@ -44,7 +44,9 @@ export function usePolled<Answer>(
     };
     wake.current = () => void look();
     void look();
+    document.addEventListener("visibilitychange", look);
     return () => {
+      document.removeEventListener("visibilitychange", look);
       over = true;
       clearTimeout(timer);
     };

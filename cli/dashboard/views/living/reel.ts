@@ -18,7 +18,7 @@ export type Clip = { replay: Replay; number: number; share: number };
 /** The most transactions whose traces are read together. They may be the rivals of one race. */
 const TXNS_MOST = 3;
 const STUCK_MS = 1000;
-/** After a longer time without a status, such as in a hidden tab, the events in between are no news any more. */
+/** After a longer time without a status, such as in a hidden tab, the events in between are not replayed. */
 const STALE_MS = 15_000;
 
 export class Reel {
@@ -28,7 +28,7 @@ export class Reel {
   /** The last crash or restart, unless a write has advanced since. */
   readonly life = signal<Life | undefined>(undefined);
   readonly pace = new Pace();
-  #before: { status: Status; at: number } | undefined;
+  #before: { status: Status; replaysUntil: number } | undefined;
   /** The transactions that have advanced since their traces were read. */
   #txns: string[] = [];
   #lastPlayed: string[] = [];
@@ -38,21 +38,19 @@ export class Reel {
 
   observe(status: Status, mayReplay: boolean): void {
     const before = this.#before;
-    this.#before = { status, at: Date.now() };
-    const isContinued = before !== undefined && Date.now() - before.at < STALE_MS;
+    this.#before = { status, replaysUntil: mayReplay ? Date.now() + STALE_MS : 0 };
     // A transaction that is stuck explains the picture of a page that has just been opened.
     const open = status.inDoubt.slice(0, 1).map(({ txn }) => txn);
-    const { txns, lives } = isContinued ? newsBetween(before.status, status) : { txns: open, lives: [] };
+    const { txns, lives } = before ? newsBetween(before.status, status) : { txns: open, lives: [] };
     const hasChanged = !before || situationOf(before.status) !== situationOf(status);
     if (hasChanged) this.showPresent();
-    this.#endUnlessReading(!mayReplay || delayText(status.nodes) !== undefined);
+    if ((!mayReplay || delayText(status.nodes)) && !this.pace.isReading.value) this.#end();
     if (hasChanged || lives.length > 0) this.life.value = lives.at(-1);
-    // For a transaction without a trace, the server would read the logs of all nodes.
-    const wasTraced = !isContinued || before.status.traced === true;
-    this.#txns = mayReplay && wasTraced ? [...new Set([...this.#txns, ...txns])].slice(-TXNS_MOST) : [];
+    this.#note(txns, (before?.status ?? status).traced === true);
     const unfinished = status.inDoubt.filter(({ txn }) => this.#txns.includes(txn));
-    if (this.#txns.length === 0 || (!hasChanged && unfinished.some(({ ageMs }) => ageMs < STUCK_MS))) return;
-    void this.#read(this.#txns.splice(0), !hasChanged && unfinished.length === 0);
+    const isUnderWay = !hasChanged && unfinished.some(({ ageMs }) => ageMs < STUCK_MS);
+    if (!mayReplay || this.#txns.length === 0 || isUnderWay) return;
+    void this.#read(this.#txns.splice(0), !hasChanged && unfinished.length === 0 && Date.now() < before.replaysUntil);
   }
 
   showPresent(): void {
@@ -72,6 +70,12 @@ export class Reel {
     if (!this.clip.value && (by < 0 || !this.latest.value)) return;
     this.pace.step(by);
     if (!this.clip.value) this.replayLatest();
+  }
+
+  /** For a transaction without a trace, the server would read the logs of all nodes. */
+  #note(txns: readonly string[], wasTraced: boolean): void {
+    this.#txns = wasTraced ? [...new Set([...this.#txns, ...txns])].slice(-TXNS_MOST) : [];
+    if (!wasTraced && txns.length > 0) this.latest.value = undefined;
   }
 
   async #read(txns: readonly string[], mayPlay: boolean): Promise<void> {
@@ -103,10 +107,6 @@ export class Reel {
       this.clip.value = { replay, number: shown[place] as number, share };
     });
     if (!signal.aborted) this.#end();
-  }
-
-  #endUnlessReading(isInTheWay: boolean): void {
-    if (isInTheWay && !this.pace.isReading.value) this.#end();
   }
 
   #end(): void {
