@@ -58,7 +58,7 @@ export type NodeStatus = {
 export type NodeDetails = {
   /** Messages that are waiting to be processed. */
   mailbox: number;
-  /** Transactions that hold locks. */
+  /** Locked keys, plus one for each transaction that has locked ranges. */
   locks: number;
   /** Reads that are waiting for an undecided transaction. */
   readers: number;

@@ -108,11 +108,11 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   };
 }
 
-/** Names the keys of the transactions that are in doubt. Under load they change too fast, so it counts the transactions. */
+/** Names the keys of the transactions that are in doubt. Under load they change too fast, so it only counts them. */
 function locksText({ details }: NodeStatus, doubts: Status["inDoubt"]): string | undefined {
   if (!details) return undefined;
   const names = doubts.flatMap(({ keys, files = [] }) => [...keys.map(keyText), ...files]);
-  return names.length > 0 ? names.join(", ") : details.locks ? many(details.locks, "transaction") : "";
+  return names.length > 0 ? names.join(", ") : details.locks ? many(details.locks, "key") : "";
 }
 
 /** What a node waits for in its oldest open transaction. */
