@@ -21,7 +21,7 @@ const SAMPLE = `window.contradictions = new Set();
   new MutationObserver(() => {
     const text = (selector) => document.querySelector(selector)?.textContent ?? "";
     const { top, bottom, height } = document.querySelector(".living .tense").getBoundingClientRect();
-    if (/^Replay.*Now$/.test(text(".living .tense")) && height > 0 && top >= 0 && bottom <= innerHeight) return;
+    if (/^Replay.*Now/.test(text(".living .tense")) && height > 0 && top >= 0 && bottom <= innerHeight) return;
     const [headline, isDown] = [text("main h1"), text("[data-member=c1] .says") === "down"];
     const isWrong =
       document.querySelector(".living .parcel") ||

@@ -92,7 +92,6 @@ function Label({ reel, replay, delay }: { reel: Reel; replay: Replay | undefined
   return (
     <div class="tense">
       <strong>{replay ? "Replay" : reachable.value ? "Live" : "Last known state"}</strong>{" "}
-      {replay && delay && <strong class="delay clip">{delay}</strong>}
       <span class="subject clip" title={subject}>
         {subject ?? (reel.pace.isPaused.value && "The next write will stop at its first step.")}
       </span>
@@ -101,6 +100,7 @@ function Label({ reel, replay, delay }: { reel: Reel; replay: Replay | undefined
           Now
         </button>
       )}
+      {replay && delay && <strong class="delay clip">{delay}</strong>}
     </div>
   );
 }
