@@ -109,7 +109,7 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
     "Log records that the commit protocol required to be flushed to disk.",
   ),
   detail("ayes_mailbox_messages", "gauge", "mailbox", "Messages that are queued for a node."),
-  detail("ayes_locks", "gauge", "locks", "Transactions that hold locks on a node."),
+  detail("ayes_locks", "gauge", "locks", "Locked keys on a node."),
   detail("ayes_waiting_readers", "gauge", "readers", "Reads that are blocked by an undecided transaction."),
   detail("ayes_followers", "gauge", "followers", "Watch requests that are waiting for the next change."),
   detail("ayes_undecided_votes", "gauge", "considering", "Transactions that are waiting for a validator's vote."),
