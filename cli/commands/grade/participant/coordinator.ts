@@ -139,7 +139,10 @@ class Coordinator {
       );
     const isListening = async () => problem === undefined && (await listens());
     if (await poll(isListening, (isUp) => isUp || problem !== undefined, startMs)) return undefined;
-    return problem ?? `the participant did not respond on port ${this.#port} within ${startMs / 1000} s`;
+    return (
+      problem ??
+      `the participant did not respond on port ${this.#port} within ${startMs / 1000} s. If it starts slowly, raise --start`
+    );
   }
 
   async #kill(): Promise<undefined> {

@@ -86,7 +86,7 @@ export class Master {
         typeof problem === "string"
           ? `: ${problem}`
           : child.exitCode === null
-            ? ""
+            ? ". If it starts slowly, raise --start"
             : `. The process exited with code ${child.exitCode}`;
       return this.#fail(this.#step, `process ${id} did not listen on port ${port} within ${startMs / 1000} s${end}`);
     });
