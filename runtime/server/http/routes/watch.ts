@@ -2,7 +2,9 @@
 
 import { streamSSE } from "hono/streaming";
 import type { Cluster } from "../../../api/cluster/cluster.js";
-import type { WatchEvent, WatchOptions } from "../../../api/watches.js";
+import { AyesError, isTransient } from "../../../api/errors.js";
+import type { ChangesPage, WatchEvent, WatchOptions } from "../../../api/watches.js";
+import { Watcher } from "../../../transactions/watch.js";
 import { noteStream } from "../http-traffic.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
@@ -39,11 +41,27 @@ function watchIn(request: Request): WatchOptions {
   return last ? { ...options, since: last } : options;
 }
 
+/** An `EventSource` gives up after any status but 200, so a stream that resumes waits for a busy cluster after it has opened. */
+function firstPage(cluster: Cluster, options: WatchOptions): Promise<ChangesPage> {
+  const { since } = options;
+  if (since === undefined) return cluster.changes(options);
+  // With a position, the deadline is also how long the call waits for a change.
+  return cluster.changes({ ...options, deadlineMs: 1 }).catch((error: unknown) => {
+    if (error instanceof AyesError && isTransient(error.why, "minutes")) return { events: [], position: since };
+    throw error;
+  });
+}
+
 /** Bad input is an answer of its own. What goes wrong later is an event `error`, and the end. */
 async function eventsFrom(request: Request, cluster: Cluster, options: WatchOptions): Promise<Response> {
-  const { events, position } = await cluster.changes({ ...options, deadlineMs: 1 });
+  const { events, position } = await firstPage(cluster, options);
   return streamSSE(request, async (stream) => {
-    const watch = cluster.watch({ ...options, since: position });
+    const watch = new Watcher({ ...options, since: position }, async (query) => {
+      const page = await cluster.changes(query);
+      // The id must also pass the changes of other keys, or it would fall out of the retained history.
+      if (page.events.length === 0 && page.position !== query.since) await stream.write(`id: ${page.position}\n\n`);
+      return page;
+    });
     stream.onAbort(() => void watch.return());
     noteStream(request.env.incoming, () => void watch.return());
     const heart = setInterval(() => void stream.write(": nothing new\n\n"), HEARTBEAT_MS).unref();

@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { until } from "../../../../cli/terminal/polling.js";
 import { MAIN } from "../../../cli/ayes.js";
+import { GENEROUS, open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
@@ -89,4 +90,32 @@ t.test("a server that is stopped ends its streams, and cuts none off", async (t)
   await http.serving.close();
   await Promise.all(ended);
   t.match(texts[2], /\n$/, "the last line is whole");
+});
+
+t.test("streams resume while the cluster is busy, and their ids pass the changes of other keys", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  const { position: first = "" } = await cluster.put("quiet", 1);
+  const { position: last = "" } = await cluster.put("other", 1);
+  await cluster.changes({ since: first, replica: "n1", ...GENEROUS });
+  const handler = cluster.dashboard();
+  const resume = (id: string) =>
+    handler(new Request("http://localhost/v1/watch?prefix=quiet", { headers: { "last-event-id": id } }));
+  const streams = await Promise.all(Array.from({ length: 150 }, () => resume(first)));
+  t.same([...new Set(streams.map(({ status }) => status))], [200]);
+  for (const { body } of streams) await body?.cancel();
+
+  const { body } = await resume(last);
+  const { position = "" } = await cluster.put("other", 2);
+  let text = "";
+  const stop = new AbortController();
+  const sink = new WritableStream({
+    write: (piece) => {
+      text += Buffer.from(piece);
+    },
+  });
+  const reading = body?.pipeTo(sink, { signal: stop.signal }).catch(() => undefined);
+  const numberOf = (id = "") => Number(id.split(".").at(-1));
+  await until("the id has advanced", () => numberOf(text.match(/^id: .*/gm)?.at(-1)) >= numberOf(position));
+  stop.abort();
+  await reading;
 });
