@@ -4,7 +4,7 @@ import { flawIn } from "./data/check.js";
 import { BEFORE_EXPIRY } from "./data/expiry.js";
 import { isWithin, type RangeQuery } from "./data/key-order.js";
 import { type Data, LiveData } from "./data/live-data.js";
-import { pageOf } from "./data/page.js";
+import { joinedPage, pageOf } from "./data/page.js";
 import type { LockTable } from "./locks.js";
 import type { Page, Read, Values } from "./message.js";
 import { assert, type Env, type Outgoing } from "./protocol.js";
@@ -162,7 +162,7 @@ function pagesOf({ ranges = [] }: Pick<Read, "ranges">, env: Pick<Env, "scan">):
   const pages: Page[] = [];
   for (let size = 0; pages.length < ranges.length && size <= ANSWER_MOST; ) {
     const query = ranges[pages.length] as RangeQuery;
-    const page = env instanceof LiveData ? env.page(query) : pageOf(query, env);
+    const page = joinedPage(query, (part) => (env instanceof LiveData ? env.page(part) : pageOf(part, env)));
     pages.push(page);
     // A single page is never too large.
     if (ranges.length > 1) size += page.entries.reduce((sum, { stored }) => sum + stored.value.length, 0);

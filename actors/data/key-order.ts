@@ -10,6 +10,8 @@ export type RangeQuery = {
   reverse: boolean;
   /** Only the number of entries, which the version of the page tells. */
   counted?: boolean;
+  /** Up to this many pages are read in one turn and answered as one. Only for ascending ranges that are counted or bare. */
+  joined?: number;
   /** Entries without their values: each is null. */
   bare?: boolean;
 };

@@ -3,7 +3,7 @@
 import type { Page } from "../message.js";
 import type { Env } from "../protocol.js";
 import type { Entry, KeyRange } from "../transaction.js";
-import { afterKey, type RangeQuery, rangeVersion } from "./key-order.js";
+import { afterKey, countIn, type RangeQuery, rangeVersion } from "./key-order.js";
 
 /** Rows in one read: few, so that not many large values are in memory at once; more when they are small. */
 const CHUNK = 64;
@@ -36,6 +36,22 @@ export function pageOf(query: RangeQuery, env: Pick<Env, "scan">): Page {
   const covered = more ? upTo(entries, range, reverse) : range;
   const version = rangeVersion(reverse ? [...entries].reverse() : entries);
   return { entries: shownOf(entries, query), covered, version, more };
+}
+
+/** Only the values of one page are in memory at a time. The version of the result has the number of keys, but no hash. */
+export function joinedPage({ joined = 1, ...query }: RangeQuery, read: (query: RangeQuery) => Page): Page {
+  let page = read(query);
+  for (let pages = 1; pages < joined && page.more && page.entries.length < query.limit; pages += 1) {
+    const range = { ...query.range, start: page.covered.end as string };
+    const { entries, covered, version, more } = read({ ...query, range, limit: query.limit - page.entries.length });
+    page = {
+      entries: page.entries.concat(entries),
+      covered: more ? { ...query.range, end: covered.end as string } : query.range,
+      version: `${countIn(page.version) + countIn(version)}.0`,
+      more,
+    };
+  }
+  return page;
 }
 
 function shownOf(entries: Entry[], { counted, bare }: RangeQuery): Entry[] {

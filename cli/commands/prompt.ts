@@ -52,7 +52,8 @@ const MOST_KEYS = 50;
 function namesOf(link: Link, session: Session): Names {
   return {
     nodes: async () => (await (await link.cluster()).status()).nodes.map(({ id }) => id),
-    keys: async (prefix) => (await link.cluster()).keys(prefix, MOST_KEYS),
+    keys: async (prefix) =>
+      (await (await link.cluster()).keys({ prefix, limit: MOST_KEYS }, { read: "committed" })).keys,
     files: async (prefix) => {
       const { files } = await (await link.cluster()).files.list({ prefix, limit: MOST_KEYS });
       return files.map(({ path }) => path);

@@ -32,6 +32,11 @@ export class Printer {
     if (reply.kind === "failed") this.fail(reply.error, typed);
     else if (this.view.json) for (const facts of jsonLines(reply)) this.#writeLine(jsonLine(facts));
     else this.#showText(reply, tookMs);
+    // These two flags drop the usual remark, but a script must not take a part of a list for all of it.
+    if ((this.view.json || this.view.quiet) && isCutOff(reply)) {
+      const warning = "more results exist: raise --limit or use a longer prefix";
+      this.#remark(this.view.json ? jsonLine({ warning }) : `warning: ${warning}`);
+    }
   }
 
   /** Resolves when the reader of the results has kept up, so that they do not fill the memory. */
@@ -121,6 +126,10 @@ export class Printer {
 /** The printer of a command in a shell. */
 export function shellPrinter(flags: Parameters<typeof viewOf>[1]): Printer {
   return new Printer(viewOf(process.stdout, flags, "ayes "));
+}
+
+function isCutOff(reply: Reply): boolean {
+  return reply.kind === "scan" ? reply.page.next !== undefined : "more" in reply && reply.more;
 }
 
 /** The replica that answered a read. */

@@ -57,7 +57,7 @@ export type Capabilities = {
   lockTurn?: (keys: readonly string[]) => TurnLock | undefined;
   /** Counts keys without reading them. */
   count?: Cluster["count"];
-  /** Lists the first keys with a prefix, without waiting for in-doubt transactions. */
+  /** Lists the first keys with a prefix, from one snapshot, even if their values fill several pages. */
   listKeys?: (prefix?: Key, limit?: number) => Promise<Key[]>;
   /** Reads all keys from one snapshot. `scope` is the id of the data. A cluster exports through its backups instead. */
   export?: { scope(): Promise<string>; entries(): AsyncIterable<CopiedEntry> };

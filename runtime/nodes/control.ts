@@ -59,7 +59,7 @@ export interface NodeControl {
   time(): void;
   locks(): HeldLocks[];
   log(limit: number): LogRecord[];
-  /** Leaves out the keys that have expired at `date`. */
+  /** Only coordinators before 0.5.0 call this. It leaves out the keys that have expired at `date`. */
   keys(prefix: string, limit: number, date?: Millis): Promise<Key[]>;
   /** Contents that files need and this replica does not have, from a page on. */
   lacking(start?: Key): LackPage;

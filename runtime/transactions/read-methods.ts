@@ -1,6 +1,7 @@
 /** The read methods of a store, which are all made of `snapshot`. A thread that has attached to a cluster has only these. */
 
-import type { Key, Value } from "../api/operations.js";
+import { DEFAULT_ENTRIES } from "../api/limits.js";
+import type { Check, Key, Value } from "../api/operations.js";
 import type {
   Entry,
   KeyPage,
@@ -57,8 +58,17 @@ export abstract class ReadMethods {
     });
   }
 
-  /** The first keys with a prefix. */
-  async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
-    return (await this.keys({ prefix, limit })).keys;
+  /** The first keys with a prefix. Large values can end a page early, so each further page checks the earlier ones. */
+  async listKeys(prefix: Key = "", limit: number = DEFAULT_ENTRIES): Promise<Key[]> {
+    const held: Check[] = [];
+    const keys: Key[] = [];
+    for (let query: ScanQuery | undefined = { prefix, limit }; query; ) {
+      const { pages } = await this.snapshot({ scans: [{ ...query, values: false }], held });
+      const { entries, range, version, next } = pages[0] as ScanPage;
+      keys.push(...entries.map(({ key }) => key));
+      held.push({ range, is: "rangeUnchanged", version });
+      query = keys.length < limit ? next : undefined;
+    }
+    return keys.slice(0, limit);
   }
 }

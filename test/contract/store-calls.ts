@@ -8,6 +8,13 @@ const KEYS = Array.from({ length: 150 }, (_, index) => `many/${String(index).pad
 type Subtest = (t: Test, store: Store) => Promise<void>;
 
 const PROMISES: Record<string, Subtest> = {
+  "a plain list of keys does not end where their values fill a page": async (t, store) => {
+    const keys = Array.from({ length: 6 }, (_, index) => `large/${10 + index}`);
+    for (const key of keys) await store.put(key, "x".repeat(850_000));
+    t.strictSame(await store.keys("large/"), keys);
+    for (const key of keys) await store.del(key);
+  },
+
   "keys without values, in pages and both directions": async (t, store) => {
     const first = await store.keys({ prefix: "many/", limit: 100 });
     const rest = await store.keys(first.next ?? {});

@@ -40,6 +40,8 @@ const list: Subcommand = {
     if (queue !== undefined) {
       const jobs = await listWithData(store, queue, { state, group, error, limit, offset, withData: json });
       if (jobs.length === 0) await warnIfUnknown(store, queue);
+      if (jobs.length === (limit ?? DEFAULT_ENTRIES))
+        printWarning(`the list has reached its limit. For more jobs, pass --offset ${(offset ?? 0) + jobs.length}`);
       return { kind: "table", text: jobsText(view, jobs, state), facts: { jobs: jobs.map(jobBody) } };
     }
     if ((state ?? limit ?? offset) !== undefined) {

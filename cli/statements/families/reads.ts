@@ -16,7 +16,7 @@ export type ReadStatement =
   | { kind: "get"; key: Key; options: ReadOptions }
   | { kind: "read"; keys: Key[]; options: ReadOptions }
   | { kind: "scan"; query: ScanQuery; options: ReadOptions }
-  | { kind: "keys"; prefix: Key; limit: number };
+  | { kind: "keys"; prefix: Key; limit: number; options: ReadOptions };
 
 /** A read within an open transaction: `pending` marks a value that it writes itself. */
 export type Pending<T> = T & { pending?: true };
@@ -79,11 +79,11 @@ export const READS = {
       parse: (input) => ({ kind: "scan", query: queryIn(input), options: readOptions(input) }),
     },
     keys: {
-      usage: "keys [PREFIX] [--limit N]",
+      usage: `keys [PREFIX] [--limit N] ${READ_USAGE}`,
       says: "list keys in order (100 by default)",
       details: ["If PREFIX is an array, lists the array keys that start with its elements."],
       examples: ["keys", "keys user/ --limit 10", 'keys ["accounts"]'],
-      options: { "--limit": "N" },
+      options: { "--limit": "N", ...READ_OPTIONS },
       names: "key",
       parse: (input) => {
         const prefix = input.takeAny();
@@ -92,6 +92,7 @@ export const READS = {
           kind: "keys",
           prefix: prefix ? keyOf(prefix, "the prefix") : "",
           limit: limit ? integerOf(limit, "--limit", 1) : 100,
+          options: readOptions(input),
         };
       },
     },
@@ -109,10 +110,15 @@ export const READS = {
     scan: async ({ query, options }, session) => {
       return { kind: "scan", page: await (session.open ?? (await session.cluster())).scan(query, options) };
     },
-    keys: async ({ prefix, limit }, session) => {
-      // One more tells whether there are more, unless that is more than may be asked for.
-      const keys = await (await session.cluster()).keys(prefix, limit === LIMITS.pageEntries ? limit : limit + 1);
-      return { kind: "keys", keys: keys.slice(0, limit), more: keys.length > limit };
+    keys: async ({ prefix, limit, options }, session) => {
+      const cluster = await session.cluster();
+      const page = await cluster.keys({ prefix, limit }, options);
+      if (!page.next || page.keys.length === limit || Object.keys(options).length > 0)
+        return { kind: "keys", keys: page.keys, more: page.next !== undefined };
+      // Large values, or the end of one of a token's prefixes, have ended the page early.
+      const most = Math.min(limit + 1, LIMITS.pageEntries);
+      const keys = await cluster.keys(prefix, most);
+      return { kind: "keys", keys: keys.slice(0, limit), more: keys.length === most };
     },
   },
   outputs: {
@@ -166,7 +172,7 @@ function scanText(view: View, page: PendingPage): Shown {
   const { entries, next } = page;
   const more = next && "(more keys exist: raise --limit, or use a longer prefix or --start and --end)";
   if (entries.length === 0) return remarks(view, ["no keys", more, waitRemark(page)]);
-  return { result: lines(view, entries), ...remarks(view, [more, waitRemark(page)]) };
+  return { result: lines(view, entries), ...(more && { remark: more }), ...remarks(view, [more, waitRemark(page)]) };
 }
 
 function keysText(view: View, keys: readonly Key[], more: boolean): Shown {

@@ -20,7 +20,7 @@ type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" 
 /** The calls of a cluster and of its parts that are one question and one answer. */
 export type Parts = Pick<Cluster, "traffic" | "folders" | "doubt" | "decisions" | "turns" | "nodes"> & {
   cluster: Omit<Cluster, Made | Part | "keys"> & {
-    /** The first keys with a prefix, also while transactions wait. */
+    /** The first keys with a prefix. */
     keys(prefix?: Key, limit?: number): Promise<Key[]>;
   };
   tracing: Pick<Cluster["tracing"], "trace" | "traces">;
@@ -76,7 +76,7 @@ const CLIENT = { role: "client" } as const;
 const RULE = { role: "admin" } as const;
 const FAULT = { role: "admin", chaos: true } as const;
 
-/** A node that starts reads its whole log first, and some millions of keys are counted. */
+/** A node that starts reads its whole log first. */
 const LOG_MS = 30_000;
 /** A slow disk takes this long for 16 GiB. */
 const DISK_MS = 10 * 60_000;
@@ -86,7 +86,7 @@ const STORE_MS = 6 * 60 * 60_000;
 /** By the name that a call has on a connection. */
 export const CALLS = {
   snapshot: { ...READ, takes: ["snapshot", "readOptions"], deadlineMs: "asked" },
-  count: { ...READ, takes: ["prefix?", "readOptions"], deadlineMs: LOG_MS },
+  count: { ...READ, takes: ["prefix?", "readOptions"], deadlineMs: "asked" },
   transact: { ...WRITE, takes: ["operations", "transactOptions"], deadlineMs: "asked" },
   changes: { ...READ, takes: ["changesQuery"], deadlineMs: "asked" },
   outcome: { ...READ, takes: ["id"] },

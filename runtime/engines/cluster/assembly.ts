@@ -148,7 +148,7 @@ export class Assembly {
     const { supervisor } = this;
     this.metrics = new Metrics(supervisor, this.tally, this.#commits.counter.phases, this.#stores);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
-    this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#expiryClock, this.#examiners);
+    this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
     this.stepping = new StepControl(supervisor, this.#clock);
     this.doubt = this.#doubtOf(parts, checkOpen);

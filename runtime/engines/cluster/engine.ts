@@ -51,7 +51,7 @@ export class EmbeddedEngine implements ClusterEngine {
       constraints,
       turns,
       count: (...args) => this.#count(...args),
-      listKeys: (...args) => this.#inner.inspection.keys(...args),
+      listKeys: (...args) => this.#inner.sharing.keys(...args),
       commitDelayMs: pausesMs("3pc", parts.distance),
     };
   }

@@ -68,7 +68,7 @@ class View {
     const expiryClock = reads?.expiryClock ?? new ExpiryClock();
     const parts = { folder, shape: this.#shape, supervisor, examiners, tasks, expiryClock };
     const keeping = new BackupService({ ...parts, checkOpen: ignore });
-    const inspection = new Inspection(supervisor, [self], ignore, expiryClock, examiners);
+    const inspection = new Inspection(supervisor, [self], ignore, examiners);
     const faults = new FaultInjector(supervisor, this.#shape, ignore);
     const doubt = new DoubtService(supervisor, faults, ignore, NO_STORES, log);
     const refuse = async (): Promise<never> => {
@@ -98,10 +98,6 @@ class View {
       traces: (query?: TraceQuery) => traces.traces(query),
       locks: () => inspection.locks(),
       log: (node: string, limit?: number) => inspection.log(node, limit),
-      keys: async (prefix?: string, limit?: number) => {
-        await reads?.requireMember();
-        return inspection.keys(prefix, limit);
-      },
     };
     return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
   }

@@ -102,6 +102,7 @@ const isRangeQuery = record<RangeQuery>({
   limit: isCount,
   reverse: isFlag,
   counted: optional(isFlag),
+  joined: optional(isCount),
   bare: optional(isFlag),
 });
 const isChange = record<Change>({

@@ -100,7 +100,7 @@ function scopedCluster(cluster: Cluster, prefixes: readonly unknown[]): ScopedPa
   const calls: ScopedParts["cluster"] = {
     snapshot: (...asked) => filterErrors(scopedSnapshot(cluster, scope, ...asked), scope),
     changes: (query) => scopedChanges(cluster, scope, query),
-    keys: (...asked) => scopedKeys(cluster, scope, ...asked),
+    keys: (...asked) => filterErrors(scopedKeys(cluster, scope, ...asked), scope),
     count: (...asked) => filterErrors(scopedCount(cluster, scope, ...asked), scope),
     transact: async (operations, options) => {
       requireOwn(operations, checkTransaction(operations, options, SOMETHING_STAGED), scope, traffic);

@@ -39,7 +39,7 @@ t.test("keys waits for a decision that is on its way", async (t) => {
   t.match(await run("keys new/"), { keys: ["new/1"] });
 });
 
-t.test("del --prefix asks first, also if the decision takes longer than keys would wait", async (t) => {
+t.test("del --prefix asks first, also if the decision takes long", async (t) => {
   await cluster.delay("c1", "n1", 1300);
   await cluster.put("old/1", 1, TEXTBOOK);
   t.match(await run("del old/ --prefix"), { kind: "note", text: "nothing was deleted" });

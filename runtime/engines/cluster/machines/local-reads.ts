@@ -1,12 +1,12 @@
 /** Reads at the one replica of this machine, for clients of its participant: also while the coordinator is gone. */
 
-import type { Cluster } from "../../../api/cluster/cluster.js";
 import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import type { ReadOptions } from "../../../api/reads.js";
 import { PausableClock, SystemClock } from "../../../nodes/clock.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
 import { PortTransport } from "../../../nodes/transport/transport.js";
 import { checkReadOptions } from "../../../validation/requests.js";
+import type { Parts } from "../../calls/table.js";
 import { HotKeys } from "../../hot-keys.js";
 import { ExpiryClock } from "../expiry/clock.js";
 import { Feed } from "../reads/change-feed.js";
@@ -25,7 +25,7 @@ export class OwnReads {
   readonly sharing: Sharing;
   readonly #feed: Feed;
   readonly requireMember: (deadlineMs?: number) => Promise<number>;
-  readonly calls: Pick<Cluster, "snapshot" | "count" | "changes">;
+  readonly calls: Pick<Parts["cluster"], "snapshot" | "count" | "keys" | "changes">;
 
   constructor({ cluster, self }: Pick<NodeSpec, "cluster" | "self">, witnesses: Witnesses) {
     const shape = { cluster, coordinators: [], replicas: [self], membership: "all" } as const;
@@ -39,6 +39,7 @@ export class OwnReads {
     this.calls = {
       snapshot: async (query, options) => this.sharing.snapshot(query, await this.#confirmed(options)),
       count: async (prefix, options) => this.sharing.count(prefix, await this.#confirmed(options)),
+      keys: async (prefix, limit) => this.sharing.keys(prefix, limit, await this.requireMember()),
       changes: async (query) => {
         // A watch on a removed replica would wait in silence for ever.
         await this.requireMember();

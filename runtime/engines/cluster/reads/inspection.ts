@@ -1,20 +1,17 @@
-/** Shows the keys, locks and log of single nodes, over the control plane: it answers also while the protocol is blocked. */
+/** Shows the locks and log of single nodes, over the control plane: it answers also while the protocol is blocked. */
 
 import type { LogRecord } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { LockStatus } from "../../../api/cluster/status.js";
-import { AyesError, asAyesError } from "../../../api/errors.js";
-import type { Key } from "../../../api/operations.js";
+import { AyesError } from "../../../api/errors.js";
 import { withinOrThrow } from "../../../async/deadline.js";
-import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
+import { shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
 import { callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import { checkPrefix } from "../../../validation/keys.js";
 import { checkLimit, checkNode } from "../../../validation/requests.js";
 import type { Examiner, Examiners } from "../examiner/examiner.js";
-import type { ExpiryClock } from "../expiry/clock.js";
 
 /** A node that was frozen while it held a lock of LMDB would make the reader of its storage wait for ever. */
 const READ_WITHIN_MS = 30_000;
@@ -23,42 +20,16 @@ export class Inspection {
   readonly #supervisor: Supervisor;
   readonly #replicas: readonly NodeId[];
   readonly #requireOpen: () => void;
-  readonly #clock: ExpiryClock;
   readonly #examiners: Examiners;
   /** Concurrent calls share a read, so that requests cannot start any number of processes. */
   readonly #reading = new Map<NodeId, Promise<LogRecord[]>>();
 
   /** `requireOpen` throws after the cluster was closed. */
-  constructor(
-    supervisor: Supervisor,
-    replicas: readonly NodeId[],
-    requireOpen: () => void,
-    clock: ExpiryClock,
-    examiners: Examiners,
-  ) {
+  constructor(supervisor: Supervisor, replicas: readonly NodeId[], requireOpen: () => void, examiners: Examiners) {
     this.#supervisor = supervisor;
     this.#replicas = replicas;
     this.#requireOpen = requireOpen;
-    this.#clock = clock;
     this.#examiners = examiners;
-  }
-
-  /** Lists the keys of the first replica that answers. */
-  async keys(prefix?: Key, limit?: number): Promise<Key[]> {
-    this.#requireOpen();
-    const start = checkPrefix(prefix);
-    const most = checkLimit(limit);
-    const date = this.#clock.now();
-    let failure = new AyesError("unavailable", "no replica is up");
-    for (const replica of this.#upReplicas()) {
-      try {
-        return (await this.#up(replica).control.call((control) => control.keys(start, most, date))).map(shownKey);
-      } catch (error) {
-        failure = asAyesError(error);
-        if (failure.code !== "unavailable") throw error;
-      }
-    }
-    throw failure;
   }
 
   async locks(): Promise<LockStatus[]> {

@@ -4,20 +4,23 @@
  */
 
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { countIn } from "../../../../actors/data/key-order.js";
-import type { KeyRange, NodeId } from "../../../../actors/transaction.js";
+import { countIn, type RangeQuery } from "../../../../actors/data/key-order.js";
+import type { Page } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
 import type { SharedCluster } from "../../../api/cluster/sharing.js";
 import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
+import { DEFAULT_DEADLINE_MS, LIMITS } from "../../../api/limits.js";
 import type { Key } from "../../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
 import { Admission } from "../../../async/admission.js";
 import { Deadline } from "../../../async/deadline.js";
 import { type ReadAnswer, refuse } from "../../../encoding/results.js";
+import { shownKey } from "../../../encoding/user-keys.js";
 import type { StartHost } from "../../../nodes/hosts/host.js";
 import { Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
-import { checkReadOptions } from "../../../validation/requests.js";
+import { checkLimit, checkReadOptions } from "../../../validation/requests.js";
 import type { ExpiryClock } from "../expiry/clock.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
@@ -27,8 +30,8 @@ export type SharedRequest = { request: number; query: SnapshotQuery; options: Re
 export type SharedReply =
   { add: Readable } | { remove: NodeId } | { request: number; snapshot: Snapshot } | { request: number; error: Why };
 
-/** Keys that a replica counts at once, so that other questions do not wait long. */
-const COUNTED_AT_ONCE = 10_000;
+/** A replica does nothing else while it reads these pages, each of which has up to 10,000 keys or 4 MiB. */
+const JOINED_PAGES = 100;
 /** A replica builds the pages for all scans of a turn before it sends any, and a page has up to 4 MiB. */
 const SCAN_SLOTS = 32;
 
@@ -60,21 +63,33 @@ export class Sharing {
     });
   }
 
-  /** Counts the keys with a prefix, page by page. A replica counts them, since this thread would be busy for long. */
+  /** A replica counts the keys, since this thread would be busy for long. Only a `committed` count may take several turns. */
   async count(prefix: Key | undefined, options: ReadOptions | undefined): Promise<number> {
-    this.#requireOpen();
     const { read: consistency, replica, deadlineMs } = checkReadOptions(options);
-    let count = 0;
-    let rest: KeyRange | undefined = checkScan({ prefix: prefix ?? "" }).range;
-    while (rest) {
-      const ranges = [{ range: rest, limit: COUNTED_AT_ONCE, reverse: false, counted: true }];
-      const { pages } = await this.#ask({ keys: [], ranges, consistency, replica, deadlineMs });
-      for (const { version, more, covered } of pages) {
-        count += countIn(version);
-        rest = more ? { ...rest, start: covered.end as string } : undefined;
-      }
+    const deadline = new Deadline(deadlineMs);
+    const joined = consistency === "committed" ? 1 : JOINED_PAGES;
+    let { range } = checkScan({ prefix: prefix ?? "" });
+    for (let count = 0; ; ) {
+      const query = { range, limit: LIMITS.pageEntries, reverse: false, counted: true, joined };
+      const page = await this.#page(query, { consistency, replica, deadlineMs: deadline.deadlineMs });
+      count += countIn(page.version);
+      if (!page.more) return count;
+      if (joined > 1) throw tooLarge('count longer prefixes, or pass read: "committed" for an approximate count');
+      if (deadline.leftMs <= 0) throw new AyesError("timeout", `the keys were not counted within ${deadlineMs} ms`);
+      range = { ...range, start: page.covered.end as string };
     }
-    return count;
+  }
+
+  async keys(prefix: Key = "", limit?: number, deadlineMs: number = DEFAULT_DEADLINE_MS): Promise<Key[]> {
+    const query = { ...checkScan({ prefix, limit: checkLimit(limit), values: false }), joined: JOINED_PAGES };
+    const { entries, more } = await this.#page(query, { consistency: "linearizable", replica: undefined, deadlineMs });
+    if (more && entries.length < query.limit) throw tooLarge("lower the limit, or read pages with keys({ prefix })");
+    return entries.map(({ key }) => shownKey(key));
+  }
+
+  async #page(query: RangeQuery, how: Omit<ReadQuestion, "keys">): Promise<Page> {
+    this.#requireOpen();
+    return (await this.#ask({ keys: [], ranges: [query], ...how })).pages[0] as Page;
   }
 
   /** Wraps `start` so that replicas in threads can be read. */
@@ -129,6 +144,10 @@ export class Sharing {
       tell({ request, error: asAyesError(error).why });
     }
   }
+}
+
+function tooLarge(next: string): AyesError {
+  return new AyesError("too-large", "the prefix has more data than a replica can read in one snapshot", { next });
 }
 
 /** Called for every replica that starts or ends. */
