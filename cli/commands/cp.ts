@@ -3,12 +3,14 @@
 import type { CopyOptions } from "../statements/families/files/copy.js";
 import { type Copied, Transfer } from "../statements/families/files/transfer.js";
 import { jsonLine } from "../statements/json.js";
+import { parseWords } from "../statements/parsing/parse.js";
 import { shellPrinter } from "../statements/printer.js";
 import { exitCode } from "../statements/reply.js";
 import { bytesText, counted } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
 import { connect } from "../terminal/engine.js";
 import { EXIT } from "../terminal/exit.js";
+import { isPipe } from "../terminal/input.js";
 import { EXIT_CODES, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import { leftText, showBar } from "../terminal/progress.js";
@@ -24,7 +26,7 @@ const ABOUT = [
   "File permissions and modification times are preserved, except that a local file keeps its own permissions when " +
     "it is replaced. Empty folders and folder permissions are not preserved. " +
     "The .ayes folder inside an attached folder is never copied or deleted.",
-  "Symbolic links, pipes, sockets and devices are skipped and reported.",
+  "In a folder, symbolic links, pipes, sockets and devices are skipped and reported.",
 ].join("\n\n");
 
 export function addCp(program: Command): void {
@@ -50,6 +52,13 @@ export function addCp(program: Command): void {
 
 /** Ctrl-C ends it before anything has changed, or after everything has. */
 async function cp(source: string, target: string, flags: RemoteFlags & CopyOptions): Promise<number> {
+  if (isPipe(source) && /^ayes:.*[^/]$/s.test(target) && !(flags.recursive || flags.delete || flags.inParts)) {
+    const type = flags.type === undefined ? [] : [`--type=${flags.type}`];
+    return (await import("./run-statement.js")).runStatement(
+      parseWords(["write", target, `--file=${source}`, ...type]),
+      flags,
+    );
+  }
   const { copy, endsOf } = await import("../statements/families/files/copy.js");
   const ends = endsOf(source, target, flags);
   const stop = new Stopper();

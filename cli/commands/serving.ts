@@ -36,6 +36,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
       import("../lab/playground-desk.js"),
       import("../statements/load-book.js"),
     ]);
+    (await import("../../runtime/engines/cluster/data-folder/lock-file.js")).noteUrl(folder, entrance.url);
     const made = new lab.LabDesk({ open });
     labs = made;
     const playing = new PlaygroundDesk();

@@ -13,7 +13,6 @@ export function addStatements(program: Command): void {
 function addStatement(program: Command, name: CommandName): void {
   const { usage, says, details = [], examples: lines } = describe(name);
   const words = usage.slice(name.length + 1);
-  const shorts: Readonly<Record<string, string>> = name === "read" ? { "-o": "--output" } : {};
   const command: Command = remote(keepingDashes(program.command(name)))
     .aliases(aliasesOf(name))
     .summary(says)
@@ -24,12 +23,13 @@ function addStatement(program: Command, name: CommandName): void {
     .examples(...lines.map((line) => `ayes ${shellForm(line)}`))
     .runs(async (given: string[], flags: RemoteFlags) => {
       const { runWords } = await import("./run-statement.js");
-      return runWords([name, ...given.map((word) => shorts[word] ?? word)], flags, command);
+      const short = name === "read" ? given.findIndex((word) => word === "-o" || word === "--") : -1;
+      return runWords([name, ...(given[short] === "-o" ? given.with(short, "--output") : given)], flags, command);
     });
 }
 
 /** Commander drops the `--` that ends the options; the language needs it to know which words behind it are no options. */
-function keepingDashes(command: Command): Command {
+export function keepingDashes(command: Command): Command {
   const parse = command.parseOptions.bind(command);
   command.parseOptions = (words) => {
     const end = words.indexOf("--");

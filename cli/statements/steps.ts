@@ -6,6 +6,7 @@ import type { Check, Operation } from "../../runtime/api/operations.js";
 import { type Sent, send } from "../../runtime/encoding/file-sources.js";
 import { compact } from "../../runtime/support/defined-properties.js";
 import { isStaged } from "../../runtime/transactions/files/files.js";
+import { isPipe, openInput } from "../terminal/input.js";
 import { Problem } from "../terminal/problem.js";
 import { type FileReader, load } from "../terminal/values.js";
 import { contentTypeOf } from "./families/files/content-type.js";
@@ -52,6 +53,7 @@ export class Bodies {
       if (this.#stdin) return send(traffic, this.#stdin, {});
       throw new Problem("cannot read content from - because standard input holds the statements");
     }
+    if (isPipe(body.file)) return send(traffic, openInput(body.file), {});
     if (!(await lookAt(body.file))) {
       const name = JSON.stringify(body.file);
       throw new Problem(`there is no local file ${name}. To write a string, put it in quotes or use --text`);

@@ -1,10 +1,10 @@
 /** Token and certificates of a command: from flags, the environment or files. */
 
-import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { ConnectOptions } from "../../runtime/api/connect-options.js";
 import { readCertificates } from "../../runtime/network/certificates.js";
 import type { Command } from "./command.js";
+import { readOptionFile } from "./input.js";
 import { orProblem, Problem } from "./problem.js";
 import { clientSetting, linesFor, readSettings, type Setting } from "./settings-file.js";
 import { readTextFile } from "./text-file.js";
@@ -36,6 +36,8 @@ export function withCertificates(command: Command): Command {
     )
     .hook("preAction", (_, acting) => {
       const { ca, cert } = acting.opts<{ ca?: string; cert?: string }>();
+      // Standard input must be read before the command opens it as a stream.
+      if (ca === "-") certificateIn(ca);
       if (ca !== undefined) process.env.AYES_CA = ca;
       if (cert !== undefined) process.env.AYES_CERT = cert;
     });
@@ -48,7 +50,7 @@ export function credentialsFor(url: string): ConnectOptions {
   return {
     ...(token !== undefined && { token }),
     ...(own !== undefined && certificatesIn(resolve(folderOf(own), own.value))),
-    ...(ca !== undefined && { ca: certificateIn(resolve(folderOf(ca), ca.value)) }),
+    ...(ca !== undefined && { ca: certificateIn(ca.value === "-" ? "-" : resolve(folderOf(ca), ca.value)) }),
   };
 }
 
@@ -98,7 +100,7 @@ function tokenIn(text: string, place: string): string {
 /** Reads a certificate as PEM, whose comments may be in any encoding. */
 export function certificateIn(path: string): string {
   const what = `cannot read the certificate file ${JSON.stringify(path)}`;
-  return orProblem(what, () => readFileSync(path, "utf8"), reason);
+  return orProblem(what, () => readOptionFile(path).toString(), reason);
 }
 
 function certificatesIn(folder: string): ConnectOptions {

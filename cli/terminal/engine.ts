@@ -6,11 +6,12 @@ import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-opt
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
 import { printable } from "../../runtime/diagnostics/warnings.js";
+import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { UrlEngine, UrlOptions } from "../../runtime/open-url.js";
 import type { EngineStore } from "../../runtime/transactions/store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
-import { isUrl, placeOf } from "./place.js";
+import { DEFAULT_URL, isUrl, placeOf } from "./place.js";
 import { Problem } from "./problem.js";
 import { requireSchemaFits, schemaFor } from "./schema.js";
 
@@ -38,8 +39,10 @@ export function printWarning(message: string): void {
   process.stderr.write(`warning: ${printable(message)}\n`);
 }
 
-/** The URL of the cluster that has a folder open, if it is the one that commands would talk to. */
+/** The URL of the cluster that has a folder open. A server before 0.5.0 is found only if commands would talk to it. */
 export async function urlOf(folder: string): Promise<string | undefined> {
+  const note = liveNoteIn(folder);
+  if (note?.cwd !== undefined) return note.url;
   const url = placeOf(undefined);
   const cluster = await connect(url).catch(() => undefined);
   const data = (await cluster?.status().catch(() => undefined))?.data;
@@ -95,6 +98,8 @@ async function openFolder(folder: string, { register, registerCa }: RegisterFlag
   requireCluster(folder);
   return open({ data: folder, register, registerCa }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-    throw new Problem(`${withoutAdvice(error)}. Pass the cluster's URL instead, for example http://127.0.0.1:7411`);
+    throw new Problem(
+      `${withoutAdvice(error)}. Pass the cluster's URL instead, for example ${liveNoteIn(folder)?.url ?? DEFAULT_URL}`,
+    );
   });
 }

@@ -70,6 +70,8 @@ function inEnvironment(option: Option): Found | undefined {
   const name = nameOf(option);
   const place = variableFor(name);
   const value = process.env[place];
+  // Kubernetes sets AYES_PORT=tcp://ADDRESS:PORT in every pod of a namespace that has a service named ayes.
+  if (name === "port" && value?.startsWith("tcp://") && process.env.AYES_SERVICE_HOST) return undefined;
   return value ? settled(option, [{ name, value, place }]) : undefined;
 }
 

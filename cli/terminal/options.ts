@@ -71,7 +71,7 @@ export function output(command: Command): Command {
 export function remote(command: Command): Command {
   const placed = output(command).option(
     "-u, --url <url>",
-    "URL of the cluster, or for keys and jobs of a database or etcd (or set AYES_URL, or `url` in .ayesrc; default: http://127.0.0.1:7411)",
+    "URL of the cluster, or for keys and jobs of a database or etcd (or set AYES_URL, or `url` in .ayesrc; default: the cluster that runs in this folder, else http://127.0.0.1:7411)",
   );
   return withCredentials(withSchema(placed));
 }

@@ -37,7 +37,7 @@ export function linesFor(name: string, files: readonly Setting[][]): Setting[] {
 }
 
 /** A setting of a command that talks to a cluster: `AYES_NAME`, else the last such line of `.ayesrc`. */
-export function clientSetting(name: "url" | "schema" | "token" | "ca" | "cert"): Setting | undefined {
+export function clientSetting(name: "data" | "url" | "schema" | "token" | "ca" | "cert"): Setting | undefined {
   const place = variableFor(name);
   const value = process.env[place];
   return value ? { name, value, place } : linesFor(name, readSettings()).at(-1);

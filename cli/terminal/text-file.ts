@@ -1,14 +1,14 @@
 /** Reads small text files, and throws for bytes that are no text. */
 
-import { readFileSync } from "node:fs";
 import { decode } from "../../runtime/encoding/text/decoding.js";
 import { causeIn, Unreadable } from "../../runtime/encoding/text/unreadable.js";
+import { readOptionFile } from "./input.js";
 import { orProblem, Problem } from "./problem.js";
 import { reason } from "./values.js";
 
 /** `what` stands before the name of the file in an error: "the token file". */
 export function readTextFile(what: string, path: string): string {
-  const bytes = orProblem(`cannot read ${what} ${JSON.stringify(path)}`, () => readFileSync(path), reason);
+  const bytes = orProblem(`cannot read ${what} ${JSON.stringify(path)}`, () => readOptionFile(path), reason);
   return textOf(bytes, path);
 }
 

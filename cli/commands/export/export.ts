@@ -1,6 +1,5 @@
 /** `ayes export`: all data of one moment as lines of JSON, of a cluster, a stopped folder or a backup. */
 
-import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
@@ -8,6 +7,7 @@ import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
 import { type RegisterFlags, withCluster, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
+import { openInput } from "../../terminal/input.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
 import { isFile, placeOf } from "../../terminal/place.js";
@@ -62,7 +62,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
       );
     return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), "never");
   }
-  if (isFile(place)) return pour(createReadStream(place));
+  if (isFile(place)) return pour(openInput(place));
   return withCluster(source, (cluster) => pour(cluster.backup()), flags);
 }
 

@@ -7,6 +7,7 @@ import { counted } from "../../terminal/amounts.js";
 import { type Command, examplesText } from "../../terminal/command.js";
 import { printWarning, withCluster, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
+import { isPipe } from "../../terminal/input.js";
 import { none, type RemoteFlags, remote } from "../../terminal/options.js";
 import { isFile, isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
@@ -64,7 +65,7 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
   const url = placeOf(words.find(isUrl) ?? flags.url);
   const [file = "-", ...others] = words.filter((word) => !isUrl(word));
   if (others.length > 0) throw new Problem("too many files. Import one file at a time, or pass - for standard input");
-  if (file !== "-" && !isFile(file)) throw new Problem(`no such file: ${file}`);
+  if (!isFile(file)) throw new Problem(`no such file: ${file}`);
   if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types requires --key");
   if (!isStoreUrl(url)) return withCluster(url, (cluster) => imported(cluster, file, flags));
   return withStore(url, async (store, { capabilities }) => {
@@ -83,7 +84,7 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
     key === undefined ? objectsIn(source) : (await import("./records.js")).recordsIn(source, { key, types });
   const importer = new Importer(cluster, skip);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });
-  const hide = quiet ? () => undefined : showBar(stream ? "{bar} {percentage} %  {keys}" : "{keys}", look);
+  const hide = quiet ? () => undefined : showBar(isPipe(file) ? "{keys}" : "{bar} {percentage} %  {keys}", look);
   const found = await importer.run(objects).finally(hide);
   const { keys, files, constraints, expired } = found;
   const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";

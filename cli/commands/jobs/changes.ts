@@ -220,7 +220,9 @@ function asFlag(name: string, value: string): string {
 /** Reads the data of a job as `ayes put` reads a value. */
 async function dataOf(word: string | undefined): Promise<Value> {
   if (word === undefined) return null;
-  const source = valueIn(tokenOf(word));
+  // Commander drops the `--`. The data is the last word, so it follows any `--` but a final one.
+  const isBehind = process.argv.slice(0, -1).includes("--");
+  const source = valueIn({ ...tokenOf(word), ...(isBehind && { behindOptions: true }) });
   if ("literal" in source && source.respelled !== undefined) {
     printWarning(`${word} is stored as the number ${source.literal}. To send it as text, write '"${word}"'`);
   }

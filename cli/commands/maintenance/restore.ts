@@ -6,6 +6,7 @@ import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
+import { rereadable } from "../../terminal/input.js";
 import { count, MEMBERSHIP, output, type RemoteFlags } from "../../terminal/options.js";
 import { isFile } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
@@ -21,7 +22,7 @@ export function addRestore(program: Command): void {
       "The whole backup is verified first. The folder must be new or empty. " +
         "The restored cluster gets a new cluster id. Start it with `ayes up --data FOLDER`.",
     )
-    .argument("<file>", "the backup file")
+    .argument("<file>", "the backup file (- for standard input)")
     .argument("[folder]", "the data folder for the new cluster")
     .option("--replicas <n>", "number of replicas (default: as in the backup)", count)
     .choice("--membership <who>", `${MEMBERSHIP} (default: as in the backup)`, ["all", "up-set"])
@@ -53,7 +54,7 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
 async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[Restored, string]> {
   const { restore: make } = await import("../../../runtime/engines/cluster/maintenance/backup/restore.js");
   const { replicas, membership } = flags;
-  const restored = await make(file, folder, { replicas, membership }, task);
+  const restored = await make(await rereadable(file), folder, { replicas, membership }, task);
   const { cluster, replicas: nodes, keys, files, takenAt } = restored;
   const holds = `${counted(keys, "key")} and ${counted(files, "file")} as of ${new Date(takenAt).toISOString()}`;
   return [restored, `restored to ${folder} as cluster ${cluster} with ${counted(nodes.length, "replica")}: ${holds}`];
@@ -61,7 +62,7 @@ async function made(file: string, folder: string, flags: RestoreFlags, task: Tas
 
 async function checked(file: string, task: Task): Promise<[object, string]> {
   const { verifyBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/verified-backup.js");
-  const { beginning, keys, files, bytes } = await verifyBackup(file, task);
+  const { beginning, keys, files, bytes } = await verifyBackup(await rereadable(file), task);
   const { shape, takenAt, version } = beginning;
   const facts = { whole: true, source: shape.cluster, takenAt, version, replicas: shape.replicas, keys, files, bytes };
   const holds = `${counted(keys, "key")} and ${counted(files, "file")} of cluster ${shape.cluster}`;

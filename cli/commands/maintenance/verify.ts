@@ -4,13 +4,14 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
+import { liveNoteIn } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
 import { shown } from "../../statements/families/status.js";
 import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { verifyFolder, withCluster } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { type RemoteFlags, remote } from "../../terminal/options.js";
-import { isUrl, placeOf } from "../../terminal/place.js";
+import { DEFAULT_URL, isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showTask } from "../../terminal/progress.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
@@ -49,7 +50,7 @@ async function verify(place: string | undefined, flags: RemoteFlags): Promise<nu
     if (!(error instanceof AyesError)) throw error;
     if (error.code === "in-use") {
       throw new Problem(
-        `${withoutAdvice(error)}. Pass the cluster's URL instead, for example: ayes verify http://127.0.0.1:7411`,
+        `${withoutAdvice(error)}. Pass the cluster's URL instead, for example: ayes verify ${liveNoteIn(place ?? "")?.url ?? DEFAULT_URL}`,
       );
     }
     // The description of the cluster beside the nodes is damaged.

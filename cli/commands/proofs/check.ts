@@ -9,6 +9,7 @@ import { EXIT } from "../../terminal/exit.js";
 import { type OutputFlags, type RemoteFlags, remote } from "../../terminal/options.js";
 import { table } from "../../terminal/table.js";
 import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
+import { keepingDashes } from "../statements.js";
 
 const ABOUT = [
   "With one argument, checks whether a recorded history of client operations is strictly serializable. " +
@@ -23,17 +24,18 @@ const ABOUT = [
 ].join("\n\n");
 
 export function addCheck(program: Command): void {
-  const command: Command = remote(program.command("check"))
+  const command: Command = remote(keepingDashes(program.command("check")))
     .summary("check a recorded history, or a condition on a key")
     .usage("FILE | KEY exists|absent|equals VALUE|version ID [options]")
     .description(ABOUT)
     .argument("<words...>", "a history file in JSON Lines (- for standard input), or a condition on a key")
     .examples("ayes bench --history run.jsonl", "ayes check run.jsonl", "ayes check a exists")
     .exitCodes("0 no anomaly found   1 not strictly serializable   2 invalid usage, or the file is not a history")
-    .runs(async ([word = "", ...rest]: string[], flags: RemoteFlags) => {
+    .runs(async (words: string[], flags: RemoteFlags) => {
+      const [word = "", ...rest] = words.filter((given) => given !== "--");
       if (rest.length === 0) return check(word, flags);
       const { runWords } = await import("../run-statement.js");
-      return runWords(["check", word, ...rest], flags, command);
+      return runWords(["check", ...words], flags, command);
     });
 }
 

@@ -1,7 +1,8 @@
 /** Writes and reads recordings: one entry a line, read up to the last whole line. */
 
-import { closeSync, createReadStream, openSync, writeSync } from "node:fs";
+import { closeSync, openSync, writeSync } from "node:fs";
 import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
+import { openInput } from "../../terminal/input.js";
 import { localProblem } from "../../terminal/local-problem.js";
 import { Problem } from "../../terminal/problem.js";
 
@@ -64,7 +65,7 @@ export async function* entriesOf(path: string): AsyncIterable<RecordingEntry> {
 async function* wholeLines(path: string): AsyncIterable<string> {
   let rest = "";
   try {
-    for await (const piece of createReadStream(path, { encoding: "utf8", highWaterMark: 1 << 20 })) {
+    for await (const piece of openInput(path).setEncoding("utf8")) {
       const lines = (rest + piece).split("\n");
       rest = lines.pop() ?? "";
       yield* lines;

@@ -6,6 +6,7 @@ import { etcdAddress, isEtcd } from "../../../runtime/network/etcd/address.js";
 import type { Command } from "../../terminal/command.js";
 import { withCertificates } from "../../terminal/credentials.js";
 import { optionsFor } from "../../terminal/engine.js";
+import { isPipe } from "../../terminal/input.js";
 import { port } from "../../terminal/options.js";
 import { placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
@@ -85,6 +86,7 @@ async function dashboard(flags: DashboardFlags): Promise<number> {
 
 /** Resolves with the absolute path. Other commands take a file with one secret under the same flag, which does not say its role. */
 async function checkTokenFile(file: string): Promise<string> {
+  if (isPipe(file)) throw new Problem("--token-file cannot be a pipe here, because the dashboard follows its changes");
   if (readTextFile("the token file", file).trim().startsWith("ayes_")) {
     throw new Problem(`${file} contains a client's token. Pass the tokens.json that \`ayes token add\` has written`);
   }

@@ -10,7 +10,7 @@ import { Problem } from "../../terminal/problem.js";
 import { table } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View, withoutControls } from "../../terminal/view.js";
 import { base64 } from "../json.js";
-import { type Arguments, integerOf, keyOf, quote, textOf } from "../parsing/arguments.js";
+import { type Arguments, integerOf, isPlainText, keyOf, quote, textOf } from "../parsing/arguments.js";
 import type { Token } from "../parsing/tokens.js";
 import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
 import type { Family } from "../statement-family.js";
@@ -244,11 +244,11 @@ function bodyOf(token: Token): Body {
 }
 
 function isList(token: Token): boolean {
-  return token.kind === "json" || (token.bare && token.text.startsWith("["));
+  return token.kind === "json" || (token.bare && token.text.startsWith("[") && !isPlainText(token));
 }
 
-function isArrow({ bare, text }: Token): boolean {
-  return bare && text.startsWith(">");
+function isArrow({ bare, behindOptions, text }: Token): boolean {
+  return bare && !behindOptions && text.startsWith(">");
 }
 
 /** The file behind `>`. */

@@ -5,6 +5,7 @@ import { isKept, NotJson, parseJson } from "../../../runtime/encoding/text/json.
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { shortened } from "../../../runtime/support/text.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import type { ValueSource } from "../../terminal/values.js";
 import type { Token } from "./tokens.js";
@@ -157,7 +158,7 @@ export function textOf(token: Token, what: string): string {
 /** A word as a key: text, or the parts of a composite key in brackets. */
 export function keyOf(token: Token, what: string): Key {
   const isArray = token.kind === "json" || (token.kind === "word" && token.bare && token.text.startsWith("["));
-  if (!isArray) return textOf(token, what);
+  if (!isArray || isPlainText(token)) return textOf(token, what);
   const parts: unknown = parseBrackets(token);
   if (Array.isArray(parts) && parts.every(isKeyPart)) return parts;
   throw new Problem(
@@ -220,11 +221,17 @@ export function valueIn(token: Token): ValueSource {
   if (token.kind === "json") return { literal: parseBrackets(token) };
   if (token.curly !== undefined) return { literal: token.text, respelled: token.curly };
   if (!token.bare) return { literal: token.text };
+  if (isPlainText(token)) return { literal: token.text };
   if (token.text.startsWith("@") && token.text.length > 1) return { file: token.text.slice(1) };
   const literal = bareValue(token);
   return typeof literal === "number" && String(literal) !== token.text
     ? { literal, respelled: token.text }
     : { literal };
+}
+
+/** After `--`, only valid JSON keeps a meaning, because scripts pass negative numbers and array keys there. */
+export function isPlainText({ behindOptions, text }: Token): boolean {
+  return behindOptions === true && tryOr(undefined, () => JSON.parse(text)) === undefined;
 }
 
 function bareValue(token: Token): Value {

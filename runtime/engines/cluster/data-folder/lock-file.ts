@@ -10,7 +10,6 @@ import {
   fstatSync,
   readdirSync,
   readFileSync,
-  readlinkSync,
   statSync,
   writeFileSync,
   writeSync,
@@ -24,18 +23,7 @@ import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
-
-/** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
-type Note = Owner & {
-  /** The inode of the file: a copy has another one. */
-  inode?: string;
-  /** Whether the system keeps the lock. Otherwise only the note names an owner. */
-  kept?: boolean;
-  /** Whether the writer had not taken the lock yet. */
-  starting?: boolean;
-  /** Whether the folder is a copy, made while this file was in it, whose cluster has not been opened since. */
-  copied?: boolean;
-};
+import { FILE, isAlive, mayBeElsewhere, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
 
 /** The owner of a folder. */
 export type Holder = {
@@ -47,7 +35,6 @@ export type Holder = {
 
 type Taken = { file: number; note: Note };
 
-const FILE = "lock";
 /**
  * How long to try: a program that only checks has the lock for a moment, and nodes take a while to notice that their
  * program was killed.
@@ -115,6 +102,14 @@ export function trustCopy(folder: string): void {
   writeNote(taken);
 }
 
+/** Lets commands find the server of a folder that this thread has locked. */
+export function noteUrl(folder: string, url: string): void {
+  const taken = held.get(join(folder, FILE));
+  if (!taken) return;
+  taken.note.url = url;
+  writeNote(taken);
+}
+
 function letGo(path: string, { file, note }: Taken): void {
   held.delete(path);
   // The file may have been removed by hand; then the present one belongs to another owner.
@@ -151,7 +146,7 @@ function take(folder: string, name: string, isNew: boolean): Taken | Holder {
     const inode = inodeOf(file);
     const left = isNew ? undefined : parsed(readFileSync(file, "utf8"));
     const copied = left?.copied === true || (left?.inode !== undefined && left.inode !== inode);
-    const note = { ...ownProcess(), inode, kept, ...(copied && { copied }) };
+    const note = { ...ownProcess(), inode, kept, cwd: tryOr("", () => process.cwd()), ...(copied && { copied }) };
     // The file was removed by its owner after it was opened.
     const holder =
       inode === inodeAt(path) ? left && ownerWithoutLock(left, note, name === FILE ? folder : undefined) : UNKNOWN;
@@ -220,16 +215,6 @@ function holderAt(path: string): Holder {
   return note ? { pid: note.pid, isHere: isAlive(note) } : UNKNOWN;
 }
 
-function noteAt(path: string): Note | undefined {
-  // It may just have been removed, or the system lets no other process read it.
-  return tryOr(undefined, () => parsed(readFileSync(path, "utf8")));
-}
-
-function parsed(text: string): Note | undefined {
-  // A crash may have left half of a note.
-  return tryOr(undefined, () => JSON.parse(text) as Note);
-}
-
 function inodeOf(file: number): string {
   return String(fstatSync(file, { bigint: true }).ino);
 }
@@ -246,57 +231,6 @@ function writable<T>(folder: string, work: () => T): T {
     if (error instanceof AyesError) throw error;
     throw new AyesError("not-writable", `cannot lock the data folder ${folder}: ${messageOf(error)}`);
   }
-}
-
-/** A process with what tells it from others: each container counts its own processes, and uses numbers again. */
-export type Owner = {
-  pid: number;
-  /** When the computer started and, in ticks since then, when the process did; empty where the system does not say. */
-  startedAt: string;
-  /** The container in which the number counts; absent where the system does not say, and in notes of earlier releases. */
-  container?: string;
-};
-
-export function ownProcess(): Owner {
-  const container = containerOf();
-  return { pid: process.pid, startedAt: startOf(process.pid), ...(container !== undefined && { container }) };
-}
-
-/** Whether the process runs, as far as this container can see. */
-export function isAlive({ pid, startedAt, container = containerOf() }: Owner): boolean {
-  if (container !== containerOf()) return false;
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
-  // A process that has ended keeps its number until its parent has read its exit code.
-  return startOf(pid) === startedAt && statusOf(pid)[0] !== "Z";
-}
-
-/** Whether the process may run in another container of this computer. */
-export function mayBeElsewhere({ startedAt, container }: Owner): boolean {
-  const [boot = ""] = startedAt.split("/");
-  return boot !== "" && boot === bootOf() && (container === undefined || container !== containerOf());
-}
-
-function startOf(pid: number): string {
-  const ticks = statusOf(pid)[19];
-  return ticks === undefined ? "" : `${bootOf()}/${ticks}`;
-}
-
-function bootOf(): string | undefined {
-  return tryOr(undefined, () => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
-}
-
-/** The fields of `/proc/PID/stat` after the name; none on systems without that file. */
-function statusOf(pid: number): string[] {
-  return tryOr(undefined, () => readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ")) ?? [];
-}
-
-/** The namespace of process numbers, which is that of the container. */
-function containerOf(): string | undefined {
-  return tryOr(undefined, () => readlinkSync("/proc/self/ns/pid"));
 }
 
 const ENTRY = new URL("./open-nodes-entry.js", import.meta.url);

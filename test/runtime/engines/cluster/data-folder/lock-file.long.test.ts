@@ -8,10 +8,10 @@ import {
   isDoubtfulCopy,
   lockFolder,
   ownerOf,
-  ownProcess,
   requireFree,
   trustCopy,
 } from "../../../../../runtime/engines/cluster/data-folder/lock-file.js";
+import { ownProcess } from "../../../../../runtime/engines/cluster/data-folder/lock-note.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
 

@@ -1,0 +1,43 @@
+/** Opens the input of a command: a file, a pipe, or standard input for `-`. */
+
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { tryOr } from "../../runtime/support/thrown-values.js";
+import { localProblem } from "./local-problem.js";
+import { Problem } from "./problem.js";
+import { onStopSignal } from "./signals.js";
+
+/** A pipe can be read only once, but a command may need an option's file several times. */
+const drained = new Map<string, Buffer>();
+
+export function isPipe(file: string): boolean {
+  return file === "-" || tryOr(false, () => statSync(file).isFIFO());
+}
+
+export function openInput(file: string): Readable {
+  return file === "-" ? process.stdin : createReadStream(file);
+}
+
+/** Reads the small file that an option names. */
+export function readOptionFile(file: string): Buffer {
+  const bytes = drained.get(file) ?? readFileSync(file === "-" ? 0 : file);
+  if (isPipe(file)) drained.set(file, bytes);
+  // A second reader must fail, or it would take the input for empty.
+  if (file === "-")
+    process.stdin.on("error", () => undefined).destroy(new Problem("an option has already read standard input"));
+  return bytes;
+}
+
+/** Returns a path that can be read twice. A pipe is copied to a temporary file, which lasts until the command ends. */
+export async function rereadable(file: string): Promise<string> {
+  if (!isPipe(file)) return file;
+  const folder = mkdtempSync(join(tmpdir(), "ayes-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  onStopSignal((code) => process.exit(code));
+  const copy = join(folder, "piped-input");
+  await pipeline(openInput(file), createWriteStream(copy)).catch((error) => Promise.reject(localProblem(copy, error)));
+  return copy;
+}
