@@ -97,6 +97,13 @@ t.test("the example passes, and what is no program is told", { skip }, async (t)
   t.match(await runAyes(folder, ["grade", "empty"]), { code: 2, err: /no program named `participant` or `process`/ });
 });
 
+t.test("a program that starts slowly is told about --start", { skip }, async (t) => {
+  const folder = classIn(t, { ann: ["", ""] });
+  writeFileSync(`${folder}/ann/participant`, "#!/bin/sh\nexec sleep 600");
+  const { out } = await runAyes(folder, ["grade", "ann", "--only", "an-abort-leaves-nothing", "--start", "1"]);
+  t.match(out, /raise --start/);
+});
+
 t.test("a line that is no step is refused with its number", async (t) => {
   for (const line of ["prepare t1 a=1", "prepare t1 -> yes", "get a", "commit", "decide t1", "stop", "get a -> 1 2"]) {
     t.throws(() => parseScript(`start\n\n${line}\n`, "file"), { message: /^file:3: / }, line);

@@ -77,7 +77,10 @@ t.test("a scan: entries, then what they are all of", async (t) => {
     { key: "b", value: "x", version: "", pending: true as const },
   ];
   const full = page(entries, { next: { start: "b\u0000" }, waited: true });
-  t.same(show(PIPE, full), { out: 'a\t1\nb\t"x"\n', err: "" });
+  t.same(show(PIPE, full), {
+    out: 'a\t1\nb\t"x"\n',
+    err: "(more keys exist: raise --limit, or use a longer prefix or --start and --end)\n",
+  });
   t.same(show(TERMINAL, full), {
     out: 'a  1\nb  "x"  (not committed yet)\n',
     err: "(more keys exist: raise --limit, or use a longer prefix or --start and --end)\n(n1 waited for an undecided write)\n",
