@@ -107,6 +107,9 @@ class Coordinator {
 
   async #start(): Promise<string | undefined> {
     const { port } = this.#server.address() as AddressInfo;
+    // An inquiry of the killed process must not count for the new one. Its connection is accepted before this one.
+    await fetch(`http://127.0.0.1:${port}`, { method: "HEAD", headers: { connection: "close" } });
+    this.#server.closeAllConnections();
     this.#asked.clear();
     this.#said = "";
     const words = [String(this.#port), `http://127.0.0.1:${port}`];
