@@ -127,7 +127,7 @@ t.test("concurrent writes, a short deadline, and more results than a page", asyn
 t.test("a replica that has not learned of a commit, or hangs", async (t) => {
   const trial = await start(t, { hosts: "processes" });
   const { cluster } = trial;
-  await cluster.delay("c1", "n1", 2000);
+  for (const informed of ["c1", "n2"]) await cluster.delay(informed, "n1", 2000);
   await trial.write({ protocol: "2pc" });
   await Promise.all([trial.read(t, 50), trial.read(t)]);
   await settled(cluster);

@@ -23,7 +23,7 @@ const TAKER = `import { lockFolder } from ${JSON.stringify(LOCK)};
   setInterval(() => {}, 1000);`;
 /** As 405bbbb has a folder open: with a note and no lock, and with a store. */
 const EARLIER = `import { writeFileSync } from "node:fs"; import { openLmdb } from ${JSON.stringify(STORE)};
-  import { ownProcess } from ${JSON.stringify(new URL("../../../../../runtime/engines/cluster/data-folder/lock-file.js", import.meta.url).href)};
+  import { ownProcess } from ${JSON.stringify(new URL("../../../../../runtime/engines/cluster/data-folder/lock-note.js", import.meta.url).href)};
   const [folder] = process.argv.slice(1); const { pid, startedAt } = ownProcess();
   writeFileSync(folder + "/lock", JSON.stringify({ pid, startedAt }));
   const store = openLmdb({ folder: folder + "/nodes/n1", identity: { cluster: "c", node: "n1" }, create: true });
