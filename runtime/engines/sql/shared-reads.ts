@@ -24,8 +24,8 @@ export class SharedReads<Seen extends { values: unknown[] }> {
 
   read(keys: readonly Key[]): Promise<Seen> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ keys, resolve, reject });
-      this.#begin();
+      // Reads that begin together also share a statement.
+      if (this.#waiting.push({ keys, resolve, reject }) === 1) queueMicrotask(() => this.#begin());
     });
   }
 

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from "node:module";
 type Call = (...args: unknown[]) => unknown;
 
 const LATER = ["rename", "link", "rm", "mkdir", "rmdir", "chmod", "chown", "open"];
-const AT_ONCE = ["openSync", "writeSync", "fsyncSync", "renameSync"];
+const AT_ONCE = ["openSync", "writeSync", "writeFileSync", "fsyncSync", "renameSync"];
 
 export class DiskSteps {
   #count = 0;

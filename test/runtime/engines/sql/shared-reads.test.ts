@@ -21,9 +21,28 @@ function held(most: number): { reads: SharedReads<{ values: string[]; at: number
   return { reads, statements };
 }
 
+async function oneByOne(reads: ReturnType<typeof held>["reads"]) {
+  const begun = [];
+  for (const key of ["a", "b", "c", "d"]) {
+    begun.push(reads.read([key]));
+    await heard();
+  }
+  return begun;
+}
+
+t.test("reads that begin together share a statement", async (t) => {
+  const { reads, statements } = held(3);
+  for (const key of ["a", "b"]) void reads.read([key]);
+  await heard();
+  t.same(
+    statements.map(({ keys }) => keys),
+    [["a", "b"]],
+  );
+});
+
 t.test("those that come while others are under way go together", async (t) => {
   const { reads, statements } = held(3);
-  const first = ["a", "b", "c", "d"].map((key) => reads.read([key]));
+  const first = await oneByOne(reads);
   const later = [["e"], ["f", "g"], ["h"], []].map((keys) => reads.read(keys));
   t.equal(statements.length, 4, "the first ones begin at once, side by side");
   statements[1]?.end();
@@ -46,7 +65,7 @@ t.test("those that come while others are under way go together", async (t) => {
 
 t.test("an error is that of all who share the statement, and of no others", async (t) => {
   const { reads, statements } = held(3);
-  const first = ["a", "b", "c", "d"].map((key) => reads.read([key]));
+  const first = await oneByOne(reads);
   const later = ["e", "f"].map((key) => reads.read([key]));
   for (const { end } of statements.slice(0, 4)) end();
   await Promise.all(first);
@@ -55,6 +74,7 @@ t.test("an error is that of all who share the statement, and of no others", asyn
   for (const read of later) await t.rejects(read, /away/);
   await heard();
   const next = reads.read(["g"]);
+  await heard();
   statements[5]?.end();
   t.same((await next).values, ["g!"]);
 });
