@@ -5,6 +5,7 @@ import { decodeFrame, type Frame } from "./codec.js";
 import { checkJournal, type Mark, type Progress } from "./guard.js";
 import { framesOf, type JournalPlace } from "./journal.js";
 import { type Environment, transact } from "./lmdb/environment.js";
+import { requireNoCommitSince } from "./lmdb/fence.js";
 import { writeLog } from "./lmdb/log-table.js";
 
 /**
@@ -22,7 +23,10 @@ export function recover(
   // A store that is refused stays as it is.
   framesLeft(folder, progress.journal, mark);
   const raised: Progress = { ...progress, commits: progress.commits + 1 };
-  transact(environment, () => void environment.root.putSync("progress", raised));
+  transact(environment, () => {
+    requireNoCommitSince(folder, environment, progress);
+    environment.root.putSync("progress", raised);
+  });
   const frames = framesLeft(folder, progress.journal, mark);
   const last = frames.at(-1);
   if (!last) return raised;
@@ -33,6 +37,7 @@ export function recover(
     journal: { epoch: progress.epoch, number: 0 },
   };
   transact(environment, () => {
+    requireNoCommitSince(folder, environment, raised);
     for (const { log, changes } of frames) {
       writeLog(environment.log, log);
       for (const [number, sealed] of changes) environment.changes.putSync(number, Buffer.from(sealed));

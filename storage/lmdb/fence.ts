@@ -38,3 +38,9 @@ export class Fence {
     closeSync(this.#file);
   }
 }
+
+/** A start reads `progress` before it holds LMDB's write lock. So each of its transactions checks that no other process has committed since. */
+export function requireNoCommitSince(folder: string, { root }: Environment, { commits }: { commits: number }): void {
+  if ((root.get("progress")?.commits ?? commits) === commits) return;
+  throw new Broken("fenced", `${folder} was written by another instance of this node while this instance was starting`);
+}

@@ -37,7 +37,7 @@ import {
 } from "./environment.js";
 import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
-import { Fence } from "./fence.js";
+import { Fence, requireNoCommitSince } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import type { LmdbOptions } from "./options.js";
@@ -128,6 +128,7 @@ class LmdbStorage implements Storage {
     // What waits goes on waiting, and is put in its place beside later commits.
     const share = this.#redo.isOverdue ? this.#everything() : NOTHING;
     this.#transact(() => {
+      requireNoCommitSince(folder, this.#tables, this.#progress);
       this.#settle(share);
       this.#advance({ journal: this.#journal.place });
     });

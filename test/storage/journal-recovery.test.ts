@@ -137,6 +137,32 @@ t.test("an incarnation that is overtaken while it writes tells nobody of it", as
   older.close();
 });
 
+t.test("a start gives up if the earlier process makes a checkpoint during it, and loses nothing", async (t) => {
+  const folder = join(temporaryFolder(t), "n1");
+  const older = opened(folder);
+  older.commit({ records: [], writes: [put("a", "1")] });
+  const { openSync } = fs;
+  const replaceOpen = (by: unknown) => {
+    Object.assign(fs, { openSync: by });
+    syncBuiltinESMExports();
+  };
+  t.teardown(() => replaceOpen(openSync));
+  // The new process has read its progress from LMDB when it opens the old journal. This value is too large for the journal.
+  const large = "2".repeat(1_100_000);
+  replaceOpen((...values: unknown[]) => {
+    if (/journal-\d+$/.test(String(values[0]))) {
+      replaceOpen(openSync);
+      older.commit({ records: [], writes: [put("a", large)] });
+    }
+    return Reflect.apply(openSync, fs, values);
+  });
+  t.throws(() => opened(folder), { code: "fenced" });
+  const again = opened(killed(t, folder));
+  t.equal(again.get("a")?.value.length, large.length);
+  again.close();
+  older.close();
+});
+
 t.test("an incarnation that was overtaken before its first commit leaves the later journal alone", async (t) => {
   const folder = join(temporaryFolder(t), "n1");
   const older = opened(folder);
