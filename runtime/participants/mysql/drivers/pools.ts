@@ -5,6 +5,7 @@ import { AyesError } from "../../../api/errors.js";
 import { describe } from "../../../support/json-shape.js";
 import type { Row } from "../../database/adapter.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { requireMembers } from "../../database/private-members.js";
 import { type Closable, type SpareSource, sparing } from "../../database/reserved-connection.js";
 import type { Abandoned } from "../../database/watchdog.js";
 import { GuardedConnection } from "./guarded-connection.js";
@@ -97,6 +98,8 @@ export function driverPoolOf(pool: unknown): DriverPool {
 }
 
 function mysql2Pool(promising: DrivenPool, pool: NonNullable<DrivenPool["pool"]>, hasCallbacks: boolean): DriverPool {
+  // A wrapper can keep any object in its property `pool`.
+  if (hasAll(Object(pool), ["promise", "releaseConnection"])) requireMembers("mysql2 pool", pool);
   const connect = async (): Promise<DriverConnection> =>
     ofMysql2(await promising.getConnection(), hasCallbacks, watchdog);
   const watchdog = new MysqlWatchdog({

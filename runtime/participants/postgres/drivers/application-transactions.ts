@@ -12,13 +12,14 @@ import type { ApplicationTransaction } from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { requireMembers } from "../../database/private-members.js";
 import { runEach } from "../../database/statements.js";
 import { TransactionPin } from "../../database/transaction-pin.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
 import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
-import { runDrizzle } from "./drizzle.js";
+import { requireKnownDriver, runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { runPrisma } from "./prisma-extensions.js";
 import {
@@ -176,6 +177,7 @@ function inDrizzle(tx: object, end: End): AskAs {
 }
 
 function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
+  requireKnownDriver(tx);
   if ("totalCount" in client) throw notATransaction("Drizzle");
   observe(client, end);
   return async (statements) => {
@@ -189,6 +191,7 @@ function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
 /** Uses the client of `pg`, because `raw` takes each question mark for a placeholder. */
 function inKnex(trx: object, end: End): Ask {
   if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Knex");
+  requireMembers("Knex transaction", trx);
   const connect = (): Promise<object> => call(objectAt(trx, "client"), "acquireConnection") as Promise<object>;
   end.hold = async () => observe(await connect(), end);
   return async (statements) => {
@@ -201,6 +204,7 @@ function inKnex(trx: object, end: End): Ask {
 function inTypeorm(given: object, end: End): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
+  if (propertyAt(runner, "isTransactionActive")) requireMembers("TypeORM query runner", runner);
   observe(objectAt(runner, "databaseConnection"), end);
   return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
@@ -213,6 +217,8 @@ function inTypeorm(given: object, end: End): Ask {
 
 function inPrisma(tx: object, end: End): AskAs {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
+  // A wrapper that hides the engine relies on the marks alone.
+  if (propertyAt(tx, "_engine")) requireMembers("Prisma transaction", tx);
   const inScope = pinToPrismaScope(tx);
   return apart(tx, async (text, parameters) => {
     try {

@@ -250,6 +250,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
               try {
                 begun(new CallbackSession(library, tx, gate, ended, leave, share, send));
               } catch (error) {
+                // Knex would report its rollback in place of this error.
+                failed(error);
                 reject(error);
               }
             });

@@ -1,9 +1,26 @@
 /** Begins transactions of Drizzle, and keeps a lost connection from harming its pool. */
 
+import { AyesError } from "../../../api/errors.js";
 import { call, objectAt, propertyAt } from "../../database/library-objects.js";
 import { isPgPool } from "./pg-pool-errors.js";
 
 type Client = { release(isLost?: boolean): void };
+
+/** The sessions over a driver with the interface of `pg`, postgres.js or PGlite. */
+const KNOWN_SESSIONS = /^(?:NodePg|Neon|VercelPg|NetlifyDb(?:Ws)?|PostgresJs|BunSQL|Pglite)Session$/;
+
+/** Drizzle's own driver has the shape of `pg`, but sends savepoints and bulk writes past `query`. A wrapper may hide the session. */
+export function requireKnownDriver(db: object): void {
+  const kind: unknown = Reflect.get(
+    objectAt(primaryOf(db), "session", "constructor"),
+    Symbol.for("drizzle:entityKind"),
+  );
+  if (kind === undefined || KNOWN_SESSIONS.test(String(kind))) return;
+  const driver = kind === "PostgresSession" ? "drizzle-orm/postgres" : String(kind).replace(/Session$/, "");
+  throw new AyesError("invalid", `Ayes does not support Drizzle's driver ${driver}. Nothing was written through it`, {
+    next: "import drizzle from drizzle-orm/node-postgres or drizzle-orm/postgres-js",
+  });
+}
 
 /** Drizzle does not release a connection of `pg` whose BEGIN has failed. Each failover would take connections from the pool for good. */
 export async function beginDrizzle(

@@ -1,6 +1,7 @@
 /** Transactions of Knex. One has a client of its own, which sends the end of the transaction as well as all statements. */
 
 import { call } from "../../database/library-objects.js";
+import { requireMembers } from "../../database/private-members.js";
 import { type Gate, refused } from "../../database/statement-gate.js";
 import type { Guard } from "./library-guards.js";
 import { GuardedClient } from "./pg-guarded-client.js";
@@ -36,6 +37,7 @@ export async function runKnex(at: object, text: string, parameters: string[] = [
 }
 
 export const guardKnex: Guard = (tx, gate) => {
+  requireMembers("Knex transaction", tx);
   let isEnding = false;
   guardClient(Reflect.get(tx, "client"), gate, () => isEnding);
   const ending = (name: "commit" | "rollback") => {
@@ -67,6 +69,7 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
       return refused(error);
     }
     const guarded = (inner: object) => {
+      requireMembers("Knex savepoint", nested);
       guardClient(Reflect.get(inner, "client"), gate);
       // Knex has already sent this statement. The end of the savepoint passes the gate.
       gate.undoLog.observe(`savepoint ${Reflect.get(nested, "txid")}`);

@@ -6,7 +6,9 @@
 import { readFile } from "node:fs/promises";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { call, propertyAt } from "../../database/library-objects.js";
+import { KYSELY_EXECUTOR, requireMembers } from "../../database/private-members.js";
 import { type Gate, refused, refusing } from "../../database/statement-gate.js";
+import { requireKnownDriver } from "./drizzle.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
 export type Guard = (tx: object, gate: Gate) => object;
@@ -23,6 +25,8 @@ export function passPieces<Pieces extends readonly string[]>(pieces: Pieces, gat
 
 /** Drizzle has a session over the object of a driver. In version 1, the constructor takes the relations instead of the schema. */
 export const guardDrizzle: Guard = (tx, gate) => {
+  requireKnownDriver(tx);
+  requireMembers("Drizzle transaction", tx);
   const { session, dialect, schema, nestedIndex } = tx as Record<string, object> & { session: object };
   const client = guardDriver(Reflect.get(session, "client"), gate);
   const guarded = Object.assign(Object.create(Reflect.getPrototypeOf(session)), session, { client });
@@ -40,6 +44,7 @@ function guardDriver(client: object, gate: Gate): object {
 /** TypeORM has a query runner over a client of `pg`. Subscribers get the guarded one, too. */
 export const guardTypeorm: Guard = (manager, gate) => {
   const runner: object = Reflect.get(manager, "queryRunner");
+  requireMembers("TypeORM query runner", runner);
   const ignore = { value: async () => undefined };
   const guarded = Object.create(runner, { release: ignore, releasePostgresConnection: ignore });
   const broadcaster = Reflect.construct(Reflect.get(runner, "broadcaster").constructor, [guarded]);
@@ -55,10 +60,10 @@ const NO_PLUGIN = {
   transformQuery: ({ node }: { node: unknown }) => node,
   transformResult: async ({ result }: { result: unknown }) => result,
 };
-const EXECUTOR = ["executeQuery", "stream", "provideConnection", "withConnectionProvider"];
-const WITH_PLUGINS = ["withPlugin", "withPlugins", "withPluginAtFront", "withoutPlugins"];
 
 export const guardKysely: Guard = (tx, gate) => {
+  requireMembers("Kysely transaction", tx);
+  requireMembers("Kysely executor", call(tx, "getExecutor"));
   const guarded = call(tx, "withPlugin", NO_PLUGIN) as object;
   const executor = call(guarded, "getExecutor") as object;
   const provideConnection = (use: (connection: object) => unknown) =>
@@ -66,7 +71,7 @@ export const guardKysely: Guard = (tx, gate) => {
       use(lendKysely(connection, gate)),
     );
   const gated = call(executor, "withConnectionProvider", { provideConnection }) as object;
-  for (const name of [...EXECUTOR, ...WITH_PLUGINS]) {
+  for (const name of KYSELY_EXECUTOR) {
     Object.assign(executor, { [name]: (...given: unknown[]) => call(gated, name, ...given) });
   }
   return guarded;
@@ -155,6 +160,8 @@ function guardSavepoint(sql: object, gate: Gate): object {
 
 function guardQuery(made: unknown, gate: Gate): unknown {
   const query = made as Partial<Query> | undefined;
+  // A query of Bun's driver has neither member.
+  if (made instanceof Promise && (query?.handler || query?.strings)) requireMembers("postgres.js query", made);
   if (typeof query?.handler !== "function") return made;
   const { handler } = query;
   const send: Send = (sent) => {

@@ -2,6 +2,7 @@
 
 import { parametersOf, Reusable, type Statement } from "../../database/fragment.js";
 import { call, propertyAt } from "../../database/library-objects.js";
+import { hasMember, PRIVATE_MEMBERS } from "../../database/private-members.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import type { PreparedStatements } from "./pg-prepared.js";
 
@@ -25,10 +26,15 @@ export type PgQuery = {
   handleError(...about: unknown[]): void;
 };
 
+const recognized = new WeakSet<object>();
+
 /** Undefined for `pg-native`, which hides the protocol, and before `pg` 8.2, whose messages overwrite each other in one `writer`. */
 export function queryClassOf(client: object): (new (...given: unknown[]) => PgQuery) | undefined {
-  const connection = propertyAt(client, "connection");
-  return connection && !propertyAt(connection, "writer") ? Reflect.get(client.constructor, "Query") : undefined;
+  if (!recognized.has(client) && PRIVATE_MEMBERS["pg protocol"].optional.every((member) => hasMember(client, member)))
+    recognized.add(client);
+  return recognized.has(client) && !propertyAt(client, "connection", "writer")
+    ? Reflect.get(client.constructor, "Query")
+    : undefined;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Shows the `Watchdog` the clients of `pg` in a pool of `pg` or Knex, and their sessions on the server. */
 
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { requireMembers } from "../../database/private-members.js";
 import {
   type Abandoned,
   isOpenSocket,
@@ -26,7 +27,8 @@ const watchdogs = new WeakMap<object, Watchdog>();
 
 /** Undefined if the object only has the shape of a pool of `pg`. */
 export function watchdogOfPool(pool: object): Watchdog | undefined {
-  if (!hasAll(pool, ["Client"]) || !Array.isArray(propertyAt(pool, "_clients"))) return undefined;
+  if (!hasAll(pool, ["Client"])) return undefined;
+  requireMembers("pg pool", pool);
   return watchdogOf(pool, {
     waiting: () => (propertyAt(pool, "_clients") as object[]).flatMap((client) => waitingOf(client) ?? []),
     probe: (client) => probeOver(clientLike(client, Reflect.get(pool, "Client"), objectAt(pool, "options"))),

@@ -122,6 +122,52 @@ t.test("PostgreSQL", { skip }, async (t) => {
     t.same(await inFunction((tx) => tx.orders.findMany()), ["from a cache"]);
   });
 
+  await t.test("an extension of Prisma answers with another kind of query", async (t) => {
+    const root = prismaOf(t);
+    const queries: ((db: Untyped) => unknown)[] = [
+      (db) => db.orders.deleteMany(),
+      (db) => db.$executeRaw`update orders set item = 'deleted'`,
+      (db) => db.$queryRawUnsafe("delete from orders returning id"),
+    ];
+    let answer: (operation: Untyped) => unknown;
+    const $allOperations = async (operation: Untyped) => answer(operation);
+    const { inFunction } = await appOf(t, root.$extends({ query: { $allOperations } }));
+    for (const query of queries) {
+      for (const other of queries.filter((one) => one !== query)) {
+        answer = () => other(root);
+        await t.rejects(inFunction(query), { code: "invalid", message: /stays committed/ }, `${query} by ${other}`);
+      }
+    }
+    await t.rejects(
+      inFunction((tx) => {
+        answer = () => root.$queryRaw`select * from orders`;
+        return tx.orders.findMany();
+      }),
+      { code: "invalid" },
+    );
+    await inFunction((tx) => {
+      answer = async ({ operation, args, query }) => {
+        if (operation === "create") return query(args);
+        await root.$executeRaw`insert into audit values ('replaced')`;
+        return tx.orders.create({ data: TEA });
+      };
+      return tx.orders.deleteMany();
+    });
+    t.same(await takeOrders(), [TEA], "the other query may run in the transaction");
+  });
+
+  await t.test("Drizzle's own driver is refused by name", async (t) => {
+    const { app } = await appOf(t, admin);
+    const db = load<Untyped>("drizzle-orm-1/postgres").drizzle({ connection: server.options });
+    t.teardown(() => db.$client.end());
+    const refusal = { code: "invalid", message: /driver drizzle-orm\/postgres\./ };
+    t.throws(() => postgres(db), refusal);
+    await t.rejects(
+      db.transaction((transaction: object) => app.send("mails", 0, { transaction })),
+      refusal,
+    );
+  });
+
   await t.test("Prisma 8 is refused by name", async (t) => {
     const { app } = await appOf(t, admin);
     // These are members of the objects of @prisma/orm-postgres 8.0.1. The client has `query` and `connect`, as a client of `pg` has.
