@@ -1,8 +1,8 @@
 /** `npm start` builds only what has changed. */
 
-import { execSync } from "node:child_process";
-import { appendFileSync, cpSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { execSync, spawnSync } from "node:child_process";
+import { appendFileSync, cpSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { pagesDigest } from "../../cli/build/page-sources.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -28,4 +28,30 @@ t.test("the pages are built again after a change to their sources, to a module o
     digests.push(pagesDigest(pathToFileURL(`${copy}/`)));
   }
   t.equal(new Set(digests).size, 4);
+});
+
+t.test("npm start runs the build after any change, and only then", async (t) => {
+  const cwd = temporaryFolder(t);
+  const write = (path: string, text = " "): void => {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    appendFileSync(join(cwd, path), text);
+  };
+  const { prestart } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).scripts;
+  const scripts = { "build:package": "echo built && mkdir -p dist/.build && test ! -e cli/broken.ts" };
+  write("package.json", JSON.stringify({ type: "module", scripts }));
+  cpSync(join(ROOT, "cli/build"), join(cwd, "cli/build"), { recursive: true });
+  const start = (): string => {
+    const { status, stdout } = spawnSync(prestart, { cwd, shell: true, encoding: "utf8" });
+    return status === 0 ? stdout.trim() : "failed";
+  };
+  t.same([start(), start()], ["built", ""]);
+  const sources = ["actors/a.ts", "storage/a.ts", "runtime/b/a.ts", "cli/dashboard/a.css", "tsconfig.json"];
+  for (const path of [...sources, "package.json", "package-lock.json", "dist/bundled/a.js"]) {
+    write(path);
+    t.equal(start(), "built", path);
+  }
+  rmSync(join(cwd, "runtime/b/a.ts"));
+  t.same([start(), start()], ["built", ""], "a deleted file");
+  write("cli/broken.ts");
+  t.same([start(), start()], ["failed", "failed"]);
 });
