@@ -1,6 +1,6 @@
 /** Run or imported, puts all programs that we ship into few files, unless they are made of what is here. */
 
-import { chmodSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
@@ -8,6 +8,7 @@ import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runti
 import { VERSION } from "../../runtime/support/version.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
+import { requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
 import { traceableLmdb } from "./traceable-lmdb.js";
 
 const COMPILED = new URL("../../", import.meta.url);
@@ -24,7 +25,8 @@ const PROGRAMS = [
     "runtime/engines/cluster/examiner/examiner-entry.js",
     "runtime/engines/cluster/data-folder/open-nodes-entry.js",
   ],
-  [SHELL, "cli/prove/bench/worker.js", "cli/prove/simulation/many-worker.js"],
+  // Jest gets this form of the library. A bundle of its own would add 2 MB to the package.
+  [SHELL, CLIENT, "cli/prove/bench/worker.js", "cli/prove/simulation/many-worker.js"],
   [VERSIONS],
 ];
 
@@ -44,7 +46,7 @@ const KEPT = "compiled";
 const KEEPING = `require("node:module").enableCompileCache?.(require("node:path").join(__dirname, "..", "${KEPT}"));`;
 
 /** How modules are put together, and how they then find the files that lay beside them. */
-type Form = { output: OutputOptions; placeOf(module: string): string; hasRealTimers?: true };
+type Form = { output: OutputOptions; placeOf(module: string): string };
 
 /** They load faster when they are required, as do packages. */
 const PROGRAM: Form = {
@@ -65,8 +67,6 @@ const LIBRARY: Form = {
     intro: 'const $here = import.meta.url;\nconst $placeOf = (module) => $here && new URL("../" + module, $here).href;',
   },
   placeOf: (module) => `$$placeOf("${module}")`,
-  // Only the library runs in the application's thread, where a test can install fake timers.
-  hasRealTimers: true,
 };
 
 const REAL_TIMERS = fileURLToPath(new URL("../../runtime/async/real-timers.js", import.meta.url));
@@ -79,12 +79,20 @@ const REAL_GLOBALS: Record<string, [string, string]> = {
 const TIMER_PROMISES = "node:timers/promises";
 const REAL_PROMISES = "\0real-timer-promises";
 
-if (!isCurrent(COMPILED)) await bundleAll();
+/** The bundles contain the code of some packages, so they are also outdated when the lock file differs from this copy. */
+const BUNDLED_LOCK = join(FOLDER, ".build", "bundled-lock");
+const lock = readFileSync(new URL("../package-lock.json", COMPILED), "utf8");
+
+if (!isCurrent(COMPILED) || !existsSync(BUNDLED_LOCK) || readFileSync(BUNDLED_LOCK, "utf8") !== lock) {
+  await bundleAll();
+  writeFileSync(BUNDLED_LOCK, lock);
+}
 
 async function bundleAll(): Promise<void> {
   const [made, place] = [`${FOLDER}bundled-${process.pid}`, fileURLToPath(bundlesOf(COMPILED))];
   const digest = digestOf(COMPILED);
   await Promise.all([...PROGRAMS.map((entries) => bundle(entries, made, PROGRAM)), bundle([CLIENT], made, LIBRARY)]);
+  writeCommonjsEntry(made);
   // In a checkout, npx makes the command executable only on its first use, and each build replaces the file.
   chmodSync(join(made, bundleName(SHELL)), 0o755);
   const { openApiModule } = await import("./openapi/generate.js");
@@ -98,12 +106,10 @@ async function bundleAll(): Promise<void> {
   renameSync(made, place);
 }
 
-async function bundle(
-  entries: readonly string[],
-  dir: string,
-  { output, placeOf, hasRealTimers }: Form,
-): Promise<void> {
+async function bundle(entries: readonly string[], dir: string, { output, placeOf }: Form): Promise<void> {
   const { rolldown } = await import("rolldown");
+  // Only the library runs in the application's thread, where a test can install fake timers.
+  const hasRealTimers = entries.includes(CLIENT);
   const input = Object.fromEntries(entries.map((entry) => [nameOf(entry), entry]));
   const build = await rolldown({
     cwd: FOLDER,
@@ -113,13 +119,13 @@ async function bundle(
       ...(hasRealTimers ? [realTimerPromises()] : []),
       dependencies(output),
       constantVersion(),
-      ...(output.format === "cjs" ? [traceableLmdb()] : []),
+      ...(output.format === "cjs" ? [traceableLmdb(), requiredOnDemand(join(FOLDER, "runtime"))] : []),
       places(placeOf),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),
   });
   const banner = ({ name, isEntry }: { name: string; isEntry: boolean }) => {
-    if (!isEntry || output.format !== "cjs" || name === nameOf(VERSIONS)) return "";
+    if (!isEntry || name === nameOf(CLIENT) || name === nameOf(VERSIONS)) return "";
     return name === nameOf(SHELL) ? `${GREETING}\n${KEEPING}` : KEEPING;
   };
   await build.write({ dir, ...output, banner, comments: { jsdoc: false } });

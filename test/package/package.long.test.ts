@@ -109,10 +109,8 @@ t.test("exports and types resolve", async (t) => {
   const { messages } = await publint({ pack: { tarball: bytes.buffer }, strict: true });
   t.same(messages, []);
   const found = await checkPackage(createPackageFromTarballData(bytes));
-  // The package has only ES modules, which the setting node16 does not let CommonJS require.
-  const meant = ["node16-cjs CJSResolvesToESM"];
   const problems = found.types === false ? ["no types"] : found.problems.map(nameOf);
-  t.same(problems.sort(), meant);
+  t.same(problems, []);
 });
 
 function nameOf(problem: object & { kind: string }): string {
@@ -154,7 +152,11 @@ t.test("unpacked in another project it is typed, and runs", async (t) => {
   ];
   const tsc = join(ROOT, "node_modules", ".bin", "tsc");
   const inside = { cwd: folder, encoding: "utf8" } as const;
-  t.equal(execFileSync(tsc, [...options, "consumer.ts"], inside), "");
+  writeFileSync(
+    join(folder, "required.cts"),
+    'import { open, type Cluster } from "ayes"; export const app: Promise<Cluster> = open({ temporary: true });',
+  );
+  t.equal(execFileSync(tsc, [...options, "consumer.ts", "required.cts"], inside), "");
   const bare = join(folder, "bare");
   mkdirSync(join(bare, "node_modules"), { recursive: true });
   cpSync(join(modules, "ayes"), join(bare, "node_modules", "ayes"), { recursive: true });

@@ -87,10 +87,10 @@ function loadedDriver(): Opens | undefined {
 async function installedDriver(): Promise<Opens> {
   for (const name of DRIVERS) {
     const found = await import(name).catch((error: { code?: unknown }) => {
-      if (/^ERR_(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(String(error.code))) return undefined;
+      if (/^(?:ERR_)?(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(String(error.code))) return undefined;
       throw error;
     });
-    if (found) return found.DatabaseSync ?? found.default;
+    if (found) return found.DatabaseSync ?? found.default ?? found;
   }
   // The command `ayes` may be installed apart from the project in which it is typed.
   try {

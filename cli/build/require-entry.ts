@@ -1,0 +1,31 @@
+/** Writes what `require("ayes")` finds in a loader that does not know the export condition `module-sync`. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Plugin } from "rolldown";
+
+/**
+ * Only a sandbox such as Jest's, whose loader belongs to another realm, gets the CommonJS bundle. Anywhere else, a second copy of the
+ * library would break `instanceof` and the registries of the process.
+ * Bundlers and file tracers do not follow the computed name, so they too see only the ES module.
+ */
+const ENTRY = `const isSandbox = (from) => typeof from.require === "function" && !(from.require instanceof Function);
+const load = (from, name) => from.require(name);
+module.exports = isSandbox(module) ? load(module, "./runtime-client.cjs") : require("./runtime-client.js");
+`;
+
+export function writeCommonjsEntry(folder: string): void {
+  writeFileSync(join(folder, "require.cjs"), ENTRY);
+  // Turbopack traces this file, and refuses the syntax of an ES module in it.
+  writeFileSync(join(folder, "require.d.cts"), 'import ayes = require("../runtime/client.js");\nexport = ayes;\n');
+}
+
+/** Jest cannot run `import()` without an option, so the library requires the packages that it loads on demand. */
+export function requiredOnDemand(library: string): Plugin {
+  const ofPackage = /\bimport\((name|"[^."][^"]*")\)/g;
+  return {
+    name: "required-on-demand",
+    transform: (code, id) =>
+      id.startsWith(library) ? code.replaceAll(ofPackage, "(async () => require($1))()") : code,
+  };
+}
