@@ -14,7 +14,11 @@ import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
 const OLDEST = join(ROOT, "test/oldest/node_modules");
-const JESTS = { 29: OLDEST, 30: join(ROOT, "test/examples/projects/node_modules") };
+/** CI runs this file on two versions of Node. The older Jest runs only on the older one, to save time. */
+const JESTS = {
+  ...(process.version.startsWith("v20.") && { 29: OLDEST }),
+  30: join(ROOT, "test/examples/projects/node_modules"),
+};
 
 /** Reaches the parts that load on demand, and passes values between Jest's realm and Node's. */
 const ENGINES = `const { AyesError, connect, join, open, postgres, sqlite } = require("ayes");
