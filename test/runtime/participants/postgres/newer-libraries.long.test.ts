@@ -158,7 +158,9 @@ t.test("PostgreSQL", { skip }, async (t) => {
 
   await t.test("Drizzle's own driver is refused by name", async (t) => {
     const { app } = await appOf(t, admin);
-    const db = load<Untyped>("drizzle-orm-1/postgres").drizzle({ connection: server.options });
+    const db = load<Untyped>("drizzle-orm-1/postgres").drizzle({
+      connection: { ...server.options, host: "localhost", path: `${server.folder}/.s.PGSQL.5432` },
+    });
     t.teardown(() => db.$client.end());
     const refusal = { code: "invalid", message: /driver drizzle-orm\/postgres\./ };
     t.throws(() => postgres(db), refusal);
