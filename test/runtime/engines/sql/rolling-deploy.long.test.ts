@@ -8,11 +8,11 @@ import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 
 const ORDERS = 60;
-const releasing = Promise.all(NO_HISTORY ? [] : [released(), released("0.3.0")]);
+const releasing = Promise.all(NO_HISTORY ? [] : [released(), released("0.3.0"), released("0.4.0")]);
 
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
-    const [old, previous] = (await releasing) as [typeof current, typeof current];
+    const [old, previous, latest] = (await releasing) as [typeof current, typeof current, typeof current];
     // Each statement uses up a number, as a refused commit does.
     const gap =
       kind === "PostgreSQL"
@@ -23,6 +23,7 @@ for (const kind of sampledKinds("MariaDB")) {
       "e813e223 has created the tables": [old, current],
       "e813e223 joins this version's tables": [current, old],
       "0.3.0 has created the tables": [previous, current],
+      "0.4.0 has created the tables": [latest, current],
     };
     for (const [name, releases] of Object.entries(pairs)) {
       await t.test(name, async (t) => {
@@ -48,6 +49,8 @@ for (const kind of sampledKinds("MariaDB")) {
         const sell = async (shop: (typeof shops)[number]) => {
           for (let order = 0; order < ORDERS; order += 1) {
             await shop.transaction(async (t) => {
+              // Only this version queues in the database at a key that it reads.
+              if (releases.includes(latest)) await t.get("sold");
               t.add("sold", 1);
               t.send("mails", order);
             });

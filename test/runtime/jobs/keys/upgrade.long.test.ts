@@ -21,7 +21,9 @@ const URLS: Record<string, (t: Test) => Promise<string>> = {
   },
 };
 
-const [first, previous] = NO_HISTORY ? [] : await Promise.all([released(), released("0.3.0")]);
+const [first, previous, latest] = NO_HISTORY
+  ? []
+  : await Promise.all([released(), released("0.3.0"), released("0.4.0")]);
 
 for (const [name, start] of sample(Object.entries(URLS))) {
   const skip = NO_HISTORY || (name === "etcd" && NO_ETCD);
@@ -31,4 +33,5 @@ for (const [name, start] of sample(Object.entries(URLS))) {
   });
   t.test(name, { skip }, async (t) => testUpgrades(t, { ...releasesAt(await start(t), first), sharesJobs: true }));
   t.test(`${name}, next to 0.3.0`, { skip }, async (t) => testRollingDeploy(t, releasesAt(await start(t), previous)));
+  t.test(`${name}, next to 0.4.0`, { skip }, async (t) => testRollingDeploy(t, releasesAt(await start(t), latest)));
 }

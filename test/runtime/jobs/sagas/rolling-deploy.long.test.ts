@@ -77,7 +77,9 @@ async function checkEffects(t: Test, app: Store, ids: readonly string[]): Promis
   t.same(effects.sort(), wanted.sort());
 }
 
-const releases = NO_HISTORY ? undefined : { "0.2.0": await released("0.2.0"), "0.3.0": await released("0.3.0") };
+const releases = NO_HISTORY
+  ? undefined
+  : { "0.2.0": await released("0.2.0"), "0.3.0": await released("0.3.0"), "0.4.0": await released("0.4.0") };
 
 t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
@@ -112,8 +114,8 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     });
   }
 
-  await t.test("workers of 0.3.0 and of this checkout share trees", async (t) => {
-    const [apps, shop] = [await joinBoth(t, releases?.["0.3.0"] as typeof current), new Shop()];
+  const shareTrees = async (t: Test, version: "0.3.0" | "0.4.0") => {
+    const [apps, shop] = [await joinBoth(t, releases?.[version] as typeof current), new Shop()];
     const [old, app] = apps;
     const roots = app.queue("roots");
     const ids = ["catch", "settled", "undone"].flatMap((shape) => [0, 1, 2, 3].map((n) => `${shape}-${n}`));
@@ -140,5 +142,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     );
     await until("the orders are undone", async () => (await app.queue("undos").counts()).done === 4);
     await checkEffects(t, app, ids);
-  });
+  };
+  for (const version of ["0.3.0", "0.4.0"] as const)
+    await t.test(`workers of ${version} and of this checkout share trees`, (t) => shareTrees(t, version));
 });

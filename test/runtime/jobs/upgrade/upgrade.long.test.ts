@@ -10,6 +10,7 @@ import { testRollingDeploy, testUpgrades } from "../keys/upgrades.js";
 
 const releasing = NO_HISTORY ? undefined : released();
 const previous = NO_HISTORY ? current : await released("0.3.0");
+const latest = NO_HISTORY ? current : await released("0.4.0");
 
 for (const kind of sampledKinds("MySQL")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
@@ -22,6 +23,7 @@ for (const kind of sampledKinds("MySQL")) {
       return { old: joining(old), current: joining(current) };
     };
     await t.test("next to 0.3.0", async (t) => testRollingDeploy(t, await nextTo(previous)));
+    await t.test("next to 0.4.0", async (t) => testRollingDeploy(t, await nextTo(latest)));
     await testUpgrades(t, { ...(await nextTo(old)), sharesJobs: false });
   });
 }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { type Branch, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
@@ -53,8 +54,16 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     return { pool, store: postgres(pool) };
   };
 
-  await t.test("a statement that comes after its function has ended keeps all from committing", async (t) => {
+  await t.test("a statement that comes during the votes keeps all from committing", async (t) => {
     const [orders, stock] = [storeOf(t), storeOf(t)];
+    const voting = deferred();
+    const begin = stock.store.begin.bind(stock.store);
+    stock.store.begin = async (...args) => {
+      const branch = await begin(...args);
+      const prepare = branch.prepare.bind(branch);
+      branch.prepare = () => prepare().finally(voting.resolve);
+      return branch;
+    };
     const both = await defaultDeadlines.join({ orders: postgres(orders.pool, { decides: true }), stock: stock.store });
     t.teardown(() => both.close());
     const careless = both.transaction(async (t) => {
@@ -62,6 +71,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       const client = await t.join("stock");
       const rest = async () => {
         await client.query("insert into orders values ('careless')");
+        await voting.promise;
         await client.query("insert into orders values ('careless')");
       };
       rest().catch(() => undefined);
