@@ -293,7 +293,9 @@ export class TurnTaking {
     }
     if (this.#hasLeft) return void this.end();
     const written = keys.filter((one) => !shares.includes(one));
-    this.#lock = use.reads && written.length > 0 ? this.#lockTurn?.(written) : undefined;
+    // A slow rival or a small pool can cost a whole turn, after which the function must still have time to commit.
+    const canAffordLock = patienceMs > 1.5 * TURN_MS;
+    this.#lock = use.reads && written.length > 0 && canAffordLock ? this.#lockTurn?.(written) : undefined;
     const lock = this.#lock;
     if (!lock) return undefined;
     const metRival = await within(deadline.deadlineMs, lock.granted);

@@ -53,6 +53,17 @@ const CASES: Record<string, (t: Test, database: Database, kind: Kind) => Promise
     });
   },
 
+  async "a function with a short deadline takes no lock"(t, database, kind) {
+    const app = await appOn(t, database);
+    let wasLocked: boolean | undefined;
+    const inTurn = async () => (wasLocked ||= await isLocked(database, kind));
+    await until("the function is retried in time", async () => {
+      await loseOnce(app, inTurn, { deadlineMs: 1500 }).catch(() => undefined);
+      return wasLocked !== undefined;
+    });
+    t.equal(wasLocked, false);
+  },
+
   async "the lock ends with a commit, an error and a cancellation"(t, database, kind) {
     t.equal(await whileLocked(t, database, kind, () => undefined), "committed");
     t.equal(await whileLocked(t, database, kind, () => Promise.reject(new Error("sold out"))), "sold out");
