@@ -233,3 +233,14 @@ function ambiguousRollback(): AyesError {
 export function draftOf(t: StoreTransaction): JobDraft {
   return (t as StoreTransaction & { readonly jobDraft: JobDraft }).jobDraft;
 }
+
+/** Runs a function whose result is to be stored. Calls that it has not awaited can still change that result, so they finish first. */
+export async function settledResult<T, Result>(
+  t: T,
+  work: (t: T) => Result,
+  writesJobs?: true,
+): Promise<Awaited<Result>> {
+  const result = await work(t);
+  await (t as { settle(writesJobs?: boolean): unknown }).settle(writesJobs);
+  return result;
+}

@@ -4,6 +4,7 @@ import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, reasonOf, type Why } from "../api/errors.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
 import { Deadline, TIMED_OUT, within } from "../async/deadline.js";
+import type { NoticingPromise } from "../async/noticing-promise.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
@@ -164,6 +165,10 @@ export class Branches {
   get pending(): Promise<unknown>[] {
     if (this.#isOver) return [];
     return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? branch.pending : []));
+  }
+
+  get failedStatements(): NoticingPromise<unknown>[] {
+    return [...this.#begun.values()].flatMap((one) => (one instanceof AdapterBranch ? one.failedStatements : []));
   }
 
   requireBegun(): void {

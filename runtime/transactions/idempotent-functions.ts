@@ -6,6 +6,7 @@ import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
 import { functionRecord, RETENTION_MS } from "../engines/idempotency.js";
+import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { checkId } from "../validation/transactions.js";
 
@@ -57,7 +58,7 @@ async function once<T>(run: Run, work: TransactionFunction<T>, { id, keepMs, ...
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
     if (Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
-    const record = functionRecord.encode(await work(t));
+    const record = functionRecord.encode(await settledResult(t, work));
     t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
     // The first call gets what a repeated call will get.
     return { value: functionRecord.decode(record) as T };

@@ -5,15 +5,15 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
-import { handled } from "../async/handled-promises.js";
 import { onUnhandledRejection } from "../async/nesting.js";
-import { NoticingPromise } from "../async/noticing-promise.js";
+import { type NoticingPromise, noticing } from "../async/noticing-promise.js";
 import type { Branches } from "../participants/branches.js";
 
 export class PendingCalls {
   /** A call that ends with a write has a name. */
   readonly #pending = new Map<Promise<unknown>, string | undefined>();
   readonly #failedWrites: NoticingPromise<unknown>[] = [];
+  #hasSettled = false;
 
   /** Tracks a call, and marks its promise as handled. */
   readonly track = <T>(call: Promise<T>, name?: string): Promise<T> => {
@@ -25,13 +25,7 @@ export class PendingCalls {
 
   /** Tracks a call that ends with a write. Its failure fails the attempt, unless the function has listened for it. */
   write<T>(name: string, call: Promise<T>): Promise<T> {
-    const noticed = new NoticingPromise<T>((resolve, reject) => {
-      this.track(call, name).then(resolve, (error: unknown) => {
-        this.#failedWrites.push(noticed);
-        reject(error);
-      });
-    });
-    return handled(noticed);
+    return noticing(this.track(call, name), this.#failedWrites);
   }
 
   /** A write that is pending when the function returns is refused, because it would overwrite the function's later writes. */
@@ -39,8 +33,15 @@ export class PendingCalls {
     for (const name of this.#pending.values()) if (name !== undefined) throw returnedBefore(name);
   }
 
+  /** Waits only once, and not while a write is pending, which `requireWritten` may still have to refuse. */
+  settle(branches: Branches | undefined): Promise<void> | undefined {
+    if (this.#hasSettled || [...this.#pending.values()].some(Boolean)) return undefined;
+    this.#hasSettled = true;
+    return this.#wait(branches);
+  }
+
   /** Waits for the calls and statements, and for those that their callbacks begin. Rejects with an error that nobody has handled. */
-  async settle(branches: Branches | undefined): Promise<void> {
+  async #wait(branches: Branches | undefined): Promise<void> {
     const pending = (): Promise<unknown>[] => [...this.#pending.keys(), ...(branches?.pending ?? [])];
     const unhandled: unknown[] = [];
     let calls = pending();
@@ -54,7 +55,7 @@ export class PendingCalls {
       calls = pending();
     } while (calls.length > 0 && unhandled.length === 0);
     if (unhandled.length > 0) throw unhandled[0];
-    for (const write of this.#failedWrites) if (!write.isHeard) await write;
+    for (const write of [...this.#failedWrites, ...(branches?.failedStatements ?? [])]) if (!write.isHeard) await write;
   }
 }
 

@@ -212,6 +212,8 @@ class Run {
           await attempt.settle();
           const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches);
           if (writing) await writing;
+          const settling = attempt.settle(false);
+          if (settling) await settling;
           return worked;
         }),
         TIMED_OUT,

@@ -11,7 +11,7 @@ import { abortForLostLease, LEASE_LOST } from "../../participants/database/jobs/
 import { CANCELLED_BY_HANDLER } from "../../support/job-reasons.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { parsedBy } from "../../validation/schemas.js";
-import { draftOf } from "../job-draft.js";
+import { draftOf, settledResult } from "../job-draft.js";
 import {
   type ClaimedJob,
   type Ending,
@@ -334,7 +334,7 @@ export class RunningJob {
     const completing = async (t: StoreTransaction): Promise<T> => {
       setCommitting(false);
       this.#requireRunning(t);
-      const value = await work(t);
+      const value = await settledResult(t, work, true);
       this.#requireRunning(t);
       draftOf(t).addFirst(this.#completion(value));
       setCommitting(true);

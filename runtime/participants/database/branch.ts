@@ -1,5 +1,6 @@
 /** What the branches of all adapters share: the handle, its gate, and the statements that write keys before the vote or the commit. */
 
+import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
 import type { Closing, KeyBranch, Row } from "./adapter.js";
 import type { Statement } from "./fragment.js";
@@ -39,6 +40,10 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   get pending(): Promise<unknown>[] {
     return this.#gate.pending;
+  }
+
+  get failedStatements(): NoticingPromise<unknown>[] {
+    return this.#gate.failedStatements;
   }
 
   lastAnswers(): Promise<void> | undefined {

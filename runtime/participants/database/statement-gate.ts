@@ -4,6 +4,8 @@
  */
 
 import { AyesError, asAyesError } from "../../api/errors.js";
+import { deferred } from "../../async/deferred.js";
+import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { causesOf } from "../error-causes.js";
 import { Savepoints } from "./savepoints.js";
 import { UndoLog } from "./undo-log.js";
@@ -13,10 +15,13 @@ const AWAIT = "await every statement inside the transaction function";
 
 export class Gate {
   readonly undoLog: UndoLog;
+  /** Is filled for a database whose transaction can still commit after a statement has failed. */
+  readonly failedStatements: NoticingPromise<unknown>[] = [];
   readonly #savepoints: Savepoints;
   readonly #admitted = new Set<string>();
   readonly #failures = new WeakSet<object>();
   readonly #underWay = new Set<Promise<unknown>>();
+  readonly #expected = new Set<Promise<unknown>>();
   #isClosed = false;
   #wasCalledLate = false;
   #failure: unknown;
@@ -45,7 +50,36 @@ export class Gate {
   }
 
   get pending(): Promise<unknown>[] {
-    return [...this.#underWay];
+    return [...this.#underWay, ...this.#expected];
+  }
+
+  /** Counts a statement as pending until the returned function is called. Unlike with `note`, a rollback does not wait for it. */
+  expectAnswer(): () => void {
+    const { promise, resolve } = deferred();
+    this.#expected.add(promise);
+    return () => {
+      this.#expected.delete(promise);
+      resolve();
+    };
+  }
+
+  /** Calls a driver. If its last argument is a callback, the statement is pending until the driver calls back. */
+  expectCallback(given: readonly unknown[], send: (given: readonly unknown[]) => unknown): unknown {
+    const callback = given.at(-1);
+    if (typeof callback !== "function") return send(given);
+    const answered = this.expectAnswer();
+    function noting(this: unknown, ...results: unknown[]): unknown {
+      answered();
+      return Reflect.apply(callback as () => unknown, this, results);
+    }
+    try {
+      const answer = send(given.with(-1, noting));
+      if (answer instanceof Promise) answered();
+      return answer;
+    } catch (error) {
+      answered();
+      throw error;
+    }
   }
 
   /** Whether a call came after the end. */

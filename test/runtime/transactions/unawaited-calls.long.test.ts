@@ -174,6 +174,16 @@ t.test("a write that has failed unnoticed fails its transaction", async (t) => {
   t.equal((await cluster.get("order")).value, 1, "unless the function has handled the error");
 });
 
+t.test("a pending write does not overwrite a later one, also if the function sends a job", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  const restocking = cluster.transaction((t) => {
+    void t.clear({ prefix: "stock/" });
+    t.put("stock/tea", 5);
+    t.send("mails", "restocked");
+  });
+  await t.rejects(restocking, { code: "invalid", message: /returned before t\.clear/ });
+});
+
 const THROWING = `
 const { open } = await import(process.argv[1]);
 process.on(process.argv[2], () => {});
@@ -203,3 +213,17 @@ for (const event of ["unhandledRejection", "uncaughtException"]) {
     t.strictSame(JSON.parse(stdout), [["sold out", "committed"], [null, 1], 1]);
   });
 }
+
+t.test("a stored result includes what the callbacks have added to it", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  const reserve = (t: Pick<Transaction, "get">) => {
+    const reserved: string[] = [];
+    void t.get("tea").then(() => reserved.push("tea"));
+    return reserved;
+  };
+  t.strictSame(await cluster.transaction(reserve, { id: "order" }), ["tea"], "with an idempotency key");
+  const queue = cluster.queue<string>("orders");
+  for (const id of ["step", "transaction"]) await queue.send(id, { id });
+  await queue.drain((job) => (job.data === "step" ? job.step("reserve", reserve) : job.transaction(reserve)));
+  for (const id of ["step", "transaction"]) t.strictSame(await queue.result(id), ["tea"], `job.${id}`);
+});

@@ -8,6 +8,7 @@ import { encodePayload } from "../../../encoding/payloads.js";
 import type { Branches } from "../../../participants/branches.js";
 import { isInstance, messageOf, reportOf } from "../../../support/thrown-values.js";
 import { pendingTxn } from "../../commits/pending-commits.js";
+import { settledResult } from "../../job-draft.js";
 import { isTooLarge } from "../../key-requests.js";
 import { inStepSpan } from "../../observability/spans.js";
 import { idempotencyKey, type StepRow } from "../layout.js";
@@ -110,7 +111,7 @@ export class Actions {
     const journal = this.#journal;
     const run = async (t: StoreTransaction): Promise<StepRow> => {
       journal.order.release(reached.row.name);
-      const value = encoded(await work(t), reached.row);
+      const value = encoded(await settledResult(t, work), reached.row);
       const txn = pendingTxn((t as { openBranches?: Branches }).openBranches);
       return journal.write(t, { ...journal.settled(reached, "done"), error: undefined, txn, pivot }, { value, undo });
     };

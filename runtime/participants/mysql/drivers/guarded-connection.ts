@@ -5,6 +5,7 @@
 
 import { Readable } from "node:stream";
 import { reasonOf } from "../../../api/errors.js";
+import { noticing } from "../../../async/noticing-promise.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { Gate, refused } from "../../database/statement-gate.js";
 import { TOKENS } from "../dialect.js";
@@ -83,13 +84,12 @@ export class GuardedConnection {
     if (text !== undefined && SENDS.includes(method) && !VERB.test(text)) this.#examine?.(text);
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
-    const answer: unknown = Reflect.apply(
-      driver,
-      form,
-      isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given,
-    );
-    if (answer instanceof Promise) this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
-    return answer;
+    const passed = isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given;
+    const send = (all: readonly unknown[]): unknown => Reflect.apply(driver, form, all);
+    const answer = isQuery || SENDS.includes(method) ? this.gate.expectCallback(passed, send) : send(passed);
+    if (!(answer instanceof Promise)) return answer;
+    this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
+    return noticing(answer, this.gate.failedStatements);
   };
 
   readonly #noteTime = (error: unknown): void => {

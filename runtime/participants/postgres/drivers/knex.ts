@@ -69,6 +69,7 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
       return refused(error);
     }
     const guarded = (inner: object) => {
+      answered();
       requireMembers("Knex savepoint", nested);
       guardClient(Reflect.get(inner, "client"), gate);
       // Knex has already sent this statement. The end of the savepoint passes the gate.
@@ -76,6 +77,8 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
       return work(inner);
     };
     const nested: object = Object(Reflect.apply(begin, client, [guarded, ...more]));
+    const answered = gate.expectAnswer();
+    call(nested, "once", "query-error", answered);
     return nested;
   };
   const [_query, _stream] = [Reflect.get(client, "_query"), Reflect.get(client, "_stream")].map(guardedBy);

@@ -132,7 +132,9 @@ function guardScope(sql: object, gate: Gate, own: Readonly<Record<PropertyKey, S
       return refusing(() => {
         gate.requireOpen();
         if (typeof work !== "function") return Reflect.apply(method, sql, given);
-        return gate.undoLog.nest(start, (inner: object) => work(guardSavepoint(inner, gate)));
+        return gate.undoLog
+          .nest(start, (inner: object) => work(guardSavepoint(inner, gate)))
+          .finally(gate.expectAnswer());
       });
     };
   return new Proxy(sql as Sql, {
@@ -171,6 +173,11 @@ function guardQuery(made: unknown, gate: Gate): unknown {
       return sent.reject(error);
     }
     Promise.prototype.then.call(sent, undefined, (error) => gate.noteFailure(error));
+    // The promise of a cursor that is iterated never settles.
+    if (Reflect.get(sent, "cursorRows") === undefined) {
+      const answered = gate.expectAnswer();
+      Promise.prototype.then.call(sent, answered, answered);
+    }
     return handler(sent);
   };
   return Object.assign(query, { handler: Object.assign(send, handler) });
@@ -181,11 +188,13 @@ function fileQuery(sql: object, gate: Gate, [path, ...more]: readonly unknown[])
   const query = guardQuery(call(sql, "unsafe", "", ...more), gate) as Query;
   const { handler } = query;
   const send = async (sent: Query) => {
+    const answered = gate.expectAnswer();
     try {
       handler(Object.assign(sent, { strings: [await readFile(String(path), "utf8")] }));
     } catch (error) {
       sent.reject(error);
     }
+    answered();
   };
   return Object.assign(query, { handler: Object.assign(send, handler) });
 }

@@ -45,8 +45,10 @@ export class GuardedClient<Handle extends object> {
     const passed = [this.#passed(asked), ...more.map(this.#noting)];
     const opening = this.#opening;
     const begin = opening?.take(typeof asked === "string" ? asked : Object(asked).text);
-    const answer =
-      opening && begin ? sendFirst(client, begin, passed, opening.fail) : Reflect.apply(send, client, passed);
+    const query = (all: readonly unknown[]): unknown =>
+      opening && begin ? sendFirst(client, begin, all, opening.fail) : Reflect.apply(send, client, all);
+    // A cursor never calls back.
+    const answer = isSubmitted(asked) ? query(passed) : this.#gate.expectCallback(passed, query);
     if (answer instanceof Promise) this.#gate.note(answer).then(this.#look, () => undefined);
     return answer;
   };

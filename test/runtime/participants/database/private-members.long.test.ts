@@ -33,7 +33,7 @@ const PUBLIC =
   `$client $connect $extends $primary $queryRawUnsafe $transaction P2034 _handle begin beginTransaction closed code
   createEntityManager createQueryRunner dataSource destroy emit end escapeIdentifier exec fields getConnection idleCount inTransaction
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
-  off on onConnect pipeline prependListener promise queryRunner raw refreshMaterializedView release releaseConnection reserve rollback rows
+  off on once onConnect pipeline prependListener promise queryRunner raw refreshMaterializedView release releaseConnection reserve rollback rows
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
@@ -158,7 +158,7 @@ async function ofDrivers(
   t.teardown(() => Promise.all([sql.end(), mysql2.end(), mariadb.end()]));
   return {
     async "postgres.js query"(show) {
-      const query = sql`select 1`;
+      const query = sql`select 1`.cursor(() => undefined);
       await query;
       await inFunction(
         showing(sql, "begin", (tx) => Object.assign(tx, { shown: () => show(query) })),
