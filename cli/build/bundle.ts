@@ -8,7 +8,7 @@ import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runti
 import { VERSION } from "../../runtime/support/version.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
-import { requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
+import { chunksLoadedOnce, requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
 import { traceableLmdb } from "./traceable-lmdb.js";
 
 const COMPILED = new URL("../../", import.meta.url);
@@ -120,6 +120,7 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
       dependencies(output),
       constantVersion(),
       ...(output.format === "cjs" ? [traceableLmdb(), requiredOnDemand(join(FOLDER, "runtime"))] : []),
+      ...(entries.includes(SHELL) ? [chunksLoadedOnce(nameOf(CLIENT))] : []),
       places(placeOf),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),

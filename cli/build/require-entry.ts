@@ -29,3 +29,17 @@ export function requiredOnDemand(library: string): Plugin {
       id.startsWith(library) ? code.replaceAll(ofPackage, "(async () => require($1))()") : code,
   };
 }
+
+/**
+ * After `jest.resetModules()`, a chunk that loads on demand would get a second copy of all others, and so another `AyesError`.
+ * The chunks therefore find each other in a global table, which Jest discards with the test file.
+ */
+export function chunksLoadedOnce(library: string): Plugin {
+  const table = "const $chunks = (globalThis[Symbol.for(__dirname)] ??= {});\n";
+  const ofChunk = /\brequire\(("\.\/[^"]+\.cjs")\)/g;
+  return {
+    name: "chunks-loaded-once",
+    renderChunk: (code, { name, isEntry }) =>
+      isEntry && name !== library ? undefined : table + code.replaceAll(ofChunk, "($$chunks[$1] ??= $&)"),
+  };
+}

@@ -20,12 +20,13 @@ const JESTS = {
   30: join(ROOT, "test/examples/projects/node_modules"),
 };
 
-/** Reaches the parts that load on demand, and passes values between Jest's realm and Node's. */
+/** Reaches the parts that load on demand, after a reset of Jest's modules, and passes values between Jest's realm and Node's. */
 const ENGINES = `const { AyesError, connect, join, open, postgres, sqlite } = require("ayes");
 const pool = new (require("pg").Pool)({ connectionString: process.env.DATABASE_URL });
 const options = { aborts: "throw", deadlineMs: 100_000, log: () => undefined };
 jest.setTimeout(200_000);
 afterAll(() => pool.end());
+beforeEach(() => jest.resetModules());
 
 test.each(Object.entries({
   threads: () => open({ ...options, temporary: true, replicas: 1 }),
@@ -39,6 +40,7 @@ test.each(Object.entries({
     expect([...(await app.get("bytes")).value]).toEqual([1, 2]);
     await expect(app.transaction((t) => t.abort("no"))).rejects.toBeInstanceOf(AyesError);
     const mails = app.queue("mails");
+    await expect(mails.schedule("never", { name: "bad" })).rejects.toBeInstanceOf(AyesError);
     await mails.schedule("0 0 29 2 *", { name: "leap" });
     app.work("mails", (job) => job.transaction(async (t) => t.put("mailed", job.data)));
     await mails.send({ to: ["ann"] }, { id: "1" });
