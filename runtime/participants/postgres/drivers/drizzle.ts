@@ -11,10 +11,9 @@ const KNOWN_SESSIONS = /^(?:NodePg|Neon|VercelPg|NetlifyDb(?:Ws)?|PostgresJs|Bun
 
 /** Drizzle's own driver has the shape of `pg`, but sends savepoints and bulk writes past `query`. A wrapper may hide the session. */
 export function requireKnownDriver(db: object): void {
-  const kind: unknown = Reflect.get(
-    objectAt(primaryOf(db), "session", "constructor"),
-    Symbol.for("drizzle:entityKind"),
-  );
+  // A proxy that binds methods also binds `constructor`, which then shows the kind of its base class.
+  const prototype = Reflect.getPrototypeOf(objectAt(primaryOf(db), "session"));
+  const kind: unknown = Reflect.get(objectAt(prototype, "constructor"), Symbol.for("drizzle:entityKind"));
   if (kind === undefined || KNOWN_SESSIONS.test(String(kind))) return;
   const driver = kind === "PostgresSession" ? "drizzle-orm/postgres" : String(kind).replace(/Session$/, "");
   throw new AyesError("invalid", `Ayes does not support Drizzle's driver ${driver}. Nothing was written through it`, {

@@ -27,8 +27,9 @@ const watchdogs = new WeakMap<object, Watchdog>();
 
 /** Undefined if the object only has the shape of a pool of `pg`. */
 export function watchdogOfPool(pool: object): Watchdog | undefined {
-  if (!hasAll(pool, ["Client"])) return undefined;
-  requireMembers("pg pool", pool);
+  // A wrapper that forwards every method has a function `Client` too, but not the class.
+  if (hasAll(Object(Reflect.get(pool, "Client")?.prototype), ["query"])) requireMembers("pg pool", pool);
+  if (!hasAll(pool, ["Client"]) || !Array.isArray(propertyAt(pool, "_clients"))) return undefined;
   return watchdogOf(pool, {
     waiting: () => (propertyAt(pool, "_clients") as object[]).flatMap((client) => waitingOf(client) ?? []),
     probe: (client) => probeOver(clientLike(client, Reflect.get(pool, "Client"), objectAt(pool, "options"))),

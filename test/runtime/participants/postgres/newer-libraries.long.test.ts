@@ -170,6 +170,18 @@ t.test("PostgreSQL", { skip }, async (t) => {
     );
   });
 
+  await t.test("a wrapper is not taken for an unknown library", async (t) => {
+    const bound = (object: Untyped, key: PropertyKey): unknown => object[key]?.bind?.(object);
+    const onlyMethods = new Proxy(admin, { get: bound });
+    const db = load<Untyped>("drizzle-orm/node-postgres").drizzle(admin);
+    db.session = new Proxy(db.session, { get: (session, key) => bound(session, key) ?? session[key] });
+    for (const [method, wrapper] of Object.entries({ query: onlyMethods, execute: db })) {
+      const { inFunction } = await appOf(t, wrapper);
+      await inFunction(async (tx) => void (await tx[method]("insert into orders values ('1', 'tea')")));
+      t.same(await takeOrders(), [TEA]);
+    }
+  });
+
   await t.test("Prisma 8 is refused by name", async (t) => {
     const { app } = await appOf(t, admin);
     // These are members of the objects of @prisma/orm-postgres 8.0.1. The client has `query` and `connect`, as a client of `pg` has.
