@@ -1,7 +1,7 @@
 /** Checks the hosts of the processes, and the certificates by which they know each other. */
 
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { readOptionFile } from "../terminal/input.js";
 import { orProblem, Problem } from "../terminal/problem.js";
 import type { Credentials } from "./mutual-tls.js";
 import { isOfThisMachine } from "./tcp.js";
@@ -59,5 +59,5 @@ export function checkProofs(
 }
 
 function read(option: string, path: string): string {
-  return orProblem(option, () => readFileSync(path, "utf8"));
+  return orProblem(option, () => readOptionFile(path).toString());
 }

@@ -1,6 +1,6 @@
 /** Opens the input of a command: a file, a pipe, or standard input for `-`. */
 
-import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, readSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -23,12 +23,27 @@ export function openInput(file: string): Readable {
 
 /** Reads the small file that an option names. */
 export function readOptionFile(file: string): Buffer {
-  const bytes = drained.get(file) ?? readFileSync(file === "-" ? 0 : file);
+  const bytes = drained.get(file) ?? (file === "-" ? readStandardInput() : readFileSync(file));
   if (isPipe(file)) drained.set(file, bytes);
   // A second reader must fail, or it would take the input for empty.
   if (file === "-")
     process.stdin.on("error", () => undefined).destroy(new Problem("an option has already read standard input"));
   return bytes;
+}
+
+/** `readFileSync(0)` fails if another process has made the pipe non-blocking and the writer is slow. */
+function readStandardInput(): Buffer {
+  const buffer = Buffer.alloc(65_536);
+  for (const pieces: Buffer[] = []; ; ) {
+    try {
+      const length = readSync(0, buffer);
+      if (length === 0) return Buffer.concat(pieces);
+      pieces.push(Buffer.from(buffer.subarray(0, length)));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    }
+  }
 }
 
 /** Returns a path that can be read twice. A pipe is copied to a temporary file, which lasts until the command ends. */

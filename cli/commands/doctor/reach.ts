@@ -2,11 +2,11 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
+import { readOptionFile } from "../../terminal/input.js";
 import type { Check, CheckResult } from "./check.js";
 
 const DAY_MS = 86_400_000;
@@ -65,8 +65,8 @@ export const certificate: Check = {
     const fix = "get a new certificate from its issuer, and pass the files with --tls-cert and --tls-key";
     const { next } = ERRORS["not-writable"];
     try {
-      const shown = new X509Certificate(readFileSync(tlsCert));
-      if (tlsKey !== undefined && !shown.checkPrivateKey(createPrivateKey(readFileSync(tlsKey)))) {
+      const shown = new X509Certificate(readOptionFile(tlsCert));
+      if (tlsKey !== undefined && !shown.checkPrivateKey(createPrivateKey(readOptionFile(tlsKey)))) {
         return [
           {
             says: `${tlsKey} is not the private key of ${tlsCert}`,

@@ -10,6 +10,7 @@ import { compact } from "../../../runtime/support/defined-properties.js";
 import { whyAway } from "../../statements/families/status.js";
 import type { Command } from "../../terminal/command.js";
 import { type OpenOptions, open } from "../../terminal/engine.js";
+import { readOptionFile } from "../../terminal/input.js";
 import { configurable } from "../../terminal/option-sources.js";
 import { clusterOptions, count, type OutputFlags, port } from "../../terminal/options.js";
 import { DEFAULT_PORT } from "../../terminal/place.js";
@@ -152,7 +153,11 @@ export function showRequest(text: string, { json }: { json?: boolean }): void {
 /** Finds where to serve. A certificate is of no use without its key. */
 export function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: PlaceFlags): Place {
   if ((cert === undefined) !== (key === undefined)) throw new Problem("--tls-cert and --tls-key must be used together");
-  return { port, host, ...(cert !== undefined && key !== undefined && { tls: { cert, key } }) };
+  return {
+    port,
+    host,
+    ...(cert !== undefined && key !== undefined && { tls: { cert, key, readFile: readOptionFile } }),
+  };
 }
 
 /** Opens a file for a recording. */

@@ -14,7 +14,13 @@ import type { Names } from "./protocol/guard.js";
  * Paths of PEM files: the certificate with its chain, and its key. With `ca`, clients prove who they are by a certificate
  * of that authority.
  */
-export type TlsFiles = { cert: string; key: string; ca?: string };
+export type TlsFiles = {
+  cert: string;
+  key: string;
+  ca?: string;
+  /** The files are read again when one changes. A caller that allows pipes must remember their contents. */
+  readFile?: (path: string) => Buffer;
+};
 
 type Pair = { cert: Buffer; key: Buffer; ca?: Buffer; shown: X509Certificate };
 
@@ -93,7 +99,7 @@ function endingOf(is: Ending["is"], { validFrom, validTo }: X509Certificate, nam
 }
 
 function read(files: TlsFiles): Pair {
-  const [cert, key] = [textOf("certificate", files.cert), textOf("key", files.key)];
+  const [cert, key] = [textOf("certificate", files.cert, files), textOf("key", files.key, files)];
   let isPair = false;
   let shown: X509Certificate;
   try {
@@ -107,12 +113,12 @@ function read(files: TlsFiles): Pair {
   }
   if (!isPair)
     throw new AyesError("invalid", `the private key ${files.key} does not match the certificate ${files.cert}`);
-  return { cert, key, shown, ...(files.ca !== undefined && { ca: textOf("authority", files.ca) }) };
+  return { cert, key, shown, ...(files.ca !== undefined && { ca: textOf("authority", files.ca, files) }) };
 }
 
-function textOf(what: string, path: string): Buffer {
+function textOf(what: string, path: string, { readFile = readFileSync }: TlsFiles): Buffer {
   try {
-    return readFileSync(path);
+    return readFile(path);
   } catch (error) {
     throw new AyesError("invalid", `cannot read the TLS ${what} file: ${messageOf(error)}`);
   }

@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { COMMAND_NAMES, describe } from "../../../cli/statements/parsing/grammar.js";
 import { parseWords } from "../../../cli/statements/parsing/parse.js";
 import { placeOf } from "../../../cli/terminal/place.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
+import { newAuthority, serverCertificate } from "../../contract/certificates.js";
 import { connect, open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -116,6 +118,7 @@ const READERS: [string, string, RegExp][] = [
   [`echo '{"type":"number"}'`, "constraint add s-N/ shape FILE", /committed/],
   ["echo retain = 77", "config --config FILE", /retain\s+77/],
   ["echo two words", "status --token-file FILE", /more than one word/],
+  ["echo nonsense", "up --data tls --tls-cert .ayesrc --tls-key FILE", /PEM format/],
 ];
 
 t.test("every command that reads a file reads a pipe and -", async (t) => {
@@ -134,6 +137,26 @@ t.test("every command that reads a file reads a pipe and -", async (t) => {
   );
   const twice = await bash("echo replicas = 1 | ayes --data own --config - -e 'put a @-'");
   t.match(twice, { code: 2, said: /already read standard input/ });
+});
+
+t.test("an option waits for a slow writer of a non-blocking pipe", async (t) => {
+  // Node makes the pipe non-blocking when it creates `process.stdin`.
+  const node = '"$NODE" --import data:text/javascript,process.stdin "$MAIN"';
+  t.match(await bash(`(echo -n retain; sleep 3; echo = 77) | ${node} config --config -`), { said: /retain\s+77/ });
+});
+
+t.test("a server that renews its certificate does not read a named pipe again", async (t) => {
+  const { certificate, key } = await serverCertificate(["127.0.0.1"], await newAuthority("us"));
+  writeFileSync(join(folder, "cert"), certificate);
+  writeFileSync(join(folder, "key"), key);
+  await bash("mkfifo fifo");
+  const [secure] = await Promise.all([
+    startAyes(folder, [...UP, "--data", "tls", "--tls-cert", "cert", "--tls-key", "fifo"]),
+    bash("cat key > fifo"),
+  ]);
+  t.teardown(secure.kill);
+  await bash("touch cert");
+  await t.resolves(until("the files are read again", () => secure.log().includes("certificate-replaced")));
 });
 
 t.test("a word after -- means in every statement what an ordinary word means", async (t) => {
