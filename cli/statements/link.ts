@@ -86,7 +86,7 @@ export class Connection implements Link {
 
   async #look(): Promise<void> {
     try {
-      await (await this.cluster()).keys("", 1);
+      await (await this.cluster()).keys({ limit: 1 }, { read: "committed" });
     } catch (error) {
       this.failed(asAyesError(error));
     }
