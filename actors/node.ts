@@ -1,5 +1,6 @@
 /** A node: replays its log, passes each event to the part that handles it, and gathers the output of a turn. */
 
+import { type Count, Counts } from "./counts.js";
 import { Constraints } from "./data/constraints.js";
 import { Expiries } from "./data/expiry.js";
 import type { InDoubt, LogEvidence } from "./doubt.js";
@@ -37,6 +38,7 @@ export type NodeSnapshot = TransactionsSnapshot & {
   readers: Waiting[];
   /** Absent if there are none. */
   heldWrites?: HeldWrite[];
+  counts?: Count[];
   followers: Following[];
   /** The last reports of the failure detector. */
   peers: [NodeId, PeerState][];
@@ -46,7 +48,8 @@ export class Node {
   /** `nodes` and `replicas` in it may change. */
   readonly #options: NodeOptions;
   readonly #transactions: Transactions;
-  readonly #readers = new Readers();
+  readonly #counts = new Counts();
+  readonly #readers = new Readers(this.#counts);
   readonly #heldWrites = new HeldWrites(this.#readers);
   readonly #constraints = new Constraints();
   readonly #expiries: Expiries;
@@ -75,6 +78,7 @@ export class Node {
   turn(events: Iterable<Event>, world: World): TurnOutput {
     const turn = new Turn(this.#options, world, this.#peers, this.#transactions, this.#constraints, this.#expiries);
     turn.ruling = this.#transactions.validator;
+    turn.counts = this.#counts;
     if (!this.#started) this.#start(turn);
     this.#transactions.expire(turn.now);
     this.#convene(turn);
@@ -82,6 +86,7 @@ export class Node {
     if (this.#heldWrites.size > 0) this.#wakeReaders(turn);
     if (this.#membership) this.#settle(this.#membership, turn);
     turn.send(this.#readers.wake(this.#transactions.locks, turn));
+    turn.send(this.#counts.advance(turn));
     turn.send(this.#followers.wake(turn));
     for (const record of this.#transactions.forget(turn)) {
       turn.add({ records: [{ record, forced: false }], writes: [], messages: [] });
@@ -115,6 +120,7 @@ export class Node {
 
   /** When the node needs its next alarm. */
   deadline(): Millis | undefined {
+    if (this.#counts.size > 0) return 0;
     const clients = [this.#readers.deadline(), this.#followers.deadline(this.#transactions.positions.frontier)];
     const members = [this.#membership?.deadline(), this.#requests.deadline()];
     const wanted = [...this.#transactions.deadlines(), ...clients, ...members, this.#heldWrites.deadline()];
@@ -168,7 +174,7 @@ export class Node {
   sizes(): { locks: number; readers: number; followers: number; considering: number; held: number; outcomes: number } {
     return {
       ...this.#transactions.sizes(),
-      readers: this.#readers.size,
+      readers: this.#readers.size + this.#counts.size,
       followers: this.#followers.size,
       held: this.#requests.size + this.#heldWrites.size,
     };
@@ -192,16 +198,18 @@ export class Node {
       ...this.#transactions.snapshot(),
       readers: this.#readers.snapshot(),
       ...(this.#heldWrites.size > 0 && { heldWrites: this.#heldWrites.snapshot() }),
+      ...(this.#counts.size > 0 && { counts: this.#counts.snapshot() }),
       followers: this.#followers.snapshot(),
       peers: [...this.#peers],
     };
   }
 
   /** Continues from a snapshot; only for a new node with the same options. */
-  restore({ readers, heldWrites = [], followers, peers, ...transactions }: NodeSnapshot): void {
+  restore({ readers, heldWrites = [], counts = [], followers, peers, ...transactions }: NodeSnapshot): void {
     this.#transactions.restore(transactions);
     this.#readers.restore(readers);
     this.#heldWrites.restore(heldWrites);
+    this.#counts.restore(counts);
     this.#followers.restore(followers);
     for (const [node, word] of peers) this.#peers.set(node, word);
   }

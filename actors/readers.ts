@@ -1,5 +1,6 @@
 /** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided (READ1 to READ3). */
 
+import type { Counts } from "./counts.js";
 import { flawIn } from "./data/check.js";
 import { BEFORE_EXPIRY } from "./data/expiry.js";
 import { isWithin, type RangeQuery } from "./data/key-order.js";
@@ -34,15 +35,25 @@ export class Readers {
   #waiting: Waiting[] = [];
   /** The reads that hold writes, oldest first. */
   readonly #holding = new Map<string, Waiting>();
+  readonly #counts: Counts;
+
+  constructor(counts: Counts) {
+    this.#counts = counts;
+  }
 
   /** Answers at once, or lets the read wait. */
   onRead(client: Address, read: Read, locks: LockTable, env: Env): Outgoing[] {
     // A count goes on to the end of its range, so it need not build a page to learn which locks matter.
     const counted = (read.ranges ?? []).flatMap(({ range, counted }) => (counted ? [range] : []));
     const seen = look(read, counted, locks, env);
-    if (!("covered" in seen)) return [answer(client, read, seen, false, env)];
-    this.#waiting.push({ client, read, until: env.now + read.deadlineMs, wait: seen });
+    const asked = { client, read, until: env.now + read.deadlineMs };
+    if (!("covered" in seen)) return this.#answer(asked, seen, false, env);
+    this.#waiting.push({ ...asked, wait: seen });
     return [];
+  }
+
+  #answer({ client, read, until }: Waiting, seen: Seen, waited: boolean, env: Env): Outgoing[] {
+    return this.#counts.answerOrStart(client, read, answer(read, seen, waited, env), until, env);
   }
 
   /** Answers reads that need not wait any more, and those that have waited too long. */
@@ -51,11 +62,11 @@ export class Readers {
     const answers: Outgoing[] = [];
     const left: Waiting[] = [];
     for (const waiting of this.#waiting) {
-      const { client, read, until, wait } = waiting;
+      const { read, until, wait } = waiting;
       // READ2.
       const seen = wait && isLocked(wait.blocked, locks) ? wait : look(read, wait?.covered ?? [], locks, env);
-      if (!("covered" in seen)) answers.push(answer(client, read, seen, true, env));
-      else if (env.now >= until) answers.push(answer(client, read, { blocked: seen.blocked }, true, env));
+      if (!("covered" in seen)) answers.push(...this.#answer(waiting, seen, true, env));
+      else if (env.now >= until) answers.push(...this.#answer(waiting, { blocked: seen.blocked }, true, env));
       else left.push(seen === wait ? waiting : overtaken(waiting, seen, env));
     }
     this.restore(left);
@@ -247,8 +258,8 @@ function undecided(
   return undefined;
 }
 
-function answer(target: Address, { request, date }: Read, seen: Seen, waited: boolean, env: Env): Outgoing {
+function answer({ request, date }: Read, seen: Seen, waited: boolean, env: Env): Values {
   const body: Values = { kind: "values", request, ...seen, waited, position: env.frontier };
   if (date !== undefined && date < env.expiries.upTo) body.expiredUpTo = env.expiries.upTo;
-  return { target, body, shows: true };
+  return body;
 }

@@ -1,5 +1,6 @@
 /** One turn of a node: what its steps can see, and the output that they gather. */
 
+import type { Counts } from "./counts.js";
 import type { Constraints } from "./data/constraints.js";
 import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
@@ -63,6 +64,7 @@ export class Turn implements Env {
   readonly expiries: Expiries;
   readonly frontier: Position;
   ruling: Validator | Verdict = ALWAYS;
+  counts: Pick<Counts, "beforeWrite"> | undefined;
   readonly #world: World;
   readonly #peers: Peers;
   readonly #locks: LockTable;
@@ -220,7 +222,9 @@ export class Turn implements Env {
 
   #write(write: Effect): void {
     this.output.writes.push(write);
-    this.#written.set(write.key, storedBy(write));
+    const stored = storedBy(write);
+    this.counts?.beforeWrite(write.key, stored, this);
+    this.#written.set(write.key, stored);
     this.expiries.wrote(write);
     this.constraints.wrote(write, this);
   }

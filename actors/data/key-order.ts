@@ -10,8 +10,8 @@ export type RangeQuery = {
   reverse: boolean;
   /** Only the number of entries, which the version of the page tells. */
   counted?: boolean;
-  /** Up to this many pages are read in one turn and answered as one. Only for ascending ranges that are counted or bare. */
-  joined?: number;
+  /** The answer goes on beyond a page: a count to the end of its range (READ4), bare entries to `limit`. Never in reverse. */
+  whole?: boolean;
   /** Entries without their values: each is null. */
   bare?: boolean;
 };

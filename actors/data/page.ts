@@ -39,9 +39,9 @@ export function pageOf(query: RangeQuery, env: Pick<Env, "scan">): Page {
 }
 
 /** Only the values of one page are in memory at a time. The version of the result has the number of keys, but no hash. */
-export function joinedPage({ joined = 1, ...query }: RangeQuery, read: (query: RangeQuery) => Page): Page {
+export function joinedPage(query: RangeQuery, read: (query: RangeQuery) => Page): Page {
   let page = read(query);
-  for (let pages = 1; pages < joined && page.more && page.entries.length < query.limit; pages += 1) {
+  while (query.whole && query.bare && page.more && page.entries.length < query.limit) {
     const range = { ...query.range, start: page.covered.end as string };
     const { entries, covered, version, more } = read({ ...query, range, limit: query.limit - page.entries.length });
     page = {

@@ -5,10 +5,11 @@ import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Check, Key } from "../api/operations.js";
 import type { Entry, KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
 import { grouped } from "../support/text.js";
+import { Prefixes } from "../validation/reads.js";
 
 /** Whether this is a query, and not a prefix. */
 export function isQuery(asked: Key | ScanQuery | undefined): asked is ScanQuery {
-  return typeof asked === "object" && !Array.isArray(asked);
+  return typeof asked === "object" && !Array.isArray(asked) && !(asked instanceof Prefixes);
 }
 
 /** The first page that has keys, without their values. */

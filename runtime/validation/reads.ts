@@ -36,6 +36,19 @@ export function checkSnapshot(query: unknown): CheckedSnapshot {
   return { keys, ranges, held: checkChecks(record.held, "held") };
 }
 
+/** The disjoint prefixes of a token, in order. A cluster's `count` and `keys` take them as a prefix, and read one snapshot. */
+export class Prefixes {
+  readonly all: readonly unknown[];
+
+  constructor(all: readonly unknown[]) {
+    this.all = all;
+  }
+}
+
+export function checkPrefixes(asked: unknown): KeyRange[] {
+  return (asked instanceof Prefixes ? asked.all : [asked ?? ""]).map((prefix) => checkScan({ prefix }).range);
+}
+
 /** Checks a scan. */
 export function checkScan(query: unknown = {}, place = ""): RangeQuery {
   const name = place || "the scan";

@@ -41,7 +41,7 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   {
     name: "a reader is shown what a crash takes back",
     test: TURNS,
-    patches: [{ file: "actors/readers.js", find: "shows: true", put: "shows: undefined" }],
+    patches: [{ file: "actors/counts.js", find: "shows: true", put: "shows: undefined" }],
   },
   {
     name: "a follower is told a position that is not durable",

@@ -105,8 +105,8 @@ export interface Cluster<Joined = NoStores>
   /** Iterates over all entries of a range, page by page. Each page is its own snapshot, unless `oneMoment` is set. */
   scanAll<T = Value>(query?: ScanQuery, options?: ScanAllOptions): AsyncIterable<Entry<T>>;
   /**
-   * Counts the keys that start with `prefix`, or all keys. The count comes from one snapshot of at most a million keys.
-   * With `read: "committed"` it has no limit, but keys that change during the call may or may not be counted.
+   * Counts the keys that start with `prefix`, or all keys. The count comes from one snapshot, and writes go on meanwhile.
+   * With `open`, the default deadline of a large count is a minute.
    */
   count(prefix?: Key, options?: ReadOptions): Promise<number>;
   /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */

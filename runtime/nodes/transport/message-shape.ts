@@ -102,7 +102,7 @@ const isRangeQuery = record<RangeQuery>({
   limit: isCount,
   reverse: isFlag,
   counted: optional(isFlag),
-  joined: optional(isCount),
+  whole: optional(isFlag),
   bare: optional(isFlag),
 });
 const isChange = record<Change>({

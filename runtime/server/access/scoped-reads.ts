@@ -3,15 +3,12 @@
 import type { RangeQuery } from "../../../actors/data/key-order.js";
 import type { Check as CoreCheck, KeyRange } from "../../../actors/transaction.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
-import { AyesError } from "../../api/errors.js";
-import { LIMITS } from "../../api/limits.js";
 import type { Key } from "../../api/operations.js";
 import type { ReadOptions, ScanPage, Snapshot, SnapshotQuery, SnapshotScan } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
 import { coreKey, shownKey } from "../../encoding/user-keys.js";
 import { checkPrefix } from "../../validation/keys.js";
-import { checkSnapshot, scanOf } from "../../validation/reads.js";
-import { checkLimit } from "../../validation/requests.js";
+import { checkSnapshot, Prefixes, scanOf } from "../../validation/reads.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { Scope } from "./scope.js";
 
@@ -34,23 +31,13 @@ export function requireChecks(scope: Scope, checks: readonly CoreCheck[]): void 
 }
 
 export async function scopedKeys(cluster: Cluster, scope: Scope, prefix?: Key, limit?: number): Promise<Key[]> {
-  const most = checkLimit(limit);
-  const prefixes = scope.narrowOrRefuse(checkPrefix(prefix)).map(shownKey);
-  return prefixes.length === 1 ? cluster.keys(prefixes[0], most) : keysUnder(cluster, prefixes, most);
+  return cluster.keys(narrowed(scope, prefix), limit);
 }
 
-/** Reads all prefixes in one snapshot, because a transaction may move a key from one of them to another. */
-async function keysUnder(cluster: Cluster, prefixes: Key[], most: number, options?: ReadOptions): Promise<Key[]> {
-  const scans = prefixes.map((prefix) => ({ prefix, limit: Math.min(most, LIMITS.pageEntries), values: false }));
-  const keys: Key[] = [];
-  for (const { entries, next } of (await cluster.snapshot({ scans }, options)).pages) {
-    keys.push(...entries.map(({ key }) => key));
-    if (next && keys.length < most) {
-      const detail = "the prefixes of this token have too much data for one snapshot";
-      throw new AyesError("too-large", detail, { next: "ask for one prefix at a time" });
-    }
-  }
-  return keys.slice(0, most);
+/** Several prefixes are read in one call, because a transaction may move a key from one of them to another. */
+function narrowed(scope: Scope, prefix: Key | undefined): Key {
+  const prefixes = scope.narrowOrRefuse(checkPrefix(prefix)).map(shownKey);
+  return (prefixes.length === 1 ? prefixes[0] : new Prefixes(prefixes)) as Key;
 }
 
 export async function scopedCount(
@@ -59,12 +46,7 @@ export async function scopedCount(
   prefix?: Key,
   options?: ReadOptions,
 ): Promise<number> {
-  const prefixes = scope.narrowOrRefuse(checkPrefix(prefix)).map(shownKey);
-  if (prefixes.length > 1 && options?.read !== "committed")
-    return (await keysUnder(cluster, prefixes, Number.POSITIVE_INFINITY, options)).length;
-  let count = 0;
-  for (const narrowed of prefixes) count += await cluster.count(narrowed, options);
-  return count;
+  return cluster.count(narrowed(scope, prefix), options);
 }
 
 export async function scopedChanges(cluster: Cluster, scope: Scope, asked?: ChangesQuery): Promise<ChangesPage> {

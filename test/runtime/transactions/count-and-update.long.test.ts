@@ -54,6 +54,8 @@ t.test("keys are counted by their prefix, and own writes are among them", async 
   t.equal(await seen.count(), 3111 + 2);
   t.equal(await seen.count("many/"), 3111);
   await t.rejects(seen.count("other"), { code: "forbidden" });
+  const wide = restricted(threads, { grant: { role: "reader", prefixes: ["many/", "more"] }, chaos: false });
+  t.equal(await wide.count(), MANY + 1, "one of several prefixes has more keys than a page");
 });
 
 t.test("one key is changed by a function, and no change gets lost", async (t) => {

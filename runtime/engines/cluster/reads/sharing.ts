@@ -9,7 +9,7 @@ import type { Page } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { SharedCluster } from "../../../api/cluster/sharing.js";
 import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
-import { DEFAULT_DEADLINE_MS, LIMITS } from "../../../api/limits.js";
+import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import type { Key } from "../../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
 import { Admission } from "../../../async/admission.js";
@@ -19,7 +19,7 @@ import { shownKey } from "../../../encoding/user-keys.js";
 import type { StartHost } from "../../../nodes/hosts/host.js";
 import { Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
-import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
+import { checkPrefixes, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkLimit, checkReadOptions } from "../../../validation/requests.js";
 import type { ExpiryClock } from "../expiry/clock.js";
 import { DirectReads } from "./direct-reads.js";
@@ -30,8 +30,10 @@ export type SharedRequest = { request: number; query: SnapshotQuery; options: Re
 export type SharedReply =
   { add: Readable } | { remove: NodeId } | { request: number; snapshot: Snapshot } | { request: number; error: Why };
 
-/** A replica does nothing else while it reads these pages, each of which has up to 10,000 keys or 4 MiB. */
-const JOINED_PAGES = 100;
+/** The keys that a replica counts in one turn, during which it does nothing else. */
+const COUNTED_AT_ONCE = 2000;
+/** The default deadline of a count whose first page has shown that it is large. */
+const LARGE_COUNT_MS = 60_000;
 /** A replica builds the pages for all scans of a turn before it sends any, and a page has up to 4 MiB. */
 const SCAN_SLOTS = 32;
 
@@ -63,33 +65,55 @@ export class Sharing {
     });
   }
 
-  /** A replica counts the keys, since this thread would be busy for long. Only a `committed` count may take several turns. */
+  /** A replica counts the keys, since this thread would be busy for long. */
   async count(prefix: Key | undefined, options: ReadOptions | undefined): Promise<number> {
-    const { read: consistency, replica, deadlineMs } = checkReadOptions(options);
-    const deadline = new Deadline(deadlineMs);
-    const joined = consistency === "committed" ? 1 : JOINED_PAGES;
-    let { range } = checkScan({ prefix: prefix ?? "" });
-    for (let count = 0; ; ) {
-      const query = { range, limit: LIMITS.pageEntries, reverse: false, counted: true, joined };
-      const page = await this.#page(query, { consistency, replica, deadlineMs: deadline.deadlineMs });
-      count += countIn(page.version);
-      if (!page.more) return count;
-      if (joined > 1) throw tooLarge('count longer prefixes, or pass read: "committed" for an approximate count');
-      if (deadline.leftMs <= 0) throw new AyesError("timeout", `the keys were not counted within ${deadlineMs} ms`);
-      range = { ...range, start: page.covered.end as string };
-    }
-  }
-
-  async keys(prefix: Key = "", limit?: number, deadlineMs: number = DEFAULT_DEADLINE_MS): Promise<Key[]> {
-    const query = { ...checkScan({ prefix, limit: checkLimit(limit), values: false }), joined: JOINED_PAGES };
-    const { entries, more } = await this.#page(query, { consistency: "linearizable", replica: undefined, deadlineMs });
-    if (more && entries.length < query.limit) throw tooLarge("lower the limit, or read pages with keys({ prefix })");
-    return entries.map(({ key }) => shownKey(key));
-  }
-
-  async #page(query: RangeQuery, how: Omit<ReadQuestion, "keys">): Promise<Page> {
     this.#requireOpen();
-    return (await this.#ask({ keys: [], ranges: [query], ...how })).pages[0] as Page;
+    const { read: consistency, replica, deadlineMs } = checkReadOptions(options);
+    const query = { limit: COUNTED_AT_ONCE, reverse: false, counted: true };
+    const how = { consistency, replica, deadlineMs };
+    if (options?.deadlineMs === undefined) {
+      const ranges = checkPrefixes(prefix).map((range) => ({ ...query, range }));
+      const { pages } = await this.#ask({ keys: [], ranges, ...how });
+      if (!pages.some(({ more }) => more)) return keysIn(pages);
+      how.deadlineMs = LARGE_COUNT_MS;
+    }
+    return this.#wholePages(prefix, query, how).then(keysIn, (error: unknown) => {
+      if (!(error instanceof AyesError) || error.code !== "timeout") throw error;
+      const next = "raise deadlineMs if there are many keys, or check that the replicas respond";
+      throw new AyesError("timeout", `the keys were not counted within ${how.deadlineMs} ms`, { next });
+    });
+  }
+
+  async keys(prefix?: Key, limit?: number, deadlineMs: number = DEFAULT_DEADLINE_MS): Promise<Key[]> {
+    const query = { limit: checkLimit(limit), reverse: false, bare: true };
+    const pages = await this.#wholePages(prefix, query, {
+      consistency: "linearizable",
+      replica: undefined,
+      deadlineMs,
+    });
+    return pages.flatMap(({ entries }) => entries.map(({ key }) => shownKey(key))).slice(0, query.limit);
+  }
+
+  /** One question is enough, except that a replica before 0.5.0 ignores `whole` and answers page by page. */
+  async #wholePages(
+    prefix: unknown,
+    query: Omit<RangeQuery, "range">,
+    how: Omit<ReadQuestion, "keys">,
+  ): Promise<Page[]> {
+    this.#requireOpen();
+    const found: Page[] = [];
+    const ranges = checkPrefixes(prefix).map((range) => ({ ...query, range, whole: true }));
+    for (let entries = 0; ranges.length > 0 && entries < query.limit; ) {
+      for (const page of (await this.#ask({ keys: [], ranges: [...ranges], ...how })).pages) {
+        found.push(page);
+        entries += page.entries.length;
+        const asked = ranges.shift();
+        if (!asked || !page.more) continue;
+        ranges.unshift({ ...asked, range: { ...asked.range, start: page.covered.end as string } });
+        break;
+      }
+    }
+    return found;
   }
 
   /** Wraps `start` so that replicas in threads can be read. */
@@ -146,8 +170,8 @@ export class Sharing {
   }
 }
 
-function tooLarge(next: string): AyesError {
-  return new AyesError("too-large", "the prefix has more data than a replica can read in one snapshot", { next });
+function keysIn(pages: readonly Page[]): number {
+  return pages.reduce((sum, { version }) => sum + countIn(version), 0);
 }
 
 /** Called for every replica that starts or ends. */

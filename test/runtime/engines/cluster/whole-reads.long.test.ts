@@ -51,9 +51,8 @@ class Trial {
         if (!areCurrent || steps.length > 1 || (steps.length === 0 && !isCut)) wrong.push(`${name} shows [${steps}]`);
       } catch (error) {
         const { code, message } = error as { code: string; message: string };
-        const isRefused = code === "too-large" && name.startsWith("token") && given.fillers > 0;
         if (FAILURES.test(code)) failed.push(name);
-        else if (!isRefused) wrong.push(`${name} fails with ${code}: ${message}`);
+        else wrong.push(`${name} fails with ${code}: ${message}`);
       }
     };
     await Promise.all(this.#ways.filter(([name]) => only.test(name)).map(judge));
