@@ -83,7 +83,8 @@ type Reading = Pick<Cluster, "count"> & {
 export function clusterStatsReader(cluster: () => Reading): StatsReader {
   const keys: Pick<KeyAccess, "snapshot" | "count"> = {
     snapshot: async (query) => cluster().snapshot(query, READ),
-    count: (prefix) => cluster().count(prefix, READ),
+    // A count follows a snapshot that was answered, and a long queue needs more than a second.
+    count: (prefix) => cluster().count(prefix, { read: "committed" }),
   };
   return new StatsReader(() => queueStats(keys), keys);
 }
