@@ -23,6 +23,8 @@ import { dialPatiently, parseUrl } from "./dial.js";
 
 /** How long to wait for a cluster that is being opened. */
 const OPENING_MS = 15_000;
+/** Millions of keys take longer than the default deadline, so a count without a deadline gets a second try of this length. */
+const LARGE_COUNT_MS = 30_000;
 
 /**
  * Connects to a running cluster. Rejects with `no-cluster` when none answers, `other-version` when it is not ours,
@@ -58,7 +60,7 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
 
 function partsOver(calls: LinkCalls): Parts {
   const parts = partsFrom((method, args) => ask(calls, method, args));
-  const { status, changes } = parts.cluster;
+  const { status, changes, count } = parts.cluster;
   const retries = new Retries(async (node) => {
     // Without a status there is no other try.
     const seen = await status().catch(() => undefined);
@@ -70,6 +72,11 @@ function partsOver(calls: LinkCalls): Parts {
     ...parts.cluster,
     transact: (operations, options) => retries.run((how) => transact(calls, operations, how), options),
     changes: (query) => changesOf(calls, changes, query),
+    count: (prefix, options) =>
+      count(prefix, options).catch((error: unknown) => {
+        if (options?.deadlineMs !== undefined || asAyesError(error).code !== "timeout") throw error;
+        return count(prefix, { ...options, deadlineMs: LARGE_COUNT_MS });
+      }),
   };
   const decisions: Parts["decisions"] = {
     ...parts.decisions,
