@@ -21,6 +21,7 @@ const OF_SQL: Kind["has"] = [
   "export",
   "hasTables",
   "jobStore",
+  "lockTurn",
   "maxLockedKeys",
   "participants",
 ];
