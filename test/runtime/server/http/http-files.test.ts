@@ -1,6 +1,8 @@
 /** Files over HTTP on a real cluster: written, read in whole and in part, listed, deleted, and all that headers ask for. */
 
 import { createHash, randomBytes } from "node:crypto";
+import { until } from "../../../../cli/terminal/polling.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
@@ -177,28 +179,26 @@ t.test("files are listed in pages", async (t) => {
 });
 
 t.test("of two writers of one file the first one proceeds, the other is told which file", async (t) => {
-  let release = (): void => undefined;
-  const asked = new Promise<void>((resolve) => {
-    const held = new Promise<boolean>((yes) => {
-      release = () => yes(true);
-    });
-    void http.cluster.validate("n1", ({ txn }) => {
-      if (txn !== "first") return true;
-      resolve();
-      return held;
-    });
+  const held = deferred<boolean>();
+  let isAsked = false;
+  await http.cluster.validate("n1", ({ txn }) => {
+    isAsked ||= txn === "first";
+    return txn !== "first" || held.promise;
   });
   const first = http.send(at("contended?id=first&deadlineMs=60000"), { method: "PUT", body: large });
-  await asked;
+  // A rival that reached a replica earlier would abort the first write.
+  const replicas = (await http.cluster.status()).nodes.filter(({ id }) => id.startsWith("n"));
+  const locks = async () => (await http.cluster.locks()).filter(({ txn }) => txn === "first");
+  await until(
+    "the other replicas have locked the file",
+    async () => isAsked && new Set((await locks()).map(({ node }) => node)).size === replicas.length - 1,
+  );
   // A conflict is retried until the deadline, which must expire while the first write still waits.
-  const rival = () => put("contended?deadlineMs=5000", "second");
-  let second = await rival();
-  // The other replicas may not have heard of the first one yet.
-  while (second.status === 200) second = await rival();
+  const second = await put("contended?deadlineMs=5000", "second");
   t.match(second, { status: 409, body: { why: { code: "conflict", file: "contended", winner: "first" } } });
   // Who is asked about a transaction holds no lock for it meanwhile. What n1 hears of the second one it hears before this.
   t.match(await put("another", "third"), { status: 200 });
-  release();
+  held.resolve(true);
   t.match(await first, { status: 200, body: { why: undefined } });
   await http.cluster.validate("n1", { rule: "always" });
 });
