@@ -15,7 +15,8 @@ import type { Signal } from "./signal.js";
 
 /**
  * The argument `t` of a transaction function. Its reads see one consistent state, including its own earlier writes. Its
- * writes are buffered, and commit when the function returns. After that, every method fails with `invalid`.
+ * writes are buffered, and commit when the function has returned and none of its calls is pending. After that, every
+ * method fails with `invalid`.
  */
 export interface Transaction<Joined = NoStores> {
   /** Reads one key. `value` is undefined if it does not exist. A transaction can read at most 1,000 keys and pages. */
