@@ -1,6 +1,7 @@
 /** All messages that nodes and clients send. */
 
 import type { RangeQuery } from "./data/key-order.js";
+import type { Outlive } from "./membership/view.js";
 import type { Concluded, RoleName } from "./record.js";
 import type {
   Address,
@@ -24,6 +25,7 @@ import type {
   Way,
   Why,
 } from "./transaction.js";
+import type { VouchMessage } from "./vouching/messages.js";
 
 /** All messages of one turn from `source` to `target`. */
 export type Envelope = {
@@ -369,7 +371,7 @@ export type ProtocolMessage = Prepare | VoteReport | Decide | Undecided | TwoPha
 export type MembershipMessage = Join | Offer | Want | Rows | Past | Ends;
 export type ClientMessage = Begin | Ask | Read | Follow | VerdictReport | Order;
 export type Answer = OutcomeReport | Values | ChangesReport;
-export type Message = ProtocolMessage | MembershipMessage | ClientMessage | Answer | Consider | Lapsed;
+export type Message = ProtocolMessage | MembershipMessage | VouchMessage | ClientMessage | Answer | Consider | Lapsed;
 
 // For a participant in doubt.
 
@@ -391,4 +393,4 @@ export type Forget = { kind: "forget"; txn: TxnId };
 export type Enroll = { kind: "enroll"; nodes: NodeId[]; replicas: NodeId[] };
 
 /** An order of the program that runs the cluster. It has no answer: the sender looks at the node afterwards. */
-export type Order = Force | Forget | Enroll;
+export type Order = Force | Forget | Enroll | Outlive;

@@ -21,6 +21,7 @@ import type { Address, Millis, NodeId, Position, Reach, TxnId } from "./transact
 import { type Roles, Transactions, type TransactionsSnapshot } from "./transactions.js";
 import { type Actor, type PeerState, Turn } from "./turn.js";
 import type { Rule, Validator } from "./validator.js";
+import type { Recollection } from "./vouching/testimony.js";
 
 export type NodeOptions = Actor & {
   /** How far the node has come, as its storage says; absent for a new one. */
@@ -84,7 +85,7 @@ export class Node {
     this.#convene(turn);
     for (const event of events) this.#dispatch(event, turn);
     if (this.#heldWrites.size > 0) this.#wakeReaders(turn);
-    if (this.#membership) this.#settle(this.#membership, turn);
+    if (this.#membership && !world.isHeld) this.#settle(this.#membership, turn);
     turn.send(this.#readers.wake(this.#transactions.locks, turn));
     turn.send(this.#counts.advance(turn));
     turn.send(this.#followers.wake(turn));
@@ -116,6 +117,10 @@ export class Node {
   get members(): Pick<NodeOptions, "nodes" | "replicas"> {
     const { nodes, replicas } = this.#options;
     return { nodes, replicas };
+  }
+
+  get recollection(): Recollection {
+    return this.#transactions;
   }
 
   /** When the node needs its next alarm. */
@@ -270,13 +275,16 @@ export class Node {
       case "changes":
       case "consider":
       case "lapsed":
-        break; // Meant for clients.
+      case "vouch-request":
+      case "vouch":
+        break; // Meant for clients, or for `Vouching`.
       case "join":
       case "offer":
       case "want":
       case "rows":
       case "past":
       case "ends":
+      case "outlive":
         if (this.#membership)
           this.#take(this.#membership.onMessage(source, body, this.#localTransactions(turn), turn), turn);
         break;

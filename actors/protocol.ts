@@ -43,6 +43,8 @@ export type World = {
   lagMs?: Millis | undefined;
   /** Whether the disk is so full that the log has to become shorter. */
   lean?: boolean | undefined;
+  /** VOUCH1. The node is waiting for its witnesses, so it must begin nothing by itself. */
+  isHeld?: boolean | undefined;
   /** Committed data. */
   read(key: Key): Stored | undefined;
   /** Committed changes, in the order of their positions. */

@@ -93,6 +93,14 @@ export class Transactions {
     this.#note(record);
   }
 
+  /** The transactions of each role, for reading only. */
+  get ledgers(): {
+    coordinating: Pick<Ledger<CoordinatorState, CoordinatorRecord>, "open" | "ends">;
+    participating: Pick<Ledger<AnyParticipant, ParticipantRecord | HandRecord>, "open" | "ends">;
+  } {
+    return { coordinating: this.#coordinating, participating: this.#participating };
+  }
+
   /** When alarms are needed. */
   deadlines(): (Millis | undefined)[] {
     const known = [this.#coordinating.deadline(), this.#participating.deadline(), this.#pending.deadline()];

@@ -46,6 +46,19 @@ export class MemoryDisk {
     for (const file of this.journals.values()) file.lose(survives);
   }
 
+  /** Takes a snapshot, as of a volume. */
+  copy(): MemoryDisk {
+    const copy = new MemoryDisk();
+    copy.replace(this.rows());
+    for (const [epoch, { bytes }] of this.journals) {
+      const file = new MemoryFile(copy, bytes.length);
+      file.write(bytes, bytes.length, 0);
+      file.flush();
+      copy.journals.set(epoch, file);
+    }
+    return copy;
+  }
+
   /** All rows, flushed or not, in the order in which they were written. */
   rows(): readonly Row[] {
     return [...this.#durable, ...this.#cached];

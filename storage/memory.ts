@@ -315,9 +315,16 @@ function rowOf(number: number, changes: readonly Change[]): ChangeRow {
  */
 export class MemoryContents implements Contents {
   /** Contents that were staged, whole and on disk. */
-  readonly staged = new Set<Digest>();
-  readonly #kept = new Set<Digest>();
-  #durable: ReadonlySet<Digest> = new Set();
+  readonly staged: Set<Digest>;
+  readonly #kept: Set<Digest>;
+  #durable: ReadonlySet<Digest>;
+
+  /** A copy of the `original` shares its staged contents, which belong to clients. */
+  constructor(original?: MemoryContents) {
+    this.staged = original?.staged ?? new Set();
+    this.#kept = new Set(original?.all());
+    this.#durable = new Set(this.#kept);
+  }
 
   take(digest: Digest): boolean {
     if (this.staged.has(digest)) this.#kept.add(digest);

@@ -26,6 +26,7 @@ import {
   leaderOf,
   type MemberReport,
   type MembershipStatus,
+  type Outlive,
   type Survey,
   upSetOf,
   VIEW_KEY,
@@ -171,10 +172,14 @@ export class Membership {
     return both(this.#shrink(this.#up.filter((member) => member !== node)), this.#sponsorNext(local, env));
   }
 
-  onMessage(source: NodeId, body: MembershipMessage, local: LocalTransactions, env: Env): Output {
+  onMessage(source: NodeId, body: MembershipMessage | Outlive, local: LocalTransactions, env: Env): Output {
     switch (body.kind) {
       case "join":
         return this.#onJoin(source, body, local, env);
+      case "outlive":
+        if (this.#serves) return say();
+        this.#alarmAt = env.now;
+        return this.#shrink(this.#up.filter((member) => !body.nodes.includes(member)));
       case "want":
         if (this.#sponsor?.newcomer !== source) return say();
         this.#heardAt = env.now;

@@ -19,6 +19,9 @@ export type View = {
   since?: Position;
 };
 
+/** UP5. An order to a replica that does not serve: these replicas are lost, and it must not wait for them. */
+export type Outlive = { kind: "outlive"; nodes: NodeId[] };
+
 /** A view with the transaction that installed it. */
 export type Installed = View & { version: TxnId };
 

@@ -5,9 +5,10 @@
 
 import type { Envelope, Message } from "../../actors/message.js";
 import type { Node } from "../../actors/node.js";
-import type { Event, Outgoing, TurnOutput } from "../../actors/protocol.js";
+import type { Event, Outgoing, TurnOutput, World } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Address, Millis, NodeId } from "../../actors/transaction.js";
+import type { Link, Vouching } from "../../actors/vouching/vouching.js";
 import type { Storage } from "../../storage/storage.js";
 import type { Moment } from "../api/cluster/crash-points.js";
 import type { Whole, WorldAnswers } from "../api/cluster/journal.js";
@@ -29,6 +30,8 @@ export type LoopOptions = {
   /** All nodes, until an `enroll` names others. Every other address is a client. */
   nodes: readonly NodeId[];
   core: Node;
+  /** Holds the events of the core until the other nodes have vouched for its storage. */
+  vouching?: Vouching | undefined;
   storage: Storage;
   /** Times the commits. */
   flushes?: Pick<Flushes, "time"> | undefined;
@@ -113,8 +116,9 @@ export class Loop {
   }
 
   /** Reports that a node is up or down. Without an epoch this is only a suspicion. */
-  peer(node: NodeId, up: boolean, epoch?: number): void {
-    if (!up) this.#options.gate?.lose(node);
+  peer(node: NodeId, up: boolean, epoch?: number, link?: Link): void {
+    if (up) this.#options.vouching?.introduce(node, link);
+    else this.#options.gate?.lose(node);
     this.#mailbox.peer(node, up, epoch);
     this.#schedule();
   }
@@ -176,19 +180,29 @@ export class Loop {
   }
 
   #turn(): void {
-    const { core, clock, gate, journal, storage, contents, diskLag } = this.#options;
+    const { core, clock, gate, journal, storage, contents, diskLag, vouching } = this.#options;
     const now = clock.now();
-    const events = this.#mailbox.take(TURN_LIMIT);
-    if ((core.deadline() ?? Number.POSITIVE_INFINITY) <= now) events.push({ kind: "alarm" });
     const { validator } = core;
     const found: WorldAnswers = {};
     // During stepping the clock stands still, so a slow flush takes no time.
     const lagMs = gate?.closed ? 0 : diskLag?.lagMs;
     const world = worldOf(now, storage, contents, { lagMs, stepMs: clock.stepMs });
+    const events = this.#admitted(world);
+    if (vouching?.holds) world.isHeld = true;
+    else if ((core.deadline() ?? Number.POSITIVE_INFINITY) <= now) events.push({ kind: "alarm" });
     const output = core.turn(events, journal.whole ? noteAnswers(world, found) : world);
+    vouching?.review(output, world);
     const turn = { now, events, output, validator, found };
     if (gate?.detain(output)) this.#held = turn;
     else this.#conclude(turn);
+  }
+
+  /** The messages of the check depend on no record, and are no part of a transaction's cost. */
+  #admitted(world: World): Event[] {
+    const arrived = this.#mailbox.take(TURN_LIMIT);
+    const { events, messages } = this.#options.vouching?.admit(arrived, world) ?? { events: arrived, messages: [] };
+    if (messages.length > 0) this.#send(messages, false);
+    return events;
   }
 
   #conclude({ now, events, output, ...seen }: UndurableTurn): void {
@@ -219,8 +233,8 @@ export class Loop {
 
   /** Shows other threads what can be read, and lets go of contents that nothing needs. */
   #show(output: Pick<TurnOutput, "records" | "writes">): void {
-    const { core, storage, signals, contents } = this.#options;
-    signals?.after(output.writes.length > 0, storage.owes ? undefined : storage.frame, core);
+    const { core, storage, signals, contents, vouching } = this.#options;
+    signals?.after(output.writes.length > 0, storage.owes ? undefined : storage.frame, core, vouching?.holds);
     contents?.after(output);
   }
 
@@ -289,7 +303,7 @@ export class Loop {
    * Sends one envelope to each target. Clients come first: each envelope wakes its receiver, and where cores are few,
    * nodes that are woken would take this one's.
    */
-  #send(messages: readonly Outgoing[]): void {
+  #send(messages: readonly Outgoing[], isCounted = true): void {
     const { self, storage, transport } = this.#options;
     const [toClients, toNodes] = [new Map<Address, Message[]>(), new Map<Address, Message[]>()];
     for (const { target, body } of messages) {
@@ -298,7 +312,7 @@ export class Loop {
       const batch = bodies.get(target);
       if (batch) batch.push(body);
       else bodies.set(target, [body]);
-      if (isNode || isOfCount(body)) this.counts.messages += 1;
+      if (isCounted && (isNode || isOfCount(body))) this.counts.messages += 1;
     }
     for (const [target, batch] of [...toClients, ...toNodes]) {
       this.#seq += 1;
@@ -331,8 +345,9 @@ export class Loop {
   }
 
   #setAlarm(): void {
-    const deadline = this.#options.core.deadline();
-    const instants = [deadline, this.#flushAt].filter((at) => at !== undefined);
+    const { core, vouching } = this.#options;
+    const deadline = vouching?.holds ? undefined : core.deadline();
+    const instants = [deadline, vouching?.deadline(), this.#flushAt].filter((at) => at !== undefined);
     const at = instants.length > 0 ? Math.min(...instants) : undefined;
     this.#options.clock.alarm(at, () => this.#schedule());
   }

@@ -2,6 +2,7 @@
 
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
 import type { Violation } from "../../prove/simulation/checks/judge.js";
 import type { RunKind, Totals } from "../../prove/simulation/many-worker.js";
 import type { Mix, Plan } from "../../prove/simulation/plan.js";
@@ -27,6 +28,7 @@ type SimulateFlags = OutputFlags & {
   membership?: Membership;
   partition?: boolean;
   register?: boolean;
+  restore?: boolean;
 };
 
 /** Runs of these kinds are made when no flag names one. */
@@ -63,14 +65,15 @@ export function addSimulate(program: Command): void {
         "conflicting decisions",
     )
     .option("--register", "2pc: use an external decision log (register), which can also become unreachable")
+    .option("--restore", "also put the disk of one node back to an earlier moment")
     .examples("ayes simulate --seeds 10000", "ayes simulate --seed 42 --trace", "ayes simulate --json --from 5000")
     .runs(simulate);
 }
 
 /** Exit code 0 when every promise was kept, 1 otherwise. */
 async function simulate(flags: SimulateFlags): Promise<number> {
-  const { seed, partition = false } = flags;
-  const variant = { partition, ...(flags.register && { register: true }) };
+  const { seed, partition = false, register, restore } = flags;
+  const variant = { partition, ...compact({ register, restore }) };
   const kinds = kindsOf(flags);
   const view = viewOf(process.stdout, flags, "ayes ");
   if (seed !== undefined) {
@@ -161,6 +164,7 @@ function verdict({ seed, coordinators, replicas, faults }: Plan, result: Run, vi
   const about =
     `seed ${seed}: ${[...coordinators, ...replicas].join(" ")}, ${faults.length} faults, ${transactions} ` +
     `transactions, ${committed} committed, ${turns} turns`;
+  if (result.restore === "beyond a limit") return `${about}; no reachable node knew what the restored disk had lost`;
   if (violations.length > 0) return [about, ...violations.map((violation) => broken(violation, view))].join("\n");
   return (
     `${about}; settled ${Math.round(settledMs)} ms after the faults stopped; ` +
@@ -191,7 +195,7 @@ async function many(flags: SimulateFlags, kind: RunKind, view: View): Promise<nu
 }
 
 function summary(
-  { runs, turns, transactions, committed, settledMsMost, violations }: Totals,
+  { runs, turns, transactions, committed, settledMsMost, restores = {}, violations }: Totals,
   seconds: number,
   { protocol, membership, register }: RunKind,
   view: View,
@@ -204,6 +208,7 @@ function summary(
     ["transactions", transactions],
     ["committed", committed],
     ["settled after the healing, at most (simulated ms)", Math.round(settledMsMost)],
+    ...Object.entries(restores).map(([fate, count]) => [`restored disks: ${fate}`, count]),
     ["seconds", seconds.toFixed(1)],
     ["violations", violations.length],
   ];
@@ -235,11 +240,12 @@ async function explain(
   play(plan, html, (line) => process.stdout.write(`${line}\n`));
 }
 
-function flagsOf({ membership, partition, register }: Omit<RunKind, "protocol">): string {
+function flagsOf({ membership, partition, register, restore }: Omit<RunKind, "protocol">): string {
   const flags = [
     membership === "up-set" && "--membership up-set",
     partition && "--partition",
     register && "--register",
+    restore && "--restore",
   ];
   return flags.flatMap((flag) => (flag ? [` ${flag}`] : [])).join("");
 }

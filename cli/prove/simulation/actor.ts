@@ -6,6 +6,7 @@ import { Broken, type Output } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Millis, NodeId } from "../../../actors/transaction.js";
+import { Vouching } from "../../../actors/vouching/vouching.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Strike } from "../../../runtime/nodes/instrumentation/fault-plan.js";
 import { Journal } from "../../../runtime/nodes/instrumentation/journal.js";
@@ -22,6 +23,7 @@ import { SimulatedClock } from "./clock.js";
 export type Surroundings = {
   agenda: Agenda;
   nodes: readonly NodeId[];
+  coordinators: readonly NodeId[];
   replicas: readonly NodeId[];
   /** See `NodeOptions`. */
   founders: readonly NodeId[] | undefined;
@@ -43,7 +45,7 @@ export type Surroundings = {
 const EVERYTHING = 1_000_000;
 const NOTHING: Omit<Batch, "reach"> = { records: [], writes: [] };
 
-type Life = { core: Node; loop: Loop; storage: MemoryStorage; clock: SimulatedClock };
+type Life = { core: Node; vouching: Vouching; loop: Loop; storage: MemoryStorage; clock: SimulatedClock };
 
 /**
  * The time of the day is set by up to 100 s, many times as long as a run, where the clock for deadlines goes wrong by two. More
@@ -53,8 +55,8 @@ const STEP_FACTOR = 50;
 
 export class Actor {
   readonly self: NodeId;
-  readonly disk = new MemoryDisk();
-  readonly contents = new MemoryContents();
+  disk = new MemoryDisk();
+  contents = new MemoryContents();
   /** How long this node needs to get to a turn now. */
   turnMs: Millis;
   /** Its last incarnation. */
@@ -91,13 +93,18 @@ export class Actor {
     return this.#life?.core;
   }
 
+  /** The witnesses that it waits for. */
+  get awaited(): readonly NodeId[] {
+    return this.#life?.vouching.awaited ?? [];
+  }
+
   get storage(): MemoryStorage | undefined {
     return this.#life?.storage;
   }
 
   /** Opens the disk, replays, and takes part from now on. Throws what the storage or the core throws. */
   start(): void {
-    const { nodes, replicas, founders, register, judge, settings, durable, send, agenda } = this.#around;
+    const { nodes, coordinators, replicas, founders, register, judge, settings, durable } = this.#around;
     const storage = new ObservedStorage(this.disk, {
       done: (batch) => durable(this.self, batch, storage),
       failed: (batch) => {
@@ -112,6 +119,11 @@ export class Actor {
     durable(this.self, { records, writes }, storage);
     for (const record of records) core.replay(record);
     this.epoch = storage.epoch;
+    this.#run(core, storage, new Vouching({ self: this.self, epoch, coordinators, settings }, core));
+  }
+
+  #run(core: Node, storage: MemoryStorage, vouching: Vouching): void {
+    const { nodes, send, agenda } = this.#around;
     const journal = new Journal();
     journal.listen(this.#around.line);
     const clock = new SimulatedClock(
@@ -125,6 +137,7 @@ export class Actor {
       self: this.self,
       nodes,
       core,
+      vouching,
       storage,
       journal,
       exact: this.#around.exact,
@@ -142,7 +155,7 @@ export class Actor {
       crash: (moment) => this.die(`dies ${moment}`),
       fail: (error) => this.#fail(error),
     });
-    this.#life = { core, loop, storage, clock };
+    this.#life = { core, vouching, loop, storage, clock };
     loop.start();
   }
 
@@ -150,8 +163,9 @@ export class Actor {
     this.#perform(() => this.#life?.loop.receive(envelope));
   }
 
+  /** A failure detector that can be wrong is that of several machines. */
   peer(node: NodeId, up: boolean, epoch?: number): void {
-    this.#perform(() => this.#life?.loop.peer(node, up, epoch));
+    this.#perform(() => this.#life?.loop.peer(node, up, epoch, this.#around.exact ? "local" : "remote"));
   }
 
   /** Gone at once, between two turns. */

@@ -100,6 +100,7 @@ export class SimulatedCluster {
       const actor = new Actor(node, {
         agenda: this.agenda,
         nodes: this.nodes,
+        coordinators: this.coordinators,
         replicas: this.replicas,
         settings: plan.settings,
         // Two-phase commit must bear a detector that is wrong; three-phase commit relies on it.
@@ -182,6 +183,8 @@ export class SimulatedCluster {
     for (const node of this.nodes) {
       const { core } = this.actor(node);
       if (!core) return `${node} is down`;
+      const [witness] = this.actor(node).awaited;
+      if (witness) return `${node} waits for ${witness} to vouch for it`;
       const [open] = core.inDoubt();
       if (open) return `${open.txn} is ${open.phase} at ${node} and waits for ${open.waitingFor.join(", ")}`;
       if (core.membership()?.serves === false) return `${node} does not serve`;

@@ -3,10 +3,17 @@
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { PromiseName } from "./checks/judge.js";
 import { type Mix, planOf } from "./plan.js";
+import type { RestoreFate } from "./restore.js";
 import { simulate } from "./run.js";
 
 /** The kind of a run: protocol, membership, network, and whether there is a register. */
-export type RunKind = { protocol: Mix; membership: Membership; partition: boolean; register?: boolean };
+export type RunKind = {
+  protocol: Mix;
+  membership: Membership;
+  partition: boolean;
+  register?: boolean;
+  restore?: boolean;
+};
 
 /** Seeds from `first` on. */
 export type Seeds = RunKind & { first: number; count: number };
@@ -19,6 +26,8 @@ export type Totals = {
   committed: number;
   /** The longest simulated time from the healing until all had settled. */
   settledMsMost: number;
+  /** How many restored disks have met each fate. */
+  restores?: Partial<Record<RestoreFate, number>>;
   violations: { seed: number; promise: PromiseName; says: string }[];
 };
 
@@ -30,9 +39,10 @@ export function noTotals(): Totals {
 export function runSeeds({ first, count, protocol, ...variant }: Seeds): Totals {
   const totals = noTotals();
   for (let seed = first; seed < first + count; seed += 1) {
-    const { violations, settledMs, ...counts } = simulate(planOf(seed, protocol, variant));
+    const { violations, settledMs, restore, ...counts } = simulate(planOf(seed, protocol, variant));
     const worst = violations.slice(0, 1).map((violation) => ({ seed, ...violation }));
-    add(totals, { runs: 1, ...counts, settledMsMost: settledMs, violations: worst });
+    const restores = restore && { restores: { [restore]: 1 } };
+    add(totals, { runs: 1, ...counts, ...restores, settledMsMost: settledMs, violations: worst });
   }
   return totals;
 }
@@ -43,5 +53,7 @@ export function add(totals: Totals, part: Totals): void {
   totals.transactions += part.transactions;
   totals.committed += part.committed;
   totals.settledMsMost = Math.max(totals.settledMsMost, part.settledMsMost);
+  for (const [fate, count] of Object.entries(part.restores ?? {}) as [RestoreFate, number][])
+    totals.restores = { ...totals.restores, [fate]: (totals.restores?.[fate] ?? 0) + count };
   totals.violations.push(...part.violations);
 }

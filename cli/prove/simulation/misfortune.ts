@@ -20,6 +20,8 @@ export type Fault = { at: Millis } & (
   | { kind: "flush"; node: NodeId; fault: FlushFault; from?: Cue; afterlife: Afterlife }
   /** Everybody dies, one after the other, and comes back in another order. */
   | { kind: "total failure"; deaths: { node: NodeId; afterMs: Millis; afterlife: Afterlife }[]; from?: Cue }
+  /** The node is killed, and its disk is put back to the snapshot of an earlier moment. */
+  | { kind: "restore"; node: NodeId; snapshotAt: Millis; afterlife: Afterlife }
   | { kind: "pause"; node: NodeId; forMs: Millis }
   | { kind: "slow"; node: NodeId; forMs: Millis; turnMs: Millis }
   | { kind: "clock"; node: NodeId; byMs: Millis }
@@ -29,6 +31,9 @@ export type Fault = { at: Millis } & (
   | { kind: "partition"; side: NodeId[]; other: NodeId[]; forMs: Millis }
   | { kind: "suspicion"; node: NodeId; by: NodeId; forMs: Millis }
 );
+
+/** The faults of every kind of run. Only some runs have restored disks. */
+type Usual = Exclude<Fault["kind"], "restore">;
 
 type Setting = {
   protocol: Mix;
@@ -52,19 +57,27 @@ export function drawFaults(random: Random, setting: Setting): Fault[] {
   return new Draw(random, setting).faults();
 }
 
+/** One restored disk. Other faults often restart the node between the snapshot and the restore. */
+export function drawRestore(random: Random, { nodes, endMs }: Pick<Setting, "nodes" | "endMs">): Fault {
+  const at = random.whole(1, endMs);
+  const snapshotAt = Math.max(0, at - random.skewed(1, endMs));
+  const afterlife = { downMs: random.skewed(20, 1000), power: false, stumbles: 0 };
+  return { at, kind: "restore", node: random.pick(nodes), snapshotAt, afterlife };
+}
+
 class Draw {
   readonly #random: Random;
   readonly #setting: Setting;
   readonly #protocols: readonly ProtocolName[];
   /** Not every run has every kind of fault: some bugs need one kind and are hidden by another. */
-  readonly #kinds: Fault["kind"][];
+  readonly #kinds: Usual[];
 
   constructor(random: Random, setting: Setting) {
     const { protocol, partition } = setting;
     this.#random = random;
     this.#setting = setting;
     this.#protocols = protocol === "mixed" ? ["2pc", "3pc"] : [protocol];
-    const weights: Record<Fault["kind"], number> = {
+    const weights: Record<Usual, number> = {
       crash: 0.6,
       turn: 0.5,
       point: 0.5,
@@ -78,7 +91,7 @@ class Draw {
       // Three-phase commit relies on a failure detector that is right.
       suspicion: protocol === "2pc" ? 0.2 : 0,
     };
-    const kinds = (Object.keys(weights) as Fault["kind"][]).filter((kind) => random.chance(weights[kind]));
+    const kinds = (Object.keys(weights) as Usual[]).filter((kind) => random.chance(weights[kind]));
     this.#kinds = partition ? ["partition"] : kinds;
   }
 

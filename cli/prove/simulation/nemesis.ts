@@ -34,7 +34,9 @@ export class Nemesis {
     for (const end of this.#errors) end();
   }
 
+  /** `Restores` puts disks back. */
   #strike(fault: Fault): void {
+    if (fault.kind === "restore") return;
     if (fault.kind === "cut") this.#cut(fault);
     else if (fault.kind === "partition") this.#divide(fault);
     else if (fault.kind === "total failure") this.#when(fault.from, () => this.#killAll(fault));
@@ -110,7 +112,7 @@ export class Nemesis {
   }
 
   /** At once, or at a moment to come. */
-  #kill(fault: Extract<Fault, { afterlife: Afterlife }>): void {
+  #kill(fault: Exclude<Extract<Fault, { afterlife: Afterlife }>, { kind: "restore" }>): void {
     const actor = this.#cluster.actor(fault.node);
     this.#cluster.afterlife(fault.node, fault.afterlife);
     if (fault.kind === "crash") actor.die("is killed");

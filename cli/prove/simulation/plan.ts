@@ -7,7 +7,7 @@ import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
 import { drawConnections } from "./connections.js";
 import { drawFiles } from "./files.js";
-import { drawFaults, type Fault } from "./misfortune.js";
+import { drawFaults, drawRestore, type Fault } from "./misfortune.js";
 import type { Weather } from "./network.js";
 import { Random } from "./random.js";
 import { drawClients, drawExpirers, lifetimesOf, names, type Request, spanOf } from "./workload.js";
@@ -58,13 +58,23 @@ type Variant = {
   /** Nothing befalls the cluster but partitions in which each side takes the other one for dead. */
   partition?: boolean;
   register?: boolean | "store";
+  /** The disk of one node is also put back to an earlier moment. */
+  restore?: boolean;
 };
 
 /** The plan of a seed: always the same. */
-export function planOf(
+export function planOf(seed: number, protocol: Mix, variant: Variant = {}): Plan {
+  const plan = usualPlanOf(seed, protocol, variant);
+  if (!variant.restore) return plan;
+  const nodes = [...new Set([...plan.coordinators, ...plan.replicas])];
+  const endMs = Math.min(spanOf(plan.clients), FAULTY_MS);
+  return { ...plan, faults: [...plan.faults, drawRestore(new Random(seed, "restore"), { nodes, endMs })] };
+}
+
+function usualPlanOf(
   seed: number,
   protocol: Mix,
-  { membership = "all", partition = false, register = false }: Variant = {},
+  { membership = "all", partition = false, register = false }: Variant,
 ): Plan {
   const random = new Random(seed, "plan");
   const drawn = drawNodes(random, protocol);

@@ -1,5 +1,6 @@
 /** Runs one simulation: a faulty phase in which every promise holds, then a healed one in which all settles. */
 
+import { Broken } from "../../../actors/protocol.js";
 import type { Address, Millis, ProtocolName } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
@@ -15,6 +16,7 @@ import { History } from "./history.js";
 import { Nemesis } from "./nemesis.js";
 import type { Plan } from "./plan.js";
 import { Random } from "./random.js";
+import { Restore, type RestoreFate } from "./restore.js";
 import type { Request } from "./workload.js";
 
 export type Run = {
@@ -24,6 +26,8 @@ export type Run = {
   committed: number;
   /** Simulated time from the healing until everything had settled. */
   settledMs: Millis;
+  /** What became of a restored disk. */
+  restore?: RestoreFate;
 };
 
 /**
@@ -67,6 +71,7 @@ class Simulation {
   readonly #clients: SimulatedClient[];
   readonly #followers: readonly SimulatedFollower[];
   readonly #nemesis: Nemesis;
+  readonly #restore: Restore;
   readonly #contents = new ContentsWatch();
   readonly #broken: Violation[] = [];
 
@@ -80,17 +85,25 @@ class Simulation {
     const hasUploads = plan.clients.some(({ requests }) => requests.some((request) => "uploads" in request));
     const lookAt = (node: Address) => hasUploads && this.#lookAt(node);
     this.#cluster = new SimulatedCluster(plan, chances, {
-      durable: (node, { records, writes }) => this.#evidence.durable(node, records, writes),
+      durable: (node, { records, writes }) => {
+        this.#evidence.durable(node, records, writes);
+        this.#restore.durable(node, records);
+      },
       sent: (envelope) => this.#evidence.sent(envelope),
       line: (line) => {
         this.#evidence.line(line);
         this.#contents.line(line);
+        this.#restore.line(line);
         this.#checkInvariants(line);
         lookAt(line.node);
       },
-      started: lookAt,
-      broken: (node, error) => this.#break(`${node}: ${messageOf(error)}`),
+      started: (node) => {
+        this.#restore.started(node);
+        lookAt(node);
+      },
+      broken: (node, error) => this.#onBroken(node, error),
     });
+    this.#restore = new Restore(this.#cluster, plan.faults, (says) => this.#break(says, "restored disks are found"));
     this.#cluster.trace = trace;
     this.#cluster.seen = seen;
     this.#cluster.startAll();
@@ -113,6 +126,7 @@ class Simulation {
     const { agenda } = this.#cluster;
     const healedAt = agenda.now;
     if (this.#broken.length === 0) {
+      this.#restore.heal();
       this.#nemesis.heal();
       for (const client of this.#clients) client.settle();
       for (const follower of this.#followers) follower.rest();
@@ -122,11 +136,20 @@ class Simulation {
       this.#followToTheEnd();
     }
     const seen = { history: this.#history, evidence: this.#evidence };
-    const violations = this.#broken.length > 0 ? this.#cause() : judge(this.#cluster, seen, this.#followers);
+    const found = this.#broken.length > 0 ? this.#cause() : judge(this.#cluster, seen, this.#followers);
+    const restore = this.#restore.fate(found.length > 0);
+    const violations = restore === "beyond a limit" ? [] : found;
     const transactions = [...this.#history.transactions.values()];
     const committed = transactions.filter(({ told }) => told === "committed").length;
     const settledMs = agenda.now - healedAt;
-    return { violations, turns: this.#cluster.turns, transactions: transactions.length, committed, settledMs };
+    const counts = { turns: this.#cluster.turns, transactions: transactions.length, committed };
+    return { violations, ...counts, settledMs, ...(restore && { restore }) };
+  }
+
+  #onBroken(node: Address, error: unknown): void {
+    const isAccused = error instanceof Broken && error.code === "stale-store";
+    if (isAccused && this.#restore.accused(node)) return;
+    this.#break(`${node}: ${messageOf(error)}`, isAccused ? "no healthy node is accused" : "no broken assumption");
   }
 
   /** Lists conflicting decisions before what broke: nodes that decided apart stop when they hear of each other. */

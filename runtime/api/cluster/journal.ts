@@ -40,6 +40,7 @@ export type WorldAnswers = {
   room?: number;
   spare?: number;
   lean?: boolean;
+  isHeld?: boolean;
   holds?: boolean[];
   changes?: ChangesFound[];
 };

@@ -71,9 +71,12 @@ export function messageText(body: Message): string {
     case "verdict":
       return `verdict ${body.txn} ${body.yes ? "yes" : "no"}`;
     case "lapsed":
-      return "lapsed";
+    case "vouch-request":
+    case "vouch":
+      return body.kind;
     case "enroll":
-      return `enroll ${body.nodes.join(" ")}`;
+    case "outlive":
+      return `${body.kind} ${body.nodes.join(" ")}`;
     case "force":
       return `force ${body.txn} ${body.outcome}`;
     default:

@@ -11,6 +11,7 @@ export function noteAnswers(world: World, found: WorldAnswers): World {
   if (world.lagMs) found.lagMs = world.lagMs;
   if (world.stepMs) found.stepMs = world.stepMs;
   if (world.lean) found.lean = true;
+  if (world.isHeld) found.isHeld = true;
   return {
     ...world,
     room: () => {
@@ -37,13 +38,14 @@ export function noteAnswers(world: World, found: WorldAnswers): World {
 /** Gives the noted answers again. Throws for a question that was not asked before. */
 export function replayAnswers(
   found: WorldAnswers,
-): Pick<World, "lagMs" | "stepMs" | "room" | "spare" | "lean" | "holds" | "changes"> {
+): Pick<World, "lagMs" | "stepMs" | "room" | "spare" | "lean" | "isHeld" | "holds" | "changes"> {
   const holds = [...(found.holds ?? [])];
   const changes = [...(found.changes ?? [])];
   return {
     lagMs: found.lagMs,
     stepMs: found.stepMs,
     lean: found.lean,
+    isHeld: found.isHeld,
     room: () => asked(found.room, "for the free disk space"),
     // Recordings may lack it: then nothing had a reserve.
     spare: () => found.spare ?? 0,

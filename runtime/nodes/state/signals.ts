@@ -151,15 +151,20 @@ export class SignalWriter {
 
   /**
    * To be called after a turn. Other threads read what is on disk: only when all that has taken effect is there, up to
-   * this frame, is a released key free.
+   * this frame, is a released key free. They read nothing while the replica `isHeld` for its witnesses (VOUCH1).
    */
-  after(changed: boolean, frame: number | undefined, core: Pick<Node, "serves" | "positions" | "expiredUpTo">): void {
+  after(
+    changed: boolean,
+    frame: number | undefined,
+    core: Pick<Node, "serves" | "positions" | "expiredUpTo">,
+    isHeld = false,
+  ): void {
     const { serves, positions, expiredUpTo } = core;
     if (expiredUpTo !== this.#expiredUpTo) this.#signals.expiredUpTo = expiredUpTo;
     this.#expiredUpTo = expiredUpTo;
     this.#changed ||= changed;
     if (frame !== undefined) this.#show(positions.frontier, frame);
-    this.#signals.serve(serves);
+    this.#signals.serve(serves && !isHeld);
   }
 
   #show(frontier: Position, frame: number): void {

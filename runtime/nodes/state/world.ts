@@ -20,6 +20,7 @@ export function worldOf(
     lagMs,
     stepMs,
     lean: storage.lean,
+    isHeld: false,
     read: (key) => storage.get(key),
     scan: (range, limit, reverse) => storage.scan(range, limit, reverse),
     changes: (query) => {

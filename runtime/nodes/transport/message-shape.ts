@@ -26,6 +26,7 @@ import type {
   TransactionStatus,
   Why,
 } from "../../../actors/transaction.js";
+import type { Attempt, Commit, Testimony } from "../../../actors/vouching/messages.js";
 
 /** The fields of each kind of message. */
 type Kinds = { readonly [K in Message["kind"]]: Fields<Omit<Extract<Message, { kind: K }>, "kind">> };
@@ -109,6 +110,13 @@ const isChange = record<Change>({
   position: isCount,
   txn: isText,
   writes: listOf(record({ key: isText, value: optional(isValue) })),
+});
+const isCommit = record<Commit>({ txn: isText, position: isCount });
+const isTestimony = record<Testimony>({
+  above: optional(isCommit),
+  newest: optional(isCommit),
+  threePhase: optional(listOf(record<Commit & Attempt>({ txn: isText, attempt: isCount, position: isCount }))),
+  inDoubt: optional(listOf(record<Attempt>({ txn: isText, attempt: isCount }))),
 });
 /** A key in an `offer`, with its version or `null`. */
 const isOffered: Shape = (value) =>
@@ -220,11 +228,14 @@ const KINDS: Kinds = {
   rows: { step: isCount, entries: listOf(record({ key: isText, stored: optional(isStored) })) },
   past: { step: isCount, since: isCount, upTo: isCount, changes: listOf(isChange) },
   ends: { step: isCount, records: listOf(isConcluded) },
+  "vouch-request": { epoch: isCount, request: isCount, clock: isCount, open: texts },
+  vouch: { epoch: isCount, request: isCount, testimony: isTestimony },
   consider: { ...attempt, ...demand, coordinator: isText },
   verdict: { ...attempt, yes: isFlag, detail: isText },
   lapsed: {},
   force: { ...attempt, outcome: isOutcome, position: isCount, reason: isText, by: isText },
   forget: { txn: isText },
+  outlive: { nodes: texts },
   enroll: { nodes: texts, replicas: texts },
 };
 

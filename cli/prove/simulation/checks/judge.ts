@@ -25,6 +25,8 @@ export type PromiseName =
   | "contents of files"
   | "changes in order"
   | "termination"
+  | "restored disks are found"
+  | "no healthy node is accused"
   | "no broken assumption";
 
 export type Violation = { promise: PromiseName; says: string };

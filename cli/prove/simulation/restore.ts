@@ -1,0 +1,151 @@
+/**
+ * Puts the disk of one node back to an earlier moment, and tells from the run itself whether another node could have noticed.
+ *
+ * If the node is refused, the simulated operator puts its newer disk back. The run then has to keep every guarantee, which shows
+ * that the old disk has done no harm.
+ */
+
+import { isEnd, type LogRecord, partsIn } from "../../../actors/record.js";
+import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
+import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
+import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
+import type { MemoryDisk } from "../../../storage/memory-disk.js";
+import type { SimulatedCluster } from "./cluster.js";
+import type { Fault } from "./misfortune.js";
+
+/**
+ * `refused`: the node was found before it acted. `harmless`: it was not refused in time, and the guarantees held.
+ * `beyond a limit`: a guarantee was violated in a case that no check can see. `missed`: in any other case.
+ */
+export type RestoreFate = "refused" | "harmless" | "beyond a limit" | "missed";
+
+type Volume = { disk: MemoryDisk; contents: MemoryContents };
+type RestoreFault = Extract<Fault, { kind: "restore" }>;
+
+export class Restore {
+  readonly #cluster: SimulatedCluster;
+  readonly #miss: (says: string) => void;
+  #node: NodeId | undefined;
+  #snapshot: Volume | undefined;
+  #newer: Volume | undefined;
+  #phase: "before" | "snapshot" | "restored" | "acting" | "refused" | "cancelled" = "before";
+  /** The records that only the newer disk has. */
+  readonly #lost: LogRecord[] = [];
+  /** The transactions in the log of the snapshot. */
+  readonly #kept = new Set<TxnId>();
+  /** The outcomes that each node has put on its disk. */
+  readonly #outcomes = new Map<NodeId, Map<TxnId, Outcome>>();
+  /** The nodes that were up when the restored node started, with the outcomes that they had by then. */
+  #witnesses: { node: NodeId; epoch: number; outcomes: ReadonlyMap<TxnId, Outcome> }[] = [];
+  #isBeyondLimit = false;
+
+  constructor(cluster: SimulatedCluster, faults: readonly Fault[], miss: (says: string) => void) {
+    this.#cluster = cluster;
+    this.#miss = miss;
+    const fault = faults.find((one): one is RestoreFault => one.kind === "restore");
+    if (!fault) return;
+    this.#node = fault.node;
+    cluster.agenda.add(fault.snapshotAt, () => this.#phase === "before" && this.#takeSnapshot(fault));
+    cluster.agenda.add(fault.at, () => this.#phase === "snapshot" && this.#restore(fault));
+  }
+
+  /** No disk is put back from now on. */
+  heal(): void {
+    if (this.#phase === "before" || this.#phase === "snapshot") this.#phase = "cancelled";
+  }
+
+  durable(node: NodeId, records: readonly LogRecord[]): void {
+    if (this.#node === undefined) return;
+    const outcomes = this.#outcomes.get(node) ?? new Map<TxnId, Outcome>();
+    this.#outcomes.set(node, outcomes);
+    for (const record of records) {
+      if (isEnd(record)) outcomes.set(record.txn, record.outcome);
+      if (node !== this.#node) continue;
+      if (this.#phase === "snapshot") this.#lost.push(record);
+      else if (this.#phase === "before") for (const txn of this.#votesIn(record)) this.#kept.add(txn);
+    }
+  }
+
+  started(node: NodeId): void {
+    if (node !== this.#node || this.#phase !== "restored") return;
+    const others = this.#cluster.nodes.filter((other) => other !== node && this.#cluster.actor(other).isUp);
+    this.#witnesses = others.map((other) => {
+      return { node: other, epoch: this.#cluster.actor(other).epoch, outcomes: new Map(this.#outcomes.get(other)) };
+    });
+  }
+
+  /** Judges the first turn in which the restored node does more than answer a `committed` read. */
+  line({ node, records, messages, inputs }: JournalLine): void {
+    if (node !== this.#node || this.#phase !== "restored") return;
+    const isRead = inputs.every(
+      (input) => input.kind === "message" && input.body.kind === "read" && input.body.consistency === "committed",
+    );
+    if (isRead && records.length === 0 && messages.every(({ body }) => body.kind === "values")) return;
+    this.#phase = "acting";
+    const down = inputs.flatMap((input) => (input.kind === "peer" && !input.up ? [input.node] : []));
+    const reachable = this.#witnesses.filter(
+      ({ node: other, epoch }) => !down.includes(other) && this.#cluster.actor(other).storage?.epoch === epoch,
+    );
+    const votes = this.#lost.flatMap((record) => this.#votesIn(record)).filter((txn) => !this.#kept.has(txn));
+    const proof = votes.find((txn) => reachable.some(({ outcomes }) => outcomes.get(txn) === "committed"));
+    // An in-sync replica may act in order to catch up.
+    if (proof !== undefined && this.#cluster.actor(node).core?.serves)
+      this.#miss(`${node} acts, although it has lost its vote on ${proof}`);
+    else {
+      const isUnknown = (txn: TxnId): boolean => !reachable.some(({ outcomes }) => outcomes.has(txn));
+      this.#isBeyondLimit = this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
+    }
+  }
+
+  /** Returns false if the node that has ended with `stale-store` is healthy. */
+  accused(node: NodeId): boolean {
+    const newer = this.#newer;
+    if (node !== this.#node || !newer || this.#phase === "refused") return false;
+    // The newer disk lacks what the node has done with the old one, so such a run cannot go on.
+    if (this.#isBeyondLimit) this.#miss(`${node} is refused only after it has acted`);
+    else {
+      this.#phase = "refused";
+      this.#mount(node, newer, "its newer disk");
+    }
+    return true;
+  }
+
+  /** Undefined if no disk was put back. */
+  fate(hasViolations: boolean): RestoreFate | undefined {
+    if (!this.#newer) return undefined;
+    if (hasViolations) return this.#isBeyondLimit ? "beyond a limit" : "missed";
+    return this.#phase === "refused" ? "refused" : "harmless";
+  }
+
+  /** The transactions that cannot commit without this record of the restored node. */
+  #votesIn(record: LogRecord): TxnId[] {
+    if (record.kind === "prepared") return [record.txn, ...partsIn(record)];
+    const isLed = record.kind === "claimed" || (record.kind === "decided" && record.attempt !== 0);
+    return isLed && !this.#cluster.replicas.includes(this.#node ?? "") ? [record.txn] : [];
+  }
+
+  #takeSnapshot({ node }: RestoreFault): void {
+    const { disk, contents } = this.#cluster.actor(node);
+    this.#snapshot = { disk: disk.copy(), contents: new MemoryContents(contents) };
+    this.#phase = "snapshot";
+    this.#cluster.note(`a snapshot of ${node} is taken`);
+  }
+
+  #restore({ node, afterlife }: RestoreFault): void {
+    const actor = this.#cluster.actor(node);
+    if (actor.isUp) this.#cluster.afterlife(node, afterlife);
+    actor.die("is killed");
+    this.#newer = { disk: actor.disk, contents: actor.contents };
+    this.#phase = "restored";
+    this.#mount(node, this.#snapshot as Volume, "the snapshot");
+  }
+
+  /** The epoch alone would refuse a disk of an earlier run. It is raised here, as repeated starts on another machine can do. */
+  #mount(node: NodeId, volume: Volume, name: string): void {
+    const actor = this.#cluster.actor(node);
+    volume.disk.fault = undefined;
+    while (new MemoryStorage(volume.disk).epoch < actor.epoch);
+    Object.assign(actor, volume);
+    this.#cluster.note(`${node} gets ${name}`);
+  }
+}
