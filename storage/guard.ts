@@ -80,6 +80,13 @@ export function checkIdentity(folder: string, identity: Identity): number | unde
   return found.format;
 }
 
+/** The node to which a folder belongs. Throws `Broken` if the folder is not that of a node. */
+export function readIdentity(folder: string): Identity {
+  const found = readSealed<IdentityFile>(join(folder, IDENTITY_FILE));
+  if (!found) throw new Broken("no-store", `${folder} does not contain the storage of a node`);
+  return { cluster: found.cluster, node: found.node };
+}
+
 /** Whether opening the store in this folder would raise its format. */
 export function hasOlderFormat(folder: string): boolean {
   const format = readSealed<IdentityFile>(join(folder, IDENTITY_FILE))?.format ?? FORMAT;

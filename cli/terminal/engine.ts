@@ -1,6 +1,7 @@
 /** Loads the engine only for commands that need it, so that help and mistakes are answered fast. */
 
-import { resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
@@ -90,6 +91,27 @@ export async function withCluster<T>(
   } finally {
     await cluster.close();
   }
+}
+
+/** The bytes of a backup, and the progress of taking it. */
+export type BackupSource = { backup(): AsyncIterable<Uint8Array>; task(): Promise<Task | undefined> };
+
+/** Like `withCluster`, but `place` may also be the folder of one replica. */
+export async function withBackupSource<T>(
+  place: string | undefined,
+  use: (source: BackupSource) => Promise<T>,
+  flags: RegisterFlags,
+): Promise<T> {
+  if (place !== undefined && !isUrl(place) && existsSync(join(place, "node.json"))) {
+    const { salvage } = await import("../../runtime/engines/cluster/maintenance/backup/salvage.js");
+    const task: Task = { what: "backup", done: 0, of: 0 };
+    return use({ backup: () => salvage(place, task, printWarning), task: async () => task });
+  }
+  const sourceOf = (cluster: Cluster): BackupSource => ({
+    backup: () => cluster.backup(),
+    task: async () => (await cluster.status()).tasks?.find(({ what }) => what === "backup"),
+  });
+  return withCluster(place, (cluster) => use(sourceOf(cluster)), flags);
 }
 
 async function openFolder(folder: string, { register, registerCa }: RegisterFlags): Promise<Cluster> {

@@ -8,7 +8,7 @@ import { request as requestTls } from "node:https";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate } from "node:tls";
-import { type Fields, isNumber, isText, record } from "../../actors/shape.js";
+import { type Fields, isNumber, isOne, isText, optional, record } from "../../actors/shape.js";
 import type { Millis, NodeId } from "../../actors/transaction.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
@@ -39,9 +39,11 @@ const isTick = record<Tick>({ tick: isNumber }) as (frame: unknown) => frame is 
 const isTock = record<Tock>({ tock: isNumber, here: isNumber }) as (frame: unknown) => frame is Tock;
 
 /** Why the other end ends the line. */
-type Refusal = { refused: { code: string; message: string } };
+type Refusal = { refused: { code: string; message: string; outdated?: Outdated } };
+/** The part of a coordinator's data folder that a participant has found to be an older copy. */
+export type Outdated = "log" | "members";
 const isRefusal = record<Refusal>({
-  refused: record<Refusal["refused"]>({ code: isText, message: isText }),
+  refused: record<Refusal["refused"]>({ code: isText, message: isText, outdated: optional(isOne("log", "members")) }),
 }) as (frame: unknown) => frame is Refusal;
 
 /** Frames that wait for a machine that does not read. Beyond it, they are lost. */
@@ -110,9 +112,9 @@ export class Line {
   }
 
   /** Tells the other end why it is not wanted, and ends the line. */
-  refuse(error: Pick<AyesError, "code" | "message">): void {
+  refuse(error: Pick<AyesError, "code" | "message">, outdated?: Outdated): void {
     const { code, message } = error;
-    this.send({ refused: { code, message }, release: RELEASE });
+    this.send({ refused: { code, message, ...(outdated && { outdated }) }, release: RELEASE });
     this.#reason ??= message;
     this.#socket.end();
   }

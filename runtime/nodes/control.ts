@@ -14,6 +14,7 @@ import type { Order } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Address, Key, Millis, NodeId, TxnId } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
+import type { Link } from "../../actors/vouching/vouching.js";
 import type { CrashPlan, CrashPoint } from "../api/cluster/crash-points.js";
 import type { NodeDetails } from "../api/cluster/status.js";
 import type { StepPlan } from "../api/cluster/stepping.js";
@@ -52,8 +53,8 @@ const QUERIES: ReadonlySet<keyof NodeControl> = new Set([
 
 /** Calls that a node answers. No protocol rests on them. */
 export interface NodeControl {
-  /** `isBrief`: without details, for which it has to count its keys. */
-  inspect(isBrief?: boolean): NodeReport;
+  /** `isBrief`: without details, for which it has to count its keys. A node that has just started first gives its witnesses a moment. */
+  inspect(isBrief?: boolean): Promise<NodeReport>;
   measured(): Measured;
   /** Begins to report how long each phase of each transaction takes. */
   time(): void;
@@ -74,7 +75,9 @@ export interface NodeControl {
   /** Makes durable what is over, and lists what is undecided or not acknowledged. */
   settle(): InDoubt[];
   /** Reports that an incarnation of another node is up or has ended. Resolves when the node has taken it in. */
-  peer(node: NodeId, up: boolean, epoch: number): Promise<void>;
+  peer(node: NodeId, up: boolean, epoch: number, link?: Link): Promise<void>;
+  /** Ends the node with `stale-store` and this reason, also at every later start. */
+  condemn(reason: string): void;
   /** Links the node to a peer that has just started (threads only). */
   link(peer: Address, port: MessagePort): void;
   /** Sets the rule for later votes. */
@@ -111,6 +114,8 @@ export type NodeReport = {
   now?: number;
   /** The bytes that new transactions may still take on its disk. Nodes up to 0.4.0 report none. */
   room?: number;
+  /** VOUCH1. The witnesses that the node is waiting for. Absent if there are none. */
+  awaited?: NodeId[];
   details?: NodeDetails;
   validator: Validator;
   inDoubt: InDoubt[];

@@ -24,6 +24,7 @@ import {
 import { FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
+import { checkVerdict } from "../verdict.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
 import {
   bytesOf,
@@ -60,6 +61,7 @@ export function openLmdb(options: LmdbOptions): Storage {
   const known = checkIdentity(folder, identity);
   if (!known && !create)
     throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
+  checkVerdict(folder);
   checkFile(folder, fileOf(folder), known !== undefined);
   mkdirSync(join(folder, "lmdb"), { recursive: true, mode: 0o700 });
   const opened = () => new LmdbStorage(options, known !== undefined);

@@ -30,10 +30,11 @@ import {
   openEnvironment,
 } from "../lmdb/environment.js";
 import { laidOver } from "../lmdb/log-table.js";
+import { checkVerdict } from "../verdict.js";
 import { type Found, soundRows } from "./scrub.js";
 
-/** A store, and the last incarnation that is known from elsewhere. */
-export type Target = { folder: string; identity: Identity; sinceEpoch: number };
+/** A store, and the last incarnation that is known from elsewhere. `mayBeStale` ignores the verdict that it is not current. */
+export type Target = { folder: string; identity: Identity; sinceEpoch: number; mayBeStale?: boolean };
 
 export type SealedRow = { key: Buffer; value: Buffer };
 export type LogRow = { key: number; value: Buffer; records: LogRecord[] };
@@ -55,6 +56,7 @@ export class Snapshot {
     if (!checkIdentity(folder, identity)) {
       throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
     }
+    if (!target.mayBeStale) checkVerdict(folder);
     checkFile(folder, fileOf(folder), true);
     // Read before the moment: while the owner commits, the mark follows the store.
     const mark = readMark(folder);

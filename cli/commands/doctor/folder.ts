@@ -98,7 +98,7 @@ export const stores: Check = {
     const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
-      problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next }] : [],
+      problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next.replace("NODE", node) }] : [],
     );
     return broken.length > 0 ? broken : [{ says: `the storage of all ${found.length} nodes can be opened` }];
   },

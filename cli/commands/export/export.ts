@@ -5,7 +5,7 @@ import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/b
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
-import { type RegisterFlags, withCluster, withStore } from "../../terminal/engine.js";
+import { type RegisterFlags, withBackupSource, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { openInput } from "../../terminal/input.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
@@ -63,7 +63,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
     return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), "never");
   }
   if (isFile(place)) return pour(openInput(place));
-  return withCluster(source, (cluster) => pour(cluster.backup()), flags);
+  return withBackupSource(source, (found) => pour(found.backup()), flags);
 }
 
 async function writeAll(lines: AsyncIterable<string>): Promise<number> {

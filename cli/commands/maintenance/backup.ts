@@ -2,12 +2,11 @@
 
 import { rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { type RegisterFlags, withCluster } from "../../terminal/engine.js";
+import { type BackupSource, type RegisterFlags, withBackupSource } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { localProblem } from "../../terminal/local-problem.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
@@ -24,7 +23,7 @@ export function addBackup(program: Command): void {
     .description(
       "The backup contains every transaction that was acknowledged before it started, and never part of a " +
         "transaction. The cluster keeps serving requests. The file appears only when it is complete and flushed to " +
-        "disk.",
+        "disk. If no replica is current, name the folder of one replica (FOLDER/nodes/NODE) to save its data as it is.",
     )
     .usage("[FOLDER or URL] FILE [options]")
     .argument(
@@ -53,9 +52,8 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
     "../../../runtime/engines/cluster/maintenance/backup/backup-file.js"
   );
   if (file !== "-") requireNew(file);
-  const save = async (cluster: Cluster) => {
-    const look = async () => (await cluster.status()).tasks?.find(({ what }) => what === "backup");
-    const hide = showTask(look, "rows");
+  const save = async (source: BackupSource) => {
+    const hide = showTask(source.task, "rows");
     // An interrupted backup leaves no file behind.
     const forget = onStopSignal((code) => {
       if (file !== "-") rmSync(`${file}.part`, { force: true });
@@ -63,10 +61,10 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
     });
     try {
       if (file === "-") {
-        await pipeline(cluster.backup(), process.stdout, { end: false });
+        await pipeline(source.backup(), process.stdout, { end: false });
         return EXIT.done;
       }
-      const written = await writeBackup(cluster.backup(), file);
+      const written = await writeBackup(source.backup(), file);
       hide();
       const said = `${written.file}: ${bytesText(written.bytes)}, sha256 ${written.digest}`;
       process.stdout.write(`${flags.json ? jsonLine(written) : harmless(said)}\n`);
@@ -81,5 +79,5 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
       hide();
     }
   };
-  return withCluster(place, save, flags);
+  return withBackupSource(place, save, flags);
 }

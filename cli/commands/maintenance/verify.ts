@@ -22,7 +22,8 @@ export function addVerify(program: Command): void {
   remote(program.command("verify"))
     .summary("check each node's storage and compare the replicas")
     .description(
-      "Reads every row of every node and changes nothing. If it finds a problem, it says how to fix it. " +
+      "Reads every row of every node and changes no data. If it finds a problem, it says how to fix it. " +
+        "A replica that lacks the latest value of a key stays down until it is repaired. " +
         "A running cluster keeps serving requests during the check.",
     )
     .argument("[folder or url]", "the data folder of a stopped cluster, or the URL of a running one")

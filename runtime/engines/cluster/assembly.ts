@@ -27,8 +27,7 @@ import { Commits } from "./commit/commits.js";
 import { StoreClaims } from "./commit/last-resource-decisions.js";
 import type { ClusterFacts } from "./commit/variant.js";
 import { writeShape } from "./data-folder/cluster-file.js";
-import { Epochs } from "./data-folder/epochs.js";
-import { specsOf } from "./data-folder/specs.js";
+import { type CleanStop, Epochs } from "./data-folder/epochs.js";
 import { DecisionService } from "./decisions/decision-log.js";
 import { DoubtService, type StoreDoubts } from "./decisions/in-doubt.js";
 import { Examiners } from "./examiner/examiner.js";
@@ -37,17 +36,17 @@ import { Expirer } from "./expiry/expirer.js";
 import { FileService } from "./files/file-service.js";
 import { FolderService } from "./folders/folder-service.js";
 import { TurnService } from "./key-queues/turn-service.js";
-import { patientSettings } from "./machines/options.js";
-import { registerPlace } from "./machines/register-setup.js";
+import { OutdatedCoordinator } from "./machines/outdated-coordinator.js";
 import { scheduleScrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
+import { resumeInSync, stopInSync } from "./maintenance/last-in-sync.js";
 import { nodesOf } from "./maintenance/members.js";
 import { NodeService } from "./maintenance/membership-changes.js";
 import { finishPlacements } from "./maintenance/placement.js";
 import { canServeWithout } from "./maintenance/repair.js";
 import { RepairService } from "./maintenance/repair-service.js";
 import { Metrics } from "./metrics.js";
-import type { Parts } from "./parts.js";
+import { type Parts, specsFor } from "./parts.js";
 import { Feed } from "./reads/change-feed.js";
 import { Inspection } from "./reads/inspection.js";
 import { Sharing } from "./reads/sharing.js";
@@ -57,7 +56,6 @@ import { Router } from "./routing/router.js";
 import { type Runnable, Runner } from "./runner.js";
 import { drain } from "./status/drain.js";
 import { Monitor } from "./status/monitor.js";
-import { waitUntilServing } from "./status/serving-replicas.js";
 import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
 import { headingOf } from "./tracing/recording-format.js";
@@ -66,8 +64,6 @@ import { Constraints } from "./validators/constraints.js";
 import { readRules, Validators } from "./validators/validators.js";
 import { WriteGate } from "./write-gate.js";
 
-/** How long `open` waits until the replicas of an up-set have agreed which of them serve. */
-export const SERVING_WITHIN_MS = 5000;
 /** How long opening and closing may wait for open transactions. */
 const RECOVERED_WITHIN_MS = 1000;
 const DRAIN_WITHIN_MS = 5000;
@@ -89,6 +85,7 @@ export class Assembly {
   /** The epoch of the router, which outlives all nodes that know it. */
   readonly #epoch = Date.now();
   readonly #epochs: Epochs;
+  readonly #outdated: OutdatedCoordinator;
   readonly #expiryClock = new ExpiryClock();
   readonly #expirer: Expirer;
   readonly #examiners = new Examiners();
@@ -143,6 +140,7 @@ export class Assembly {
     this.#gate = this.#gateOf();
     this.runner = this.#runnerOf(parts);
     this.#epochs = new Epochs(folder);
+    this.#outdated = new OutdatedCoordinator(folder, options.log);
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
@@ -158,9 +156,10 @@ export class Assembly {
     const [log, commits] = [options.log, this.#commits];
     // Each part is named: the compiler finds one that is not there yet.
     this.repairs = new RepairService({ ...upkeep, folder, distance, log, ask, commits, doubt: this.doubt });
-    this.backups = new BackupService({ ...upkeep, folder, checkOpen, expiryClock: this.#expiryClock });
+    const { repairs } = this;
+    this.backups = new BackupService({ ...upkeep, folder, checkOpen, repairs, expiryClock: this.#expiryClock });
     const [{ validators, stepping }, { replicas }] = [this, shape];
-    this.nodes = new NodeService({ ...upkeep, parts, epochs: this.#epochs, validators, stepping, checkOpen });
+    this.nodes = new NodeService({ ...upkeep, parts, repairs, epochs: this.#epochs, validators, stepping, checkOpen });
     this.constraints = new Constraints({ ask, run });
     const seen = { cluster: shape.cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
     this.decisions = new DecisionService({ ask, run, runner: this.runner, ...seen, checkOpen });
@@ -271,12 +270,14 @@ export class Assembly {
       life: (life) => {
         this.tracing.live(life);
         this.monitor.life(life);
+        this.#epochs.life(life);
       },
       report: (report, node) => {
         if (report.notice === "journal") this.tracing.hear(report.line);
         else if (report.notice === "recorded") this.tracing.told(report.entry);
         else if (report.notice === "phases") this.#spans.add(report.phases, node);
         else if (report.notice === "log") this.#parts.options.log?.(report.entry);
+        else this.#outdated.standDown(report.what, report.reason, this.supervisor);
       },
       start: this.#startOf(ports !== undefined),
       router: ROUTER,
@@ -320,32 +321,22 @@ export class Assembly {
 
   /** Resolves when every node serves, or enough of them that the others can be repaired. */
   async start(): Promise<void> {
-    const { folder, shape, sockets, distance, options } = this.#parts;
+    const { folder, shape } = this.#parts;
     if (this.#transport instanceof SocketTransport) await this.#transport.listen();
     finishPlacements(folder, nodesOf(shape));
     this.files.begin();
+    let stop: CleanStop;
     try {
       this.tracing.begin();
-      const { detour } = options;
-      const settings = patientSettings(options.settings, distance);
-      const validators = readRules(folder);
-      const specs = specsOf({
-        folder,
-        shape,
-        sockets,
-        settings,
-        detour,
-        register: registerPlace(options),
-        epochs: this.#epochs.recall(),
-        validators,
-      });
-      await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape));
+      const specs = specsFor(this.#parts, this.#epochs.recall(), readRules(folder));
+      stop = this.#epochs.lastCleanStop();
+      await this.supervisor.start(specs, (failed) => !this.#outdated.error && canServeWithout(failed, shape));
     } catch (error) {
       this.router.close();
       this.#transport.close();
-      throw error;
+      throw this.#outdated.error ?? error;
     }
-    if (shape.membership === "up-set") await waitUntilServing(this.supervisor, SERVING_WITHIN_MS);
+    if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop);
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);
     const isNews = !shape.complete || shape.version !== VERSION;
@@ -373,7 +364,8 @@ export class Assembly {
     this.metrics.close();
     const monitored = this.monitor.close();
     this.faults.close();
-    await this.supervisor.stop();
+    if (this.#parts.shape.membership === "up-set") await stopInSync(this.supervisor, this.#epochs);
+    else await this.supervisor.stop();
     this.tracing.close();
     await Promise.all([done, monitored]);
     this.#transport.close();

@@ -6,6 +6,8 @@ import type { Distance } from "../../nodes/hosts/distance.js";
 import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
 import { type Parts, partsFrom, rowOf } from "../calls/table.js";
 import { connectRemote } from "../remote/engine.js";
+import type { RepairService } from "./maintenance/repair-service.js";
+import { servingOf } from "./status/serving-replicas.js";
 
 /** What needs the stores of all replicas on one machine, and what to do instead. */
 const REFUSALS: Partial<Record<keyof Parts, { detail: string; next: string }>> = {
@@ -22,7 +24,7 @@ const REFUSALS: Partial<Record<keyof Parts, { detail: string; next: string }>> =
 /** Parts that take the place of those of a cluster on one machine. */
 export function distantParts(
   distance: Distance,
-  { supervisor }: { supervisor: Pick<Supervisor, "host"> },
+  { supervisor, repairs }: { supervisor: Supervisor; repairs: Pick<RepairService, "requireAgreement"> },
 ): Pick<Cluster, "folders" | "keeping"> {
   const { machines, certificates } = distance;
   const refuse = async (part: keyof Parts = "folders"): Promise<never> => {
@@ -31,9 +33,10 @@ export function distantParts(
   };
   const { folders, keeping } = partsFrom((method) => refuse(rowOf(method).part));
   async function* backup(): AsyncGenerator<Uint8Array> {
-    const [node, at] = Object.entries(machines).find(([name]) => supervisor.host(name) !== undefined) ?? [];
+    await repairs.requireAgreement();
+    const [node] = await servingOf(Object.keys(machines), supervisor);
     if (node === undefined) throw new AyesError("unavailable", "no participant is up to take the backup from");
-    const participant = await connectRemote(`${certificates ? "https" : "http"}://${at}`, certificates);
+    const participant = await connectRemote(`${certificates ? "https" : "http"}://${machines[node]}`, certificates);
     try {
       yield* participant.admin.keeping.backup();
     } finally {

@@ -8,7 +8,14 @@ import { AyesError } from "../../api/errors.js";
 import { makeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
-import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
+import {
+  checkRegister,
+  checkShapeOptions,
+  makeFolder,
+  readShape,
+  requireCurrent,
+  withVersion,
+} from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
 import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
@@ -35,6 +42,7 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
     await requireOneMoment(folder);
     warnOf(folder, options.log);
     const shape = readShape(folder, { ...options, id });
+    requireCurrent(shape);
     checkRegister(folder, shape, options);
     requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
     if (register) await prepareRegister(register, shape);

@@ -1,8 +1,14 @@
 /** What the parts of an embedded cluster are made from. */
 
+import type { NodeId } from "../../../actors/transaction.js";
+import type { Validator } from "../../../actors/validator.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Distance } from "../../nodes/hosts/distance.js";
+import type { NodeSpec } from "../../nodes/node-spec.js";
+import { specsOf } from "./data-folder/specs.js";
+import { patientSettings } from "./machines/options.js";
+import { registerPlace } from "./machines/register-setup.js";
 
 /** Inputs from which a cluster is made once its folder is locked. */
 export type Parts = {
@@ -14,3 +20,14 @@ export type Parts = {
   options: OpenOptions;
   cleanUp: (() => void)[];
 };
+
+/** What the nodes of this cluster start with. */
+export function specsFor(
+  { folder, shape, sockets, distance, options }: Parts,
+  epochs: Readonly<Record<NodeId, number>>,
+  validators: Readonly<Record<NodeId, Validator>> = {},
+): NodeSpec[] {
+  const settings = patientSettings(options.settings, distance);
+  const register = registerPlace(options);
+  return specsOf({ folder, shape, sockets, settings, detour: options.detour, register, epochs, validators });
+}

@@ -13,6 +13,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { Envelope, Message } from "../../../actors/message.js";
 import type { NodeId } from "../../../actors/transaction.js";
+import type { Link } from "../../../actors/vouching/vouching.js";
 import type { Loop } from "../loop.js";
 
 const QUESTIONS: ReadonlySet<Message["kind"]> = new Set(["inquire", "consult", "state-request"]);
@@ -30,9 +31,9 @@ export class Arrivals {
   }
 
   /** Reports that an incarnation of another node is up or has ended. Resolves when it was taken in. */
-  async peer(node: NodeId, up: boolean, epoch: number): Promise<void> {
+  async peer(node: NodeId, up: boolean, epoch: number, link?: Link): Promise<void> {
     await everythingElse();
-    this.#loop.peer(node, up, epoch);
+    this.#loop.peer(node, up, epoch, link);
   }
 
   async #ask(question: Envelope): Promise<void> {

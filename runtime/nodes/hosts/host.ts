@@ -9,6 +9,7 @@ import type { LogEntry } from "../../api/log.js";
 import { deferred } from "../../async/deferred.js";
 import { handled } from "../../async/handled-promises.js";
 import { shownText } from "../../encoding/user-keys.js";
+import type { Outdated } from "../../network/connection.js";
 import type { RemoteControl } from "../control.js";
 import type { TimedPhase } from "../instrumentation/phases.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -23,11 +24,16 @@ export type Report =
   /** Phases of transactions that have ended, if they were asked for. */
   | { notice: "phases"; phases: TimedPhase[] }
   /** An entry for the operator's log. */
-  | { notice: "log"; entry: LogEntry };
+  | { notice: "log"; entry: LogEntry }
+  /** The participant has refused this coordinator, whose log or whose list of members is an older copy. */
+  | { notice: "outdated"; what: Outdated; reason: string };
 
 /** Everything that a node sends without being asked. */
 export type Notice =
-  Report | { notice: "ready"; epoch: number } | { notice: "failed"; code: ErrorCode; message: string };
+  | Report
+  /** Only a participant on another machine says that it `vouches`. */
+  | { notice: "ready"; epoch: number; vouches?: true }
+  | { notice: "failed"; code: ErrorCode; message: string };
 
 export type HostEvents = {
   ready(epoch: number): void;
@@ -42,6 +48,8 @@ export interface Host {
   readonly kind: "thread" | "process" | "machine";
   readonly pid: number | undefined;
   readonly control: RemoteControl;
+  /** The node runs 0.5.0 or an earlier release, which drops an envelope that asks it to vouch. */
+  readonly isBeforeVouching?: boolean;
   /** Ends the node at once: by SIGKILL, or by ending its thread. One on another machine is only let go. */
   kill(): void;
   /**

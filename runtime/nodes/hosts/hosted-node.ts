@@ -8,11 +8,14 @@ import type { InDoubt, LogEvidence } from "../../../actors/doubt.js";
 import type { HeldLocks } from "../../../actors/locks.js";
 import type { Order } from "../../../actors/message.js";
 import type { Node } from "../../../actors/node.js";
+import { Broken } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Address, Key, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Rule, Validator } from "../../../actors/validator.js";
+import type { Link, Vouching } from "../../../actors/vouching/vouching.js";
 import { FolderContents } from "../../../storage/contents/contents.js";
 import type { Storage } from "../../../storage/storage.js";
+import { writeVerdict } from "../../../storage/verdict.js";
 import type { CrashPlan, CrashPoint, Moment } from "../../api/cluster/crash-points.js";
 import type { NodeDetails } from "../../api/cluster/status.js";
 import type { StepPlan } from "../../api/cluster/stepping.js";
@@ -21,6 +24,7 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { LogEntry } from "../../api/log.js";
 import { poll } from "../../async/polling.js";
 import { positionText } from "../../encoding/positions.js";
+import { messageOf } from "../../support/thrown-values.js";
 import { PausableClock, SystemClock } from "../clock.js";
 import type { NodeControl, NodeDoubts, NodeReport } from "../control.js";
 import { FaultPlan } from "../instrumentation/fault-plan.js";
@@ -56,6 +60,9 @@ export type HostServices = {
   link(transport: Transport, peer: Address, port: MessagePort): void;
 };
 
+/** How long a report waits for the witnesses, so that an ordinary start does not show as a failure. It is below `ANSWER_MS`. */
+const VOUCHED_WITHIN_MS = 1500;
+
 /** The source of orders: a person, through the program that has the cluster open. */
 const OPERATOR = "operator";
 
@@ -65,11 +72,23 @@ export function fail(error: unknown, host: HostServices): void {
   host.exit(1);
 }
 
+/** Keeps the verdict `stale-store` in the node's folder. If the disk refuses that, the witnesses are asked again at the next start. */
+function withVerdict(error: unknown, folder: string): unknown {
+  if (!(error instanceof Broken) || error.code !== "stale-store") return error;
+  try {
+    writeVerdict(folder, error.message);
+    return error;
+  } catch (failure) {
+    return new Broken(error.code, `${error.message}. This finding could not be saved: ${messageOf(failure)}`);
+  }
+}
+
 type NodeParts = {
   spec: NodeSpec;
   host: HostServices;
   storage: Storage;
   core: Node;
+  vouching: Vouching;
   signals: SignalWriter | undefined;
   meter: NodeMeter;
   logTail: LogTail;
@@ -91,6 +110,7 @@ export class HostedNode implements NodeControl {
   #stepper: Stepper | undefined;
   #transport: Transport | undefined;
   #links: FaultyTransport | undefined;
+  #patientUntil = performance.now() + VOUCHED_WITHIN_MS;
 
   constructor(parts: NodeParts) {
     const { spec, host, storage, core, meter } = parts;
@@ -117,6 +137,7 @@ export class HostedNode implements NodeControl {
       self: spec.self,
       nodes,
       core,
+      vouching: this.#parts.vouching,
       storage,
       signals,
       flushes: meter.flushes,
@@ -130,7 +151,7 @@ export class HostedNode implements NodeControl {
       contents: this.#contents,
       exact: true,
       crash: (moment) => host.die(moment),
-      fail: (error) => fail(error, host),
+      fail: (error) => fail(withVerdict(error, spec.folder), host),
     });
     this.#arrivals = new Arrivals(this.#loop);
     this.#stepper = new Stepper(this.#loop, this.#gate, this.#clock);
@@ -149,10 +170,12 @@ export class HostedNode implements NodeControl {
     return new RegisterLink({ place, cluster, self, coordinates: coordinators.includes(self), log }, others, deliver);
   }
 
-  inspect(isBrief = false): NodeReport {
+  async inspect(isBrief = false): Promise<NodeReport> {
+    const { core, vouching } = this.#parts;
     this.#catchUp();
-    const core = this.#core;
+    if (vouching.holds) await poll(() => !vouching.holds, Boolean, this.#patientUntil - performance.now());
     const report = {
+      ...(vouching.holds && { awaited: [...vouching.awaited] }),
       now: this.#clock.now(),
       room: this.#storage.room(),
       validator: core.validator,
@@ -217,7 +240,7 @@ export class HostedNode implements NodeControl {
 
   restsWithout(node: NodeId): boolean {
     this.#catchUp();
-    return this.#core.restsWithout(node);
+    return !this.#parts.vouching.holds && this.#core.restsWithout(node);
   }
 
   settle(): InDoubt[] {
@@ -226,9 +249,19 @@ export class HostedNode implements NodeControl {
     return this.#core.inDoubt();
   }
 
-  async peer(node: NodeId, up: boolean, epoch: number): Promise<void> {
+  async peer(node: NodeId, up: boolean, epoch: number, link?: Link): Promise<void> {
     if (!up) this.#meter.diskLag.forget(node);
-    await this.#arrivals?.peer(node, up, epoch);
+    await this.#arrivals?.peer(node, up, epoch, link);
+    if (link === undefined) return;
+    if (!this.#parts.vouching.holds) this.#patientUntil = performance.now() + VOUCHED_WITHIN_MS;
+    // VOUCH4. Reads through shared memory must stop before a new connection can confirm them.
+    if (link === "remote") this.#loop?.turn();
+  }
+
+  condemn(reason: string): void {
+    const { spec, host } = this.#parts;
+    this.#loop?.halt(true);
+    fail(withVerdict(new Broken("stale-store", reason), spec.folder), host);
   }
 
   link(peer: Address, port: MessagePort): void {

@@ -42,6 +42,10 @@ export type CoordinatorFrame = { control: unknown } | { envelope: Envelope } | N
 /** What moves a transaction on to its next phase. */
 const ENDS_PHASE: ReadonlySet<Message["kind"]> = new Set(["vote", "precommit-ack"]);
 
+export function olderRun(node: NodeId, epoch: number, sinceEpoch: number): string {
+  return `the storage of ${node} has gone back in time: it is in run ${epoch} of the node, but the node had reached run ${sinceEpoch}`;
+}
+
 /** Starts nodes on other machines. */
 export function startsAt(distance: Distance): StartHost {
   return (spec, events) => new DistantHost(spec, events, distance);
@@ -51,6 +55,7 @@ class DistantHost implements Host {
   readonly kind = "machine";
   readonly pid = undefined;
   readonly control: LineControl;
+  isBeforeVouching = true;
   readonly #spec: NodeSpec;
   readonly #distance: Distance;
   readonly #board: NoticeBoard;
@@ -96,7 +101,8 @@ class DistantHost implements Host {
       line.open({
         hear: (frame) => this.#hear(frame as CoordinatorFrame),
         end: (reason, refused) => {
-          if (refused && isErrorCode(refused.code)) this.#board.fail(refused.code, refused.message);
+          if (refused?.outdated) events.report({ notice: "outdated", what: refused.outdated, reason });
+          else if (refused && isErrorCode(refused.code)) this.#board.fail(refused.code, refused.message);
           this.#exit(`the connection to ${dialled.at} was lost: ${reason}`);
         },
       });
@@ -106,9 +112,19 @@ class DistantHost implements Host {
   }
 
   #hear(frame: CoordinatorFrame): void {
-    if ("notice" in frame) this.#board.take(this.#byOurClock(frame));
+    if ("notice" in frame && frame.notice === "ready") this.#onReady(frame);
+    else if ("notice" in frame) this.#board.take(this.#byOurClock(frame));
     else if ("control" in frame) this.#hearControl(frame.control);
     else if ("envelope" in frame && isEnvelope(frame.envelope)) this.#receive(frame.envelope);
+  }
+
+  /** A participant up to 0.5.0 does not compare its epoch with the one that the coordinator has seen. */
+  #onReady(notice: Extract<Notice, { notice: "ready" }>): void {
+    const { self, sinceEpoch = 0 } = this.#spec;
+    this.isBeforeVouching = notice.vouches !== true;
+    if (notice.epoch >= sinceEpoch) return this.#board.take(notice);
+    this.#board.fail("stale-store", olderRun(self, notice.epoch, sinceEpoch));
+    this.kill();
   }
 
   /** A trace compares times of all machines. A recording runs turns again, by the clock that they had. */

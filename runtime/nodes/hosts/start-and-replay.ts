@@ -1,6 +1,7 @@
 /** Starts a node: opens its storage, replays its write-ahead log, and then serves. */
 
 import { REGISTER } from "../../../actors/two-phase/register.js";
+import { Vouching } from "../../../actors/vouching/vouching.js";
 import { LogTail } from "../instrumentation/log-tail.js";
 import { NodeMeter } from "../instrumentation/node-meter.js";
 import { TimedNode } from "../instrumentation/phases.js";
@@ -30,8 +31,9 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
       logTail.add([{ record, forced: true }]);
     }
     if (epoch > 1) for (const entry of replayReport(core, spec, records)) host.notify({ notice: "log", entry });
-    signals?.after(false, storage.frame, core);
-    const node = new HostedNode({ spec, host, storage, core, signals, meter, logTail });
+    const vouching = new Vouching({ self, epoch, coordinators, settings }, core);
+    signals?.after(false, storage.frame, core, vouching.holds);
+    const node = new HostedNode({ spec, host, storage, core, vouching, signals, meter, logTail });
     if (spec.timed) node.time();
     await node.open(nodes);
     host.serve(node);

@@ -9,10 +9,9 @@ import type { ErrorCode } from "../../api/error-codes.js";
 import { Waiters } from "../../async/wake-up.js";
 import { compact } from "../../support/defined-properties.js";
 import type { Call } from "../control.js";
-import type { Host } from "../hosts/host.js";
+import type { Exit, Host } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
-import type { Running } from "./failure-detector.js";
 
 /** A node as its supervisor knows it. */
 export type Child = {
@@ -29,12 +28,16 @@ export type Child = {
   armed?: { at: CrashPoint; host: Host };
 };
 
+export type Running = Child & { host: Host };
+
 /** A child with what only the supervisor needs. */
 export type ChildRecord = Child & {
   /** When it has ended recently. */
   history: number[];
   /** Why it is held down. */
   hold: string | undefined;
+  /** Why it was killed, if that is a reason not to restart it. */
+  verdict?: Exit | undefined;
   /** The trace filter with which it was started. */
   traceFilter: TraceFilter | undefined;
   timer: NodeJS.Timeout | undefined;

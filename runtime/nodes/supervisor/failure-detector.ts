@@ -5,10 +5,14 @@
  */
 
 import { MessageChannel } from "node:worker_threads";
+import type { Link } from "../../../actors/vouching/vouching.js";
 import type { Host } from "../hosts/host.js";
-import type { Child } from "./child.js";
+import { type Child, isRunning, type Running } from "./child.js";
 
-export type Running = Child & { host: Host };
+function linkBetween(host: Host, witness: Host): Link | undefined {
+  if (witness.isBeforeVouching) return undefined;
+  return host.kind === "machine" || witness.kind === "machine" ? "remote" : "local";
+}
 
 export class FailureDetector {
   /** Reports that are not confirmed yet. */
@@ -25,10 +29,18 @@ export class FailureDetector {
     this.report(other.host, one, true);
   }
 
-  report(host: Host, { spec, epoch = 0 }: Child, up: boolean): void {
-    const told = host.control.call((control) => control.peer(spec.self, up, epoch)).catch(() => undefined);
+  /** VOUCH1. A node in its first start is reported only once that start has ended, so the other nodes wait for it as a witness. */
+  report(host: Host, other: Child, up: boolean): void {
+    const { spec, epoch = 0 } = other;
+    if (other.state === "starting" && other.epoch === undefined) return;
+    const link = up && other.host ? linkBetween(host, other.host) : undefined;
+    const told = host.control.call((control) => control.peer(spec.self, up, epoch, link)).catch(() => undefined);
     this.#words.add(told);
     void told.then(() => this.#words.delete(told));
+  }
+
+  reportDown(child: Child, others: Iterable<Child>): void {
+    for (const other of others) if (isRunning(other)) this.report(other.host, child, false);
   }
 
   /**

@@ -9,7 +9,7 @@ import { type CrashPlan, VOTE_NO } from "../../api/cluster/crash-points.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import type { Call } from "../control.js";
+import { ANSWER_MS, type Call } from "../control.js";
 import { type Exit, type Host, type Report, STUCK, type StartHost } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -76,7 +76,7 @@ export class Supervisor {
     for (const spec of specs) this.#children.set(...newChild(spec));
     for (const child of this.#children.values()) this.#launch(child);
     await Promise.all([...this.#children.values()].map((child) => this.#settled(child)));
-    await this.#detector.heard();
+    await this.#vouched(this.children());
     const lacking = [...this.#children.values()].filter((child) => child.state !== "up");
     const [failed] = lacking;
     if (!failed || canWait(lacking)) return;
@@ -164,7 +164,7 @@ export class Supervisor {
     child.history = [];
     if (!child.host && child.state !== "starting") this.#launch(child, scrubbed);
     await this.#settled(child);
-    await this.#detector.heard();
+    await this.#vouched([child]);
     if (this.host(node) === undefined) {
       throw new AyesError(child.code ?? "unavailable", child.reason ?? `${node} did not start`, { node });
     }
@@ -243,6 +243,14 @@ export class Supervisor {
     await this.restart(node);
   }
 
+  /** Ends a node for a reason that no restart cures. */
+  giveUp(node: NodeId, { code, message: reason }: AyesError): void {
+    const child = this.#child(node);
+    child.verdict = { code, reason };
+    if (child.host) child.host.kill();
+    else this.#onExit(child, child.verdict);
+  }
+
   /** Removes a node that is kept down. */
   remove(node: NodeId): void {
     const child = this.#child(node);
@@ -284,6 +292,7 @@ export class Supervisor {
   #onAway(child: ChildRecord, reason: string): void {
     const isNews = child.state !== "down";
     Object.assign(child, { state: "down", reason });
+    if (isNews) this.#detector.reportDown(child, this.children());
     if (isNews) this.#options.life?.(lifeOf(child));
     if (isOptional(child)) child.settled.wakeAll();
   }
@@ -313,17 +322,17 @@ export class Supervisor {
     child.settled.wakeAll();
   }
 
-  #onExit(child: ChildRecord, { code, reason }: Exit): void {
+  #onExit(child: ChildRecord, exit: Exit): void {
     const node = child.spec.self;
-    const wasUp = child.state === "up";
+    const { code, reason } = child.verdict ?? exit;
+    child.verdict = undefined;
+    const [wasUp, wasUnreported] = [child.state === "up", child.state === "starting" && child.epoch === undefined];
     // A machine that refuses every dial for the same reason is reported once.
     const isRepeated = child.state === "down" && child.reason === reason;
     Object.assign(child, { host: undefined, state: this.#stopping ? "stopped" : "down", reason, code });
-    if (wasUp) {
-      this.#options.peer(node, false);
-      for (const other of this.#children.values())
-        if (other.state === "up" && other.host) this.#detector.report(other.host, child, false);
-    }
+    if (wasUp) this.#options.peer(node, false);
+    // UP5. After a clean stop, no log may say that its node has outlived the others.
+    if ((wasUp || wasUnreported) && !this.#stopping) this.#detector.reportDown(child, this.children());
     clearTimeout(child.timer);
     child.gone.wakeAll();
     if (!this.#stopping) this.#recover(child, wasUp);
@@ -362,6 +371,16 @@ export class Supervisor {
     else void host.control.call((control) => control.stop()).catch(() => undefined);
     await gone;
     clearTimeout(force);
+  }
+
+  /**
+   * Resolves when the reports have arrived, and the witnesses of these nodes have had a moment to vouch or to contradict. The node
+   * of a participant is alone here, and its witnesses connect only after its start.
+   */
+  async #vouched(children: readonly Child[]): Promise<void> {
+    await this.#detector.heard();
+    if (this.#children.size === 1) return;
+    await Promise.all(children.map((child) => callIfUp(child, (control) => control.inspect(true), ANSWER_MS)));
   }
 
   /** Resolves when the node serves, or is known not to. */

@@ -115,6 +115,21 @@ export function writeMembers(folder: string, members: Pick<Shape, "coordinators"
   writeShape(folder, { ...parse(join(folder, SHAPE_FILE)), ...members, complete: true, changed: true });
 }
 
+/** Notes that the list of members is an older copy. The note leaves with the file, if the newer file is put back. */
+export function writeOutdated(folder: string, reason: string): void {
+  writeBeside(
+    folder,
+    SHAPE_FILE,
+    `${JSON.stringify({ ...parse(join(folder, SHAPE_FILE)), outdated: reason }, undefined, 2)}\n`,
+  );
+}
+
+/** Throws `stale-store` if a participant has found the list of members to be an older copy. */
+export function requireCurrent(shape: Shape & { outdated?: string }): void {
+  if (shape.outdated !== undefined)
+    throw new AyesError("stale-store", shape.outdated, { node: shape.coordinators.join() });
+}
+
 /**
  * Begins the next generation of a replica on another machine, in the file and then in `shape`. Without an address `at`, the replica
  * is no member. The file is replaced in one step, and is on disk on return.

@@ -1,11 +1,25 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { readEpochs, writeEpochs } from "./cluster-file.js";
+import { readText } from "../../../../storage/guard.js";
+import type { Life } from "../../../api/cluster/tracing.js";
+import { tryOr } from "../../../support/thrown-values.js";
+import { readEpochs, writeBeside, writeEpochs } from "./cluster-file.js";
+
+/** The epochs of the replicas that were in sync when the cluster was last stopped cleanly. */
+const IN_SYNC_FILE = "in-sync.json";
+
+/** UP5. The replicas that were `inSync` at the last clean stop. Those that are `unchanged` have not run since. */
+export type CleanStop = { inSync: NodeId[]; unchanged: NodeId[] };
 
 export class Epochs {
   readonly #folder: string;
   #seen: Record<NodeId, number> = {};
+  /** What the file says instead, for nodes whose last run was that of an older copy. */
+  readonly #before: Record<NodeId, number> = {};
+  readonly #running = new Set<NodeId>();
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -25,10 +39,38 @@ export class Epochs {
   /** Notes an incarnation. On a full disk the older number has to do. */
   remember(node: NodeId, epoch: number): void {
     this.#seen = { ...this.#seen, [node]: epoch };
+    delete this.#before[node];
+    this.#running.add(node);
+    this.#write();
+  }
+
+  /** The run of an older copy must not make the newer folder look old, if the operator puts that folder back. */
+  life({ node, state, code }: Life): void {
+    if (state === "up" || !this.#running.delete(node) || code !== "stale-store") return;
+    this.#before[node] = this.of(node) - 1;
+    this.#write();
+  }
+
+  /** UP5. Without the file, the replicas wait for each other at the next start, as they do after a crash. */
+  noteCleanStop(inSync: Record<NodeId, number>): void {
+    tryOr(undefined, () => writeBeside(this.#folder, IN_SYNC_FILE, `${JSON.stringify(inSync)}\n`));
+  }
+
+  /** To be called after `recall`, and before the nodes start. */
+  lastCleanStop(): CleanStop {
+    const read = (): [NodeId, unknown][] =>
+      Object.entries(JSON.parse(readText(join(this.#folder, IN_SYNC_FILE)) ?? "{}"));
+    const noted = tryOr([], read);
+    const unchanged = noted.filter(([node, epoch]) => epoch === this.of(node));
+    return { inSync: noted.map(([node]) => node), unchanged: unchanged.map(([node]) => node) };
+  }
+
+  #write(): void {
     try {
-      writeEpochs(this.#folder, this.#seen);
+      writeEpochs(this.#folder, { ...this.#seen, ...this.#before });
     } catch {
-      // A missing number only weakens the check.
+      // A missing number only weakens the check of older copies, but it would make the note of a clean stop look current.
+      tryOr(undefined, () => rmSync(join(this.#folder, IN_SYNC_FILE), { force: true }));
     }
   }
 }

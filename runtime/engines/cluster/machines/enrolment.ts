@@ -79,17 +79,21 @@ function generationOf(node: NodeId, { generations }: Generations): number {
   return generations?.[node] ?? 0;
 }
 
+/** The refusal of a coordinator that has missed a change of members. */
+export function refusalOfMembers(told: Enrolment, known: Enrolment): AyesError | undefined {
+  const { self, coordinators } = told.spec;
+  const isBehind = (node: NodeId): boolean => generationOf(node, told) < generationOf(node, known);
+  if (!told.generations || !Object.keys(known.generations ?? {}).some(isBehind)) return undefined;
+  const detail = `the data folder of coordinator ${coordinators.join()} is an outdated copy: ${self} has seen a later change of members`;
+  return new AyesError("stale-store", detail, { next: "put the newer folder back" });
+}
+
 /**
- * Refuses a coordinator that has missed a change of members, and one that has retired this participant's storage. `isVacant`: the
- * participant has no usable storage, so it can begin a new generation with a copy.
+ * Throws if the coordinator has retired this participant's storage. `isVacant`: the participant has no usable storage, so it can
+ * begin a new generation with a copy.
  */
 export function requireGeneration(told: Enrolment, known: Enrolment, isVacant: boolean): void {
-  const { self, copyFrom, coordinators } = told.spec;
-  const isBehind = (node: NodeId): boolean => generationOf(node, told) < generationOf(node, known);
-  if (told.generations && Object.keys(known.generations ?? {}).some(isBehind)) {
-    const detail = `the data folder of coordinator ${coordinators.join()} is an outdated copy: ${self} has seen a later change of members`;
-    throw new AyesError("stale-store", detail, { next: "put the newer folder back" });
-  }
+  const { self, copyFrom } = told.spec;
   if (generationOf(self, told) <= generationOf(self, known) || (isVacant && copyFrom !== undefined)) return;
   throw new AyesError("stale-store", `the data of participant ${self} is from before ${self} was replaced or removed`, {
     next: "start it with an empty data folder",

@@ -14,7 +14,7 @@ import { poll } from "../../../async/polling.js";
 import type { Line } from "../../../network/connection.js";
 
 /** The groups of connections of which each can give the proof. */
-export type Witnesses = () => (readonly Line[])[];
+export type Witnesses = () => (readonly Pick<Line, "roundTrip">[])[];
 
 export const UNCONFIRMED =
   "it reaches neither its coordinator nor all other participants, so it may have been removed or replaced";

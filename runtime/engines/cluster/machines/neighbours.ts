@@ -20,8 +20,8 @@ export type NeighbourOptions = {
   node(): Child | undefined;
 };
 
-/** Frames behind the greeting. */
-type Frame = { up: number | undefined } | { down: number | undefined } | { envelope: unknown };
+/** Frames behind the greeting. Participants up to 0.5.0 do not say that their node `vouches`. */
+type Frame = { up: number | undefined; vouches?: true } | { down: number | undefined } | { envelope: unknown };
 
 /** How long to wait before a neighbour is dialled again. */
 const PAUSE_MS = 300;
@@ -56,10 +56,10 @@ export class Neighbours {
     this.#lines.set(line, source);
     switchboard.connect([source], line);
     const { state, epoch } = node() ?? {};
-    if (state === "up") line.send({ up: epoch });
+    if (state === "up") line.send({ up: epoch, vouches: true });
     return (said) => {
       const frame = said as Frame;
-      if ("up" in frame) switchboard.peer(source, true, frame.up);
+      if ("up" in frame) switchboard.peer(source, true, frame.up, { link: frame.vouches && "remote" });
       else if ("down" in frame) switchboard.peer(source, false, frame.down);
       else switchboard.receive(frame.envelope, line);
     };

@@ -4,7 +4,8 @@
  */
 
 import { join } from "node:path";
-import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import type { Envelope } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
 import { ALWAYS } from "../../../../actors/validator.js";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
@@ -14,18 +15,19 @@ import type { Log } from "../../../api/log.js";
 import type { Certificates } from "../../../network/certificates.js";
 import { type Line, readGreeting } from "../../../network/connection.js";
 import { exposeControl, type NodeControl, type RemoteControl } from "../../../nodes/control.js";
-import type { Enrolment, Roster } from "../../../nodes/hosts/machine.js";
+import { type Enrolment, olderRun, type Roster } from "../../../nodes/hosts/machine.js";
 import { startThread } from "../../../nodes/hosts/thread.js";
-import type { TraceFilter } from "../../../nodes/instrumentation/trace-filter.js";
 import { type NodeSpec, ROUTER, targetOf } from "../../../nodes/node-spec.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { Epochs } from "../data-folder/epochs.js";
 import { lendExaminer } from "../examiner/distant.js";
 import { Examiners } from "../examiner/examiner.js";
 import type { TraceBook } from "../tracing/trace-book.js";
 import {
   readEnrolment,
+  refusalOfMembers,
   refusalOfStart,
   requireFit,
   requireGeneration,
@@ -33,11 +35,11 @@ import {
   writeEnrolment,
 } from "./enrolment.js";
 import { dialForCopy, type Wish } from "./greetings.js";
+import { JournalRelay } from "./journal-relay.js";
 import { OwnReads, READER } from "./local-reads.js";
 import type { Witnesses } from "./membership-proof.js";
 import { Neighbours } from "./neighbours.js";
 import { relayedControl } from "./relayed-control.js";
-import { stepEntries } from "./step-log.js";
 import { Switchboard } from "./switchboard.js";
 
 export type PostOptions = {
@@ -73,10 +75,7 @@ export class Post {
   reads: OwnReads | undefined;
   #enrolment: Enrolment | undefined;
   #coordinator: Line | undefined;
-  /** How much of the journal the coordinator wants. */
-  #asked: TraceFilter | undefined;
-  /** Since when no coordinator hears the journal. */
-  #aloneSince: Millis | undefined = Date.now();
+  readonly #journal: JournalRelay;
   /** The start that is under way, or was the last. */
   #started: Promise<void> | undefined;
 
@@ -84,6 +83,11 @@ export class Post {
     this.#options = options;
     this.#epochs = new Epochs(options.folder);
     this.#switchboard = new Switchboard((life) => options.traces.live(life));
+    this.#journal = new JournalRelay({
+      ...options,
+      coordinator: () => this.#coordinator,
+      listen: (filter) => this.supervisor.listen(filter),
+    });
     this.#neighbours = new Neighbours({
       ...{ id: options.id, certificates: options.certificates, switchboard: this.#switchboard, log: options.log },
       enrolment: () => this.#enrolment,
@@ -99,21 +103,14 @@ export class Post {
         else this.#onDown();
       },
       epoch: (node, epoch) => this.#epochs.remember(node, epoch),
-      report: (report) => {
-        if (report.notice === "journal") {
-          options.traces.take(report.line);
-          for (const entry of stepEntries(report.line)) options.log?.(entry);
-        }
-        if (report.notice !== "journal" || this.#asked) this.#coordinator?.send(report);
-        if (report.notice === "log") options.log?.(report.entry);
-      },
+      report: (report) => this.#journal.take(report),
       life: options.life,
     });
   }
 
   /** Starts the node again, if it belongs to a cluster. Throws for a folder that is not its own. */
   begin(): void {
-    this.#listen(undefined);
+    this.#journal.listen(undefined);
     this.#enrolment = readEnrolment(this.#options.folder, this.#options.id);
     if (!this.#enrolment) return;
     this.#belong(this.#enrolment);
@@ -147,7 +144,9 @@ export class Post {
   }
 
   readonly witnesses: Witnesses = () =>
-    [this.#coordinator && [this.#coordinator], this.#neighbours.all].filter((lines) => lines !== undefined);
+    [this.#coordinator && [this.#coordinator], this.#neighbours.all]
+      .filter((lines) => lines !== undefined)
+      .map((lines) => lines.map((line) => ({ roundTrip: () => this.#switchboard.confirm(line) })));
 
   async close(): Promise<void> {
     this.#ending.abort();
@@ -230,6 +229,11 @@ export class Post {
 
   #serveCoordinator(line: Line, source: NodeId, enrolment: Enrolment): Hear {
     requireFit(enrolment, source, { ...this.#options, known: this.#enrolment?.spec });
+    const refusal = this.#enrolment && refusalOfMembers(enrolment, this.#enrolment);
+    if (refusal) {
+      line.refuse(refusal, "members");
+      return () => undefined;
+    }
     if (this.#enrolment) requireGeneration(enrolment, this.#enrolment, !this.#hasData);
     const spec = { ...enrolment.spec, create: enrolment.spec.create && this.#enrolment?.spec.create !== false };
     const isNews = this.#enrolment === undefined;
@@ -239,6 +243,7 @@ export class Post {
     this.#coordinator?.end("a newer connection replaced this one");
     this.#coordinator = line;
     this.#switchboard.connect([source, ROUTER], line);
+    this.#switchboard.awaitIntroduction(line);
     const says = `coordinator ${source} is connected`;
     this.#options.log?.({ level: "info", event: "coordinator-connected", says, node: source });
     let control: Hear = () => undefined;
@@ -251,14 +256,17 @@ export class Post {
     const begin = async (known: Enrolment) => {
       await this.#mend(known);
       await this.#start(known);
+      await this.#requireEpoch(spec);
       await this.#enrollNode();
       await this.#present(line, spec);
     };
     void begin(this.#enrolment).catch((error: unknown) => line.refuse(asAyesError(error)));
     this.#neighbours.dial();
     return (frame) => {
-      if ("control" in (frame as object)) control((frame as { control: unknown }).control);
-      else this.#switchboard.receive((frame as { envelope?: unknown }).envelope, line);
+      if ("control" in (frame as object)) return control((frame as { control: unknown }).control);
+      const { envelope = {} } = frame as { envelope?: unknown };
+      if (line === this.#coordinator) this.#noteEpoch(source, envelope);
+      this.#switchboard.receive(envelope, line);
     };
   }
 
@@ -285,14 +293,22 @@ export class Post {
     await this.supervisor.configure(self, { replicas }, (control) => control.obey(order));
   }
 
-  #requireLatest(line: Line, node: NodeId, epoch: number): void {
+  /** An epoch never goes back. The node has started by itself, before the coordinator could say which epoch it had reached. */
+  async #requireEpoch({ self, sinceEpoch = 0 }: Enrolment["spec"]): Promise<void> {
+    const { state, epoch = sinceEpoch } = this.#child ?? {};
+    if (state !== "up" || epoch >= sinceEpoch) return;
+    const reason = olderRun(self, epoch, sinceEpoch);
+    await this.#own((node) => node.call((control) => control.condemn(reason))).catch(() => undefined);
+    throw new AyesError("stale-store", reason);
+  }
+
+  /** The first message of the protocols shows that the coordinator has passed its own check, and may decide in this epoch. */
+  #noteEpoch(source: NodeId, envelope: unknown): void {
     const known = this.#enrolment as Enrolment;
-    const error = refusalOfStart(known, node, epoch);
-    if (error) {
-      line.refuse(error);
-      throw error;
-    }
-    if (epoch !== known.seen?.epoch) this.#keep({ ...known, seen: { epoch, since: known.since } });
+    const { epoch, source: sender, bodies } = envelope as Envelope;
+    if (sender !== source || epoch <= (known.seen?.epoch ?? 0) || !isEnvelope(envelope)) return;
+    if (bodies.some(({ kind }) => !kind.startsWith("vouch")))
+      this.#keep({ ...known, seen: { epoch, since: known.since } });
   }
 
   /** Shows the coordinator that its node is up, or says why not. */
@@ -300,25 +316,10 @@ export class Post {
     const { state, epoch, code = "unavailable", reason = "the participant's node is not running" } = this.#child ?? {};
     if (line !== this.#coordinator) return;
     if (state !== "up" || epoch === undefined) return line.refuse({ code, message: reason });
-    this.#listen(traceFilter);
+    this.#journal.listen(traceFilter);
     await this.#own((node) => node.call((control) => control.validate(validator))).catch(() => undefined);
-    line.send({ notice: "ready", epoch });
-    this.#tellMissed(line);
-  }
-
-  /** Passes on as much of the journal as the coordinator asks for. While it is away, all of the little that happens is kept. */
-  #listen(filter: TraceFilter | undefined): void {
-    this.#asked = filter;
-    this.supervisor.listen(this.#coordinator ? filter : { share: 1 });
-  }
-
-  /** Sends what has happened without a coordinator, unless it wants to run turns again: for that, too much is cut. */
-  #tellMissed(line: Line): void {
-    const missed = typeof this.#asked === "object" && this.#aloneSince !== undefined;
-    for (const step of missed ? this.#options.traces.since(this.#aloneSince ?? 0) : []) {
-      line.send({ notice: "journal", line: step });
-    }
-    this.#aloneSince = undefined;
+    line.send({ notice: "ready", epoch, vouches: true });
+    this.#journal.sendMissed(line);
   }
 
   #lose(line: Line): void {
@@ -328,8 +329,7 @@ export class Post {
     this.#neighbours.forget(line);
     if (line !== this.#coordinator) return;
     this.#coordinator = undefined;
-    this.#aloneSince = Date.now();
-    this.#listen(undefined);
+    this.#journal.onCoordinatorLost();
     const fate = this.#enrolment?.spec.register
       ? "will be resolved from the external decision log (register)"
       : "keep their locks until it is back";
@@ -362,8 +362,8 @@ export class Post {
       this.#keep({ ...known, spec: { ...known.spec, create: false } });
     }
     const { coordinators, replicas } = known.spec;
-    this.#switchboard.attach(host, [...coordinators, ...replicas.filter((node) => node !== id), ROUTER]);
-    this.#neighbours.tell({ up: epoch });
+    this.#switchboard.attach(host, [...coordinators, ...replicas.filter((node) => node !== id)], ROUTER);
+    this.#neighbours.tell({ up: epoch, vouches: true });
   }
 
   /** The coordinator learns of it by the end of its line. */
@@ -388,12 +388,14 @@ export class Post {
   #controlFor(line: Line): NodeControl {
     return relayedControl((ask) => this.#own(ask), line, {
       stop: () => line.end("the coordinator closed the connection"),
-      listen: (filter) => this.#listen(filter),
+      listen: (filter) => this.#journal.listen(filter),
       follow: (roster) => this.#follow(roster),
-      peer: (node, up, epoch) => {
+      peer: async (node, up, epoch, link) => {
         if (!this.#enrolment?.spec.coordinators.includes(node)) return;
-        if (up) this.#requireLatest(line, node, epoch);
-        this.#switchboard.peer(node, up, epoch);
+        const refusal = up ? refusalOfStart(this.#enrolment, node, epoch) : undefined;
+        if (refusal) return line.refuse(refusal, "log");
+        this.#switchboard.peer(node, up, epoch, { link });
+        await this.#switchboard.introduced(line);
       },
     });
   }

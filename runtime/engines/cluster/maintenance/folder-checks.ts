@@ -4,7 +4,8 @@
  */
 
 import { join } from "node:path";
-import { isEnd, type LogRecord, partsIn } from "../../../../actors/record.js";
+import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
+import { type Horizon, isEnd, type LogRecord, partsIn } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { isFile } from "../../../../storage/guard.js";
@@ -50,11 +51,8 @@ export async function withLockedFolder<T>(folder: string, work: () => Promise<T>
   }
 }
 
-/** The transactions in the log of a node. Up to the horizon it may have forgotten some. */
-type Memory = { committed: TxnId[]; counted: Set<TxnId>; known: Set<TxnId>; horizon: TxnId };
-
-/** Behind every id. */
-const LAST = "\uffff";
+/** The transactions in the log of a node. It may have forgotten those up to one of the horizons. */
+type Memory = { committed: TxnId[]; counted: Set<TxnId>; known: Set<TxnId>; horizons: Horizon[] };
 
 /**
  * Throws `live-copy` when a store of a copied folder has commits that another one does not know. A folder that was copied while
@@ -107,15 +105,12 @@ function memoryOf(records: readonly LogRecord[]): Memory {
   const counted = new Set(
     records.flatMap((record) => ("attempt" in record && record.attempt === COUNTED ? [record.txn] : [])),
   );
-  const forgotten = records.flatMap((record) => (record.kind === "forgotten" ? [record.horizon] : []));
-  const horizon =
-    forgotten
-      .map(({ ordered, other }) => (other ? LAST : ordered))
-      .sort()
-      .at(-1) ?? "";
-  return { committed, counted, known, horizon };
+  const horizons = records.flatMap((record) => (record.kind === "forgotten" ? [record.horizon] : []));
+  return { committed, counted, known, horizons };
 }
 
 function recalls(memory: Memory | undefined, txn: TxnId): boolean {
-  return memory === undefined || memory.known.has(txn) || txn <= memory.horizon;
+  const covers = ({ ordered, ahead = "", other }: Horizon): boolean =>
+    isTimeOrdered(txn) ? txn <= ordered || txn <= ahead : other;
+  return memory === undefined || memory.known.has(txn) || memory.horizons.some(covers);
 }

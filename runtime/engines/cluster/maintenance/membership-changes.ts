@@ -41,12 +41,9 @@ import { writeGeneration, writeMembers } from "../data-folder/cluster-file.js";
 import type { Epochs } from "../data-folder/epochs.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { requireRoom } from "../data-folder/room-for-copy.js";
-import { specsOf } from "../data-folder/specs.js";
 import type { Examiners } from "../examiner/examiner.js";
 import type { FileService } from "../files/file-service.js";
-import { patientSettings } from "../machines/options.js";
-import { registerPlace } from "../machines/register-setup.js";
-import type { Parts } from "../parts.js";
+import { type Parts, specsFor } from "../parts.js";
 import type { Barrier } from "../routing/barrier.js";
 import { requireOthers } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
@@ -54,6 +51,7 @@ import type { Validators } from "../validators/validators.js";
 import { admitMachine, cancelCopy, replaceAway, requireVacant } from "./machine-changes.js";
 import { assignMembers, checkMember, checkNewcomer, enroll, type Members, membersWith } from "./members.js";
 import { draftOf, place } from "./placement.js";
+import type { RepairService } from "./repair-service.js";
 import { inStandstill, requireAbsent, restartingHung, stoppingIfFailed } from "./standstill.js";
 import { StoreCopy } from "./store-copy.js";
 import { requireContents, requireFollowers } from "./survivors.js";
@@ -62,6 +60,7 @@ export type NodeServiceOptions = {
   parts: Parts;
   supervisor: Supervisor;
   epochs: Epochs;
+  repairs: Pick<RepairService, "requireAgreement">;
   files: FileService;
   examiners: Examiners;
   tasks: Tasks;
@@ -99,6 +98,7 @@ export class NodeService implements Nodes {
     }
     return this.#alone(`add ${node}`, async () => {
       await requireVacant(node, at, shape.cluster, distance);
+      await this.#options.repairs.requireAgreement();
       await requireFollowers(await this.#sourcesFor(node), supervisor);
       validators.forget(node);
       const assign = (members: Members): void => this.#assign(members);
@@ -141,9 +141,10 @@ export class NodeService implements Nodes {
     const { spec } = supervisor.child(node);
     if (!distance) return this.#change(`replace ${node}`, (newcomer) => this.#exchange(spec, newcomer), spec);
     const { restorer } = files;
-    return this.#alone(`replace ${node}`, () =>
-      replaceAway(node, at, { folder, shape, supervisor, distance, restorer }),
-    );
+    return this.#alone(`replace ${node}`, async () => {
+      await this.#options.repairs.requireAgreement(node);
+      return replaceAway(node, at, { folder, shape, supervisor, distance, restorer });
+    });
   }
 
   #addressIn(call: string, options: ReplaceOptions): MachineAddress | undefined {
@@ -175,6 +176,7 @@ export class NodeService implements Nodes {
     return this.#alone(what, async (task) => {
       await supervisor.requireEnded(node);
       requireDisk(folder);
+      await this.#options.repairs.requireAgreement(node);
       const sources = await this.#sourcesFor(node);
       if (this.#options.parts.shape.replicas.includes(node)) await requireContents(node, sources, supervisor);
       for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(draftOf(folder)));
@@ -305,21 +307,8 @@ export class NodeService implements Nodes {
 
   #specOf(node: NodeId): NodeSpec {
     const { parts, epochs } = this.#options;
-    const { folder, sockets, options } = parts;
-    const { detour } = options;
-    const settings = patientSettings(options.settings, parts.distance);
-    const members = membersWith(parts.shape, [...parts.shape.replicas, node]);
-    const shape = { ...parts.shape, ...members, complete: true };
-    const known = { [node]: epochs.of(node) };
-    const [spec] = specsOf({
-      folder,
-      shape,
-      sockets,
-      settings,
-      detour,
-      register: registerPlace(options),
-      epochs: known,
-    }).filter((one) => one.self === node);
+    const shape = { ...parts.shape, ...membersWith(parts.shape, [...parts.shape.replicas, node]), complete: true };
+    const spec = specsFor({ ...parts, shape }, { [node]: epochs.of(node) }).find((one) => one.self === node);
     return spec as NodeSpec;
   }
 

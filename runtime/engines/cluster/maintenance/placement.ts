@@ -23,7 +23,7 @@ type Became = "damaged" | "replaced" | "removed";
 const COMPLETE = ".new";
 const PLACING = ".placing";
 /** The entries of a node's storage besides its identity. The root of a disk may have others, such as `lost+found`. */
-const STORED = /^(mark|lmdb|contents|staged|journal-\d+)$/;
+const STORED = /^(mark|stale|lmdb|contents|staged|journal-\d+)$/;
 const MAYBE = { throwIfNoEntry: false } as const;
 
 export function draftOf(folder: string): string {

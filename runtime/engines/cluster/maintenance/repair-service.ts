@@ -8,10 +8,12 @@ import type { NodeStatus } from "../../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Doubts } from "../../../api/in-doubt.js";
 import type { Log } from "../../../api/log.js";
+import { poll } from "../../../async/polling.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { ContentStatus } from "../../../nodes/state/node-contents.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { messageOf } from "../../../support/thrown-values.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import type { Commits } from "../commit/commits.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
@@ -22,6 +24,7 @@ import type { Barrier } from "../routing/barrier.js";
 import { servingOf } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import { renewLog } from "./coordinator-log.js";
+import { condemn, disputeOf, endDispute, isDisputed, noteComparison } from "./disagreement.js";
 import { repairAway } from "./machine-changes.js";
 import { repair } from "./repair.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
@@ -71,7 +74,8 @@ export class RepairService {
     const { shape, supervisor, files, tasks, distance } = this.#options;
     const parts = { ...this.#options, mender: files.mender, restorer: files.restorer };
     const isAway = supervisor.child(node).spec.machine !== undefined;
-    return tasks.run(`repair ${node}`, (task) => {
+    return tasks.run(`repair ${node}`, async (task) => {
+      if (!isIrreplaceable(node, shape)) await this.requireAgreement(node);
       if (isAway && distance) return repairAway(node, { ...parts, distance });
       const examinerOf = (other: NodeId) => this.#examinerOf(other);
       if (isIrreplaceable(node, shape)) return renewLog(node, force, { ...parts, examinerOf });
@@ -93,7 +97,43 @@ export class RepairService {
       this.#odd.set(node, next);
       log?.({ level: "error", event: "replica-differs", says: `${node} ${DIFFERS}: ${next}`, node });
     }
+    if (odd.size > 0) await this.#stopWrongReplicas();
+    else if (found.whole) endDispute(this.#options.folder);
     return found;
+  }
+
+  /**
+   * Rejects if `verify` has found replicas that disagree, and they still do. The replica that the operator has named for a repair
+   * or a replacement does not count.
+   */
+  async requireAgreement(except?: NodeId): Promise<void> {
+    const { folder, shape, supervisor } = this.#options;
+    if (!isDisputed(folder)) return;
+    const isReadable = (node: NodeId): boolean => shape.machines === undefined || supervisor.host(node) !== undefined;
+    const found = await this.#compare(shape.replicas.filter((node) => node !== except && isReadable(node)));
+    if (found.differences.length > 0) throw disputeOf(found);
+  }
+
+  async #stopWrongReplicas(): Promise<void> {
+    const { folder, shape, supervisor, log } = this.#options;
+    for (const [node, reason] of noteComparison(folder, await this.#compare(shape.replicas))) {
+      await condemn(supervisor.child(node), reason).catch((error: unknown) => {
+        const says = `${node} ${DIFFERS}, and could not be stopped: ${messageOf(error)}`;
+        log?.({ level: "error", event: "replica-differs", says, node });
+      });
+    }
+  }
+
+  /** New transactions wait meanwhile. Otherwise the replica whose snapshot is taken last would seem to have the latest values. */
+  async #compare(replicas: readonly NodeId[]): Promise<Verification> {
+    const { barrier } = this.#options;
+    const open = barrier.shut();
+    try {
+      await poll(() => barrier.isIdle, Boolean, READ_MS);
+      return await this.#look(replicas, { task: { what: "verify", done: 0, of: 0 }, rowsOnly: true });
+    } finally {
+      open();
+    }
   }
 
   /** Adds to the status of a node that it differs from the others, if nothing else is wrong with it. */

@@ -38,6 +38,7 @@ import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
 import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf, requireOthers } from "../status/serving-replicas.js";
+import { giveUpLast } from "./last-in-sync.js";
 import { draftOf, place } from "./placement.js";
 import { StoreCopy } from "./store-copy.js";
 import { requireContents } from "./survivors.js";
@@ -90,6 +91,7 @@ export async function repair(node: NodeId, force: boolean, parts: RepairParts): 
     if (flawed) return mendAll(node, flawed, parts);
   }
   requireDisk(supervisor.child(node).spec.folder);
+  if (force && shape.membership === "up-set") await giveUpLast(node, supervisor);
   // Before the node is taken down, since it may be the only complete one.
   const sources = await requireOthers(node, shape.replicas, supervisor);
   if (runs) await requireContents(node, sources, supervisor);

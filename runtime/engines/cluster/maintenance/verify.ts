@@ -1,10 +1,12 @@
 /** Verifies the stores of a cluster and compares the replicas. */
 
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
 import type { Examination } from "../../../../storage/maintenance/examination.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import { writeVerdict } from "../../../../storage/verdict.js";
 import type { NodeVerdict, Task, Verification } from "../../../api/cluster/repair.js";
 import { asAyesError } from "../../../api/errors.js";
 import { shownEntry, shownText } from "../../../encoding/user-keys.js";
@@ -24,6 +26,7 @@ import {
 } from "../status/advice.js";
 import { readRules } from "../validators/validators.js";
 import { behindIn, type UpSet, unmigratedIn } from "./completeness.js";
+import { endDispute, noteComparison } from "./disagreement.js";
 import { withLockedFolder } from "./folder-checks.js";
 
 /** A store to look at. `isAway`: it is on another machine. */
@@ -248,15 +251,22 @@ function majorityOf(prints: readonly (number | undefined)[]): { print: number | 
   return isCommon ? { print } : undefined;
 }
 
-/** Changes nothing. Rejects with `no-cluster` when there is none, `in-use` when it is open, `live-copy`. */
+/** Changes no data, but keeps a wrong replica from starting. Rejects with `no-cluster` when there is none, `in-use` when it is open, `live-copy`. */
 export function verifyFolder(folder: string, task: Task): Promise<Verification> {
-  return withLockedFolder(folder, () => {
+  return withLockedFolder(folder, async () => {
     const shape = readShape(folder, {});
     // Throws if the file of validators is damaged.
     readRules(folder);
     const stores = storedSpecsOf(folder, shape).map((spec) => storeOf(spec, shape.replicas));
     const upSet = shape.membership === "up-set" ? { founders: shape.replicas, running: [], serving: [] } : undefined;
-    return verify(stores, { task, upSet, examiner: () => new Examiner() });
+    const parts = { task, upSet, examiner: () => new Examiner() };
+    const found = await verify(stores, parts);
+    if (found.whole) endDispute(folder);
+    if (found.differences.length === 0) return found;
+    // A replica whose rows are right is a source, also if it has lost the contents of files.
+    const wrong = noteComparison(folder, await verify(stores, { ...parts, rowsOnly: true }));
+    for (const [node, reason] of wrong) writeVerdict(join(folder, "nodes", node), reason);
+    return found;
   });
 }
 

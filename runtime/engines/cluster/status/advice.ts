@@ -7,15 +7,19 @@ export type Helpers = {
   complete: boolean;
   /** Replicas that are held down and may have all data. */
   held?: readonly NodeId[];
+  /** Whether other in-sync replicas wait for this one, because it may have failed last. */
+  isAwaited?: boolean;
 };
 
 /** For a store that may not be read. Nothing says that it is damaged. */
 export const ADVICE_FOR_RIGHTS =
   "make the user that runs Ayes the owner of the node's folder (chown -R), then restart the node";
 
-export function adviceFor(node: NodeId, { complete, held = [] }: Helpers): string {
+export function adviceFor(node: NodeId, { complete, held = [], isAwaited = false }: Helpers): string {
   if (complete) return `run \`ayes repair ${node}\` to copy the data from a healthy replica`;
   if (held.length > 0) return `run \`ayes restart ${held[0]}\` first, because no running replica has all the data`;
+  if (isAwaited)
+    return `put the latest folder of ${node} back if you have it. Otherwise run \`ayes repair ${node} force\`, which gives up any write that only ${node} had`;
   return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, run \`ayes restore\` to create a new cluster from the latest backup`;
 }
 

@@ -11,7 +11,7 @@ import { compact } from "../../../support/defined-properties.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { brokenLinkOf } from "../data-folder/own-disk.js";
 import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
-import { isServing, waitText } from "./serving-replicas.js";
+import { isServing, vouchText, waitText } from "./serving-replicas.js";
 
 /** All nodes with their reports. A node that is down or has not answered has none. */
 export type Seen = { children: readonly Child[]; reports: readonly (NodeReport | undefined)[]; shape: Shape };
@@ -40,7 +40,8 @@ export function lackOfRoom(report: NodeReport | undefined): string | undefined {
 }
 
 function ofResponding(child: Child, report: NodeReport, seen: Seen): Diagnosis {
-  const { membership } = report;
+  const { membership, awaited } = report;
+  if (awaited) return { state: "catching-up", reason: vouchText(awaited) };
   if (membership?.serves === false) {
     const awaited = membership.waitingFor.find((node) => heldReplicas(seen).includes(node));
     return { state: "catching-up", reason: waitText(membership), ...(awaited && { next: `restart ${awaited}` }) };
@@ -85,11 +86,13 @@ function adviceForGivenUp(child: Child, restart: string, seen: Seen): string {
   if (code === "disk-full") return removalOr(`${freeSpace(child)} and ${restart}`, child, seen);
   if (isIrreplaceable(spec.self, seen.shape)) return adviceForCoordinator(spec.self);
   const complete = servingOthers(child, seen).length > 0;
-  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen) });
+  const isAwaited = seen.reports.some((report) => report?.membership?.waitingFor.includes(spec.self));
+  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen), isAwaited });
   // A repair writes to the same disk, so it is the first advice only if the data is at fault.
   if (!DAMAGES.has(code))
     return complete ? removalOr(`fix the cause and ${restart}, or ${advice}`, child, seen) : advice;
-  const isMisplaced = complete && code !== "damaged-store" && LOST_DATA.some((lost) => lost === code);
+  const isMisplaced =
+    complete && code !== "damaged-store" && code !== "stale-store" && LOST_DATA.some((lost) => lost === code);
   return isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice;
 }
 

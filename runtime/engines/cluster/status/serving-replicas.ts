@@ -63,7 +63,8 @@ export async function lackOf(node: NodeId, supervisor: Supervisor): Promise<stri
   const child = supervisor.child(node);
   const report = await reportOf(child);
   if (!report) return `${node} is ${child.state === "up" ? "not responding" : child.state}`;
-  const { membership } = report;
+  const { membership, awaited } = report;
+  if (awaited) return `${node} is starting: ${vouchText(awaited)}`;
   return membership?.serves === false ? `${node} is catching up: ${waitText(membership)}` : undefined;
 }
 
@@ -75,9 +76,14 @@ export function waitText({ waitingFor }: Pick<MembershipStatus, "waitingFor">): 
     : "it is copying data from another replica";
 }
 
+/** VOUCH1. Explains what a node waits for after its start. */
+export function vouchText(awaited: readonly NodeId[]): string {
+  return `it is waiting for ${awaited.join(", ")} to confirm that its data is current`;
+}
+
 /** Whether a replica with this report has all data. */
-export function isServing(report: Pick<NodeReport, "membership"> | undefined): boolean {
-  return report !== undefined && report.membership?.serves !== false;
+export function isServing(report: Pick<NodeReport, "membership" | "awaited"> | undefined): boolean {
+  return report !== undefined && !report.awaited && report.membership?.serves !== false;
 }
 
 /** The incarnation in which a replica serves; undefined if it does not. */
@@ -102,13 +108,18 @@ const LOOK_EVERY_MS = 20;
 /**
  * Waits until the replicas of an up-set have agreed which of them serve. Resolves when every node that is up serves or
  * waits for a person, or when the time is over: a group that lacks the last replica to fail waits for it, and `status`
- * says so.
+ * says so. A group does not wait for the `outlived` replicas (UP5).
  */
-export async function waitUntilServing(supervisor: Supervisor, withinMs: number): Promise<void> {
+export async function waitUntilServing(
+  supervisor: Supervisor,
+  withinMs: number,
+  outlived: readonly NodeId[] = [],
+): Promise<void> {
   for (const end = performance.now() + withinMs; performance.now() < end; await sleep(LOOK_EVERY_MS)) {
     const children = supervisor.children();
     const away = children.filter(({ state }) => state === "held" || state === "gave-up").map(({ spec }) => spec.self);
-    const mayCome = await Promise.all(children.map((child) => mayComeToServe(child, away)));
+    const missed = away.filter((node) => !outlived.includes(node));
+    const mayCome = await Promise.all(children.map((child) => mayComeToServe(child, missed)));
     if (!mayCome.includes(true)) return;
   }
 }

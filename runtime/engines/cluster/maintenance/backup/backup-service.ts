@@ -20,6 +20,8 @@ export type BackupServiceOptions = {
   examiners: Examiners;
   tasks: Tasks;
   expiryClock: ExpiryClock;
+  /** Absent at a participant, which has only its own data. */
+  repairs?: { requireAgreement(): Promise<void> };
   /** Throws when the cluster is closed. */
   checkOpen(): void;
 };
@@ -40,6 +42,7 @@ export class BackupService implements Keeping {
   async *backup(): AsyncGenerator<Uint8Array> {
     const { tasks, checkOpen } = this.#options;
     checkOpen();
+    await this.#options.repairs?.requireAgreement();
     const task = tasks.begin("backup");
     const writer = new BackupWriter();
     try {

@@ -24,32 +24,51 @@ export async function* backupOf(parts: BackupParts): AsyncGenerator<BackupEntry>
   const date = parts.expiryClock.now();
   const moment = await takeMoment(parts);
   try {
-    const { examiner, size, committed } = moment;
-    parts.task.of = size;
-    yield { ...beginningOf(moment, parts), date };
-    const contents = new Map<string, Content>();
-    let rows = 0;
-    for (let page = await examiner.settled(committed); page; page = await examiner.settled(committed)) {
-      const own = page.filter(isData);
-      for (const row of own) noteContent(row, contents);
-      rows += own.length;
-      parts.task.done += page.length;
-      yield { kind: "rows", rows: own };
-    }
-    const { ends, horizon = null } = await examiner.remembered(committed);
-    yield { kind: "ends", ends, horizon };
-    yield* bytesOf(contents, moment, parts);
-    yield { kind: "end", rows, contents: contents.size };
+    const { folder, shape, supervisor, task } = parts;
+    const children = supervisor.children();
+    const epoch = Math.max(...children.map((child) => child.epoch ?? child.spec.sinceEpoch ?? 0));
+    yield { ...beginningOf(moment, folder, shape, epoch), date };
+    const replicas = [moment.source, ...shape.replicas.filter((node) => node !== moment.source)];
+    const keepers = replicas.flatMap((node) => {
+      const child = children.find(({ spec }) => spec.self === node);
+      return child ? [new FolderKeeper(node, child.spec.folder)] : [];
+    });
+    yield* entriesAfter(moment, keepers, task);
   } finally {
     await moment.close();
   }
 }
 
-function beginningOf({ takenAt, clock }: Moment, { folder, shape, supervisor }: BackupParts): Beginning {
-  const epochs = supervisor.children().map(({ epoch, spec }) => epoch ?? spec.sinceEpoch ?? 0);
-  const validators = readRules(folder);
+/** The entries after the header. The bytes of a file come from the first of the `keepers` that has them intact. */
+export async function* entriesAfter(
+  { examiner, size, committed }: Pick<Moment, "examiner" | "size" | "committed">,
+  keepers: readonly FolderKeeper[],
+  task: Task,
+): AsyncGenerator<BackupEntry> {
+  task.of = size;
+  const contents = new Map<string, Content>();
+  let rows = 0;
+  for (let page = await examiner.settled(committed); page; page = await examiner.settled(committed)) {
+    const own = page.filter(isData);
+    for (const row of own) noteContent(row, contents);
+    rows += own.length;
+    task.done += page.length;
+    yield { kind: "rows", rows: own };
+  }
+  const { ends, horizon = null } = await examiner.remembered(committed);
+  yield { kind: "ends", ends, horizon };
+  yield* bytesOf(contents, keepers, task);
+  yield { kind: "end", rows, contents: contents.size };
+}
+
+export function beginningOf(
+  { takenAt, clock }: Pick<Moment, "takenAt" | "clock">,
+  folder: string,
+  shape: Shape,
+  epoch: number,
+): Beginning {
   const written = { kind: "begin", format: BACKUP_FORMAT, version: VERSION, takenAt } as const;
-  return { ...written, shape: shapeOf(shape), clock, epoch: Math.max(...epochs), validators };
+  return { ...written, shape: shapeOf(shape), clock, epoch, validators: readRules(folder) };
 }
 
 /** The fields of `cluster.json`. */
@@ -72,18 +91,11 @@ function noteContent({ key, value }: RowPage[number], contents: Map<string, Cont
   if (row.chunks !== undefined) contents.set(row.digest, row);
 }
 
-/** Reads the bytes of files at the replica of the moment, and at another one if they are damaged there. */
 async function* bytesOf(
   contents: ReadonlyMap<string, Content>,
-  { source }: Moment,
-  { supervisor, shape, task }: BackupParts,
+  keepers: readonly FolderKeeper[],
+  task: Task,
 ): AsyncGenerator<BackupEntry> {
-  const replicas = [source, ...shape.replicas.filter((node) => node !== source)];
-  const children = supervisor.children();
-  const keepers = replicas.flatMap((node) => {
-    const child = children.find(({ spec }) => spec.self === node);
-    return child ? [new FolderKeeper(node, child.spec.folder)] : [];
-  });
   const total = [...contents.values()].reduce((sum, { size }) => sum + size, 0);
   Object.assign(task, { done: 0, of: total, unit: "bytes" });
   for (const content of contents.values()) {
