@@ -1,8 +1,10 @@
 /** Transactions in doubt: what a node waits for, what its log proves, and which outcomes no log contradicts. */
 
 import type { FreeState } from "./forced.js";
+import { mayHaveForgotten } from "./forgotten-ids.js";
 import { isChange } from "./membership/view.js";
 import type { AnyParticipant } from "./participation.js";
+import { isEnd, type LogRecord } from "./record.js";
 import { awaited } from "./three-phase/recovery.js";
 import { isOperational, type ProcessState } from "./three-phase/state.js";
 import type { Key, Millis, NodeId, Outcome, Position, ProtocolName, TxnId } from "./transaction.js";
@@ -95,7 +97,7 @@ export type Promised = {
   isChange?: true;
 };
 
-/** A node that takes part. Without `evidence` its log cannot be read at the moment. */
+/** A node that takes part. Without `evidence` its log cannot be read at the moment. That of a node that is down is from its disk. */
 export type ParticipantEvidence = { node: NodeId; isUp: boolean; evidence?: LogEvidence | undefined };
 
 /** Why an outcome could contradict a log. One without an objection contradicts no log that can be read. */
@@ -105,6 +107,19 @@ export function evidenceOf(state: AnyParticipant): LogEvidence {
   if (state.protocol !== "forced") return ofFree(state);
   const { free, order, real } = state;
   return { ...ofFree(free), ...(real === undefined && { says: "promised" }), forced: order.outcome };
+}
+
+/** What the records of a node that is down say, in either role. */
+export function storedEvidenceOf(txn: TxnId, records: readonly LogRecord[]): LogEvidence {
+  const own = records.filter((record) => "txn" in record && record.txn === txn);
+  const end = own.map((record) => (record.kind === "mismatched" ? record.real : record)).findLast(isEnd);
+  const forced = own.find((record) => record.kind === "forced");
+  const heuristic = forced && { forced: forced.outcome };
+  if (end) return { txn, says: end.outcome, ...heuristic };
+  if (own.some(({ kind }) => kind === "precommitted")) return { txn, says: "precommitted", ...heuristic };
+  if (own.length > 0) return { txn, says: own[0]?.kind === "claimed" ? "working" : "promised", ...heuristic };
+  const mayBeForgotten = records.some((record) => record.kind === "forgotten" && mayHaveForgotten(txn, record.horizon));
+  return { txn, says: mayBeForgotten ? "forgotten" : "unseen" };
 }
 
 function ofFree(state: FreeState): LogEvidence {
@@ -137,7 +152,7 @@ export function objectionsTo(participants: readonly ParticipantEvidence[]): Obje
   const { protocol, coordinator } = promise;
   const decider = participants.find(({ node, isUp }) => isUp && protocol === "2pc" && node === coordinator);
   if (decider) return both(`coordinator ${coordinator} is up and decides the transaction itself`);
-  const objections = participants.map(objectionOf);
+  const objections = participants.map((one) => (one.isUp ? objectionOf(one) : objectionOnDisk(one, promise)));
   const forced = participants.find(({ evidence }) => evidence?.forced !== undefined);
   const other = forced?.evidence?.forced === "committed" ? "aborted" : "committed";
   const contradiction = forced && {
@@ -146,8 +161,15 @@ export function objectionsTo(participants: readonly ParticipantEvidence[]): Obje
   return Object.assign({}, contradiction, ...objections.reverse());
 }
 
-function objectionOf({ node, isUp, evidence }: ParticipantEvidence): Objections {
-  if (!isUp) return {};
+/** A node that is down reports nothing to the others, so an operator may force the outcome that its log has. */
+function objectionOnDisk({ node, evidence }: ParticipantEvidence, { participants }: Promised): Objections {
+  if (evidence?.says === "committed") return { aborted: `the log of ${node} shows that the transaction committed` };
+  if (evidence?.says === "aborted") return { committed: `the log of ${node} shows that the transaction was aborted` };
+  const hasNotVoted = evidence?.says === "unseen" && participants.includes(node);
+  return hasNotVoted ? { committed: `the log of ${node} shows that it has not voted yes` } : {};
+}
+
+function objectionOf({ node, evidence }: ParticipantEvidence): Objections {
   if (!evidence) return both(`${node} is up but not responding, so its log cannot be checked`);
   if (evidence.operational) return both(`${node} has not failed, and will decide the transaction with the other nodes`);
   switch (evidence.says) {

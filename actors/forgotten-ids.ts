@@ -10,6 +10,7 @@ import { Hash } from "./data/hash.js";
 import { OWN } from "./data/key-order.js";
 import type { VoteReport } from "./message.js";
 import type { Env, Outgoing, Output } from "./protocol.js";
+import type { Horizon } from "./record.js";
 import type { Key, Millis, TxnId, Write } from "./transaction.js";
 
 /** The prefix of these rows. */
@@ -29,6 +30,11 @@ const TIME_DIGITS = 10;
 /** Whether an id carries its time. */
 export function isTimeOrdered(txn: TxnId): boolean {
   return TIME_ORDERED.test(txn);
+}
+
+/** Whether a log without a record of this id may have had one. */
+export function mayHaveForgotten(txn: TxnId, { ordered, ahead = "", other }: Horizon): boolean {
+  return isTimeOrdered(txn) ? txn <= ordered || txn <= ahead : other;
 }
 
 /** The first characters of an id that is made at this instant. */

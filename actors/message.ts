@@ -389,8 +389,8 @@ export type Force = {
 /** HEU4. A person has acknowledged that the forced outcome was wrong. */
 export type Forget = { kind: "forget"; txn: TxnId };
 
-/** These nodes belong to the cluster from now on. Sent when nothing is undecided at any node that is up. */
-export type Enroll = { kind: "enroll"; nodes: NodeId[]; replicas: NodeId[] };
+/** The members from now on (MEM3), whether there has been only one replica (ONE6), and a least position (POS8). */
+export type Enroll = { kind: "enroll"; nodes: NodeId[]; replicas: NodeId[]; wasAlone?: true; floor?: Position };
 
 /** An order of the program that runs the cluster. It has no answer: the sender looks at the node afterwards. */
 export type Order = Force | Forget | Enroll | Outlive;

@@ -114,9 +114,9 @@ export class Node {
     return this.#expiries.upTo;
   }
 
-  get members(): Pick<NodeOptions, "nodes" | "replicas"> {
-    const { nodes, replicas } = this.#options;
-    return { nodes, replicas };
+  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor"> {
+    const { nodes, replicas, wasAlone, floor } = this.#options;
+    return { nodes, replicas, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
   }
 
   get recollection(): Recollection {
@@ -226,11 +226,10 @@ export class Node {
     this.#excuse(turn);
   }
 
-  #enroll({ nodes, replicas }: Enroll, turn: Turn): void {
-    const hasLeft = this.#options.replicas.some((replica) => !replicas.includes(replica));
-    if (hasLeft) turn.leap();
-    Object.assign(this.#options, { nodes, replicas });
-    turn.enroll(nodes, replicas);
+  #enroll(order: Enroll, turn: Turn): void {
+    turn.enroll(order, this.#options.replicas);
+    const { nodes, replicas, wasAlone, floor } = turn;
+    Object.assign(this.#options, { nodes, replicas, wasAlone, floor });
     this.#convene(turn);
     this.#excuse(turn);
   }

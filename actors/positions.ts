@@ -81,6 +81,11 @@ export class Positions {
     this.#clock += LEAP;
   }
 
+  /** POS8. Before a change of members, the clock rises above every position that the leaving storage may have shown. */
+  raise(floor: Position): void {
+    this.#clock = Math.max(this.#clock, floor);
+  }
+
   get known(): Span {
     return { after: this.#after, upTo: this.#upTo };
   }

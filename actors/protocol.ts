@@ -73,6 +73,10 @@ export interface Env extends World {
   readonly nodes: readonly NodeId[];
   /** The replicas that vote on a new transaction. */
   readonly replicas: readonly NodeId[];
+  /** ONE6. Whether the cluster has had only one replica, which committed ids without their coordinator. */
+  readonly wasAlone?: boolean | undefined;
+  /** POS9. The position to which the last change of members has raised the replicas. */
+  readonly floor?: Position | undefined;
   /** The view of a new transaction. Only with membership `up-set`. */
   readonly view: TxnId | undefined;
   readonly settings: Settings;

@@ -7,6 +7,7 @@ import type { Digest } from "./data/file.js";
 import { compareKeys, isWithin } from "./data/key-order.js";
 import { costAtMost } from "./disk-space.js";
 import type { LockTable } from "./locks.js";
+import type { Enroll } from "./message.js";
 import type { Positions } from "./positions.js";
 import type { Env, Outgoing, Output, TurnOutput, World } from "./protocol.js";
 import type { Append } from "./record.js";
@@ -32,7 +33,7 @@ import { ALWAYS, type Validator, type Verdict } from "./validator.js";
 
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &
-  Partial<Pick<Env, "register" | "judge">>;
+  Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">>;
 
 /** How many changes to look at together. */
 const CHANGES = { limit: 1000, bytes: 4 * 1024 * 1024 };
@@ -53,6 +54,8 @@ export class Turn implements Env {
   readonly epoch: number;
   nodes: readonly NodeId[];
   replicas: readonly NodeId[];
+  wasAlone: boolean | undefined;
+  floor: Position | undefined;
   view: TxnId | undefined;
   readonly settings: Settings;
   readonly register: Address | undefined;
@@ -87,6 +90,8 @@ export class Turn implements Env {
     this.epoch = options.epoch;
     this.nodes = options.nodes;
     this.replicas = options.replicas;
+    this.wasAlone = options.wasAlone;
+    this.floor = options.floor;
     this.settings = patientWith(options.settings, world.lagMs);
     this.register = options.register;
     this.judge = options.judge;
@@ -102,10 +107,20 @@ export class Turn implements Env {
     this.expiries = expiries;
   }
 
-  /** Changes the nodes of the cluster for the rest of the turn. */
-  enroll(nodes: readonly NodeId[], replicas: readonly NodeId[]): void {
+  /** Changes the nodes of the cluster for the rest of the turn. `before`: the replicas until now. */
+  enroll({ nodes, replicas, wasAlone, floor }: Enroll, before: readonly NodeId[]): void {
     this.nodes = nodes;
     this.replicas = replicas;
+    this.wasAlone ||= wasAlone;
+    this.floor = floor ?? this.floor;
+    const { clock } = this.#positions;
+    // VOUCH1. A higher clock would hide lost commits at the next start.
+    if (this.#world.isHeld) return;
+    this.#positions.raise(floor ?? 0);
+    // POS8. A coordinator of 0.5.0 sends no floor before it removes a replica.
+    if (before.some((replica) => !replicas.includes(replica))) this.#positions.leap();
+    // The clock has to become durable, although there may be nothing else to write.
+    this.output.isForced ||= this.#positions.clock > clock;
   }
 
   read(key: Key): Stored | undefined {
@@ -181,12 +196,6 @@ export class Turn implements Env {
 
   propose(count?: number): Position {
     return this.#positions.propose(count);
-  }
-
-  /** POS8. The positions have to become durable, though there may be nothing else to write. */
-  leap(): void {
-    this.#positions.leap();
-    this.output.isForced = true;
   }
 
   interrupt(): void {

@@ -23,6 +23,9 @@ export class MemoryDisk {
   readonly journals = new Map<number, MemoryFile>();
   /** The next flush that fails. After it, what is in the cache may vanish or not, as after any crash. */
   fault: FlushFault | undefined;
+  /** What `Storage.room` and `Storage.spare` report. */
+  room = Number.POSITIVE_INFINITY;
+  spare = Number.POSITIVE_INFINITY;
 
   write(row: Row): void {
     this.#cached.push(row);

@@ -31,8 +31,8 @@ import { LogIndex } from "./log-index.js";
 import { type MemoryDisk, MemoryFile, type Row } from "./memory-disk.js";
 import type { Batch, Storage, StorageStats } from "./storage.js";
 
-const PROGRESS = "progress";
-const LOG = "log/";
+export const PROGRESS = "progress";
+export const LOG = "log/";
 const DATA = "data/";
 const CHANGES = "changes/";
 
@@ -42,7 +42,7 @@ const JOURNAL_BYTES = 64 * 1024;
 /** How far a store has come with a commit. */
 type Come = { reach: Reach; left: Position; next: number };
 /** `journal`: the last frame that is in its place. */
-type Progress = Come & { epoch: number; journal: JournalPlace };
+export type Progress = Come & { epoch: number; journal: JournalPlace };
 const UNBEGUN: Progress = {
   epoch: 0,
   reach: { clock: 0, begin: 0 },
@@ -222,11 +222,11 @@ export class MemoryStorage implements Storage {
   }
 
   room(): number {
-    return Number.POSITIVE_INFINITY;
+    return this.#disk.room;
   }
 
   spare(): number {
-    return Number.POSITIVE_INFINITY;
+    return this.#disk.spare;
   }
 
   get lean(): boolean {

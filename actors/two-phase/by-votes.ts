@@ -35,9 +35,9 @@ type Promised = { attempt: number; position?: Position };
 
 /** A coordinator that leads, and settles what clients leave open. */
 export class SettlingCoordinator extends CarefulCoordinator {
-  /** VOTE6. A client may have counted votes under a ULID, as the programs make them. */
-  protected override mayHaveRun({ txn, isFresh }: CoordinatorId, { replicas, view }: Env): boolean {
-    return !isFresh && isTimeOrdered(txn) && replicas.length > 1 && view === undefined;
+  /** VOTE6, ONE6. A client may have counted votes under a ULID, and an only replica may have committed any id. */
+  protected override mayHaveRun({ txn, isFresh }: CoordinatorId, { replicas, view, wasAlone }: Env): boolean {
+    return !isFresh && (isTimeOrdered(txn) || wasAlone === true) && replicas.length > 1 && view === undefined;
   }
 
   protected override asking(state: CoordinatorState, { replicas, now: at }: Env): CoordinatorState {
@@ -87,7 +87,12 @@ export class SettlingCoordinator extends CarefulCoordinator {
     const promised = changed(known, counted(known, voter, ballot));
     // VOTE4. It may have forgotten that it has recorded an abort.
     const isCommitted = promised.silent.length === 0 && promised.memory === "unseen";
-    return say.also(isCommitted ? decide(promised, env) : still(promised), ...answers);
+    if (!isCommitted) return say.also(still(promised), ...answers);
+    // POS9. The highest proposal may have left with a replica's storage.
+    return say.also(
+      decide(changed(promised, { position: Math.max(promised.position, env.floor ?? 0) }), env),
+      ...answers,
+    );
   }
 
   /**
@@ -100,7 +105,7 @@ export class SettlingCoordinator extends CarefulCoordinator {
     if (said.outcome === "aborted" && (isGathering || phase === "working"))
       return abort(state, said.why ?? say.PRESUMED, isGathering);
     if (!isGathering) return super.onDecide(state, said, env);
-    const attempt = said.attempt === env.epoch ? state.attempt : said.attempt;
+    const attempt = said.attempt === env.epoch && said.fingerprint === undefined ? state.attempt : said.attempt;
     const [known, answers] = say.recall(state, said, env);
     const ended = changed(known, { attempt, position: said.position ?? 0, yes: env.replicas });
     return say.also(decide(ended, env), ...answers);

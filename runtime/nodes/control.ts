@@ -114,6 +114,8 @@ export type NodeReport = {
   now?: number;
   /** The bytes that new transactions may still take on its disk. Nodes up to 0.4.0 report none. */
   room?: number;
+  /** The highest position that it has seen. Nodes up to 0.5.0 report none. */
+  clock?: number;
   /** VOUCH1. The witnesses that the node is waiting for. Absent if there are none. */
   awaited?: NodeId[];
   details?: NodeDetails;

@@ -19,6 +19,9 @@ export type NodeSpec = {
   replicas: NodeId[];
   /** See `NodeOptions`. */
   founders?: NodeId[] | undefined;
+  /** See `Env`. */
+  wasAlone?: boolean | undefined;
+  floor?: number | undefined;
   folder: string;
   /** Whether the store may be made. Otherwise a missing one is refused. */
   create: boolean;

@@ -3,8 +3,8 @@
  * copy.
  */
 
+import { COPY_LEAP, isCopied } from "../../actors/changes/copy.js";
 import { Broken } from "../../actors/protocol.js";
-import { roleOf } from "../../actors/record.js";
 import { decodeChanges, encodeRecords } from "../codec.js";
 import { type Identity, MarkWriter } from "../guard.js";
 import { bytesOf, type Environment, openEnvironment, transact } from "../lmdb/environment.js";
@@ -22,9 +22,6 @@ export type Copy = {
 
 export type Copied = { keys: number; records: number };
 
-/** The lost store may have been ahead in positions, and its followers may know that. It can never be ahead by this much. */
-export const LEAP = 2 ** 32;
-
 /**
  * Copies a replica's data and promises for another node. Its identity comes last: before that, the copy cannot be
  * opened. Yields how many rows are written. Throws `Broken` at the first damage of the source.
@@ -33,7 +30,13 @@ export function* copyStore(source: Snapshot, { folder, identity, epoch }: Copy):
   const draft = new StoreDraft(folder);
   const { copied, placed } = yield* copyRows(source, participantRows(source), draft);
   const { reach, left, hasInlineExpiries } = source.progress;
-  draft.finish(identity, { epoch, reach: { ...reach, clock: reach.clock + LEAP }, left, placed, hasInlineExpiries });
+  draft.finish(identity, {
+    epoch,
+    reach: { ...reach, clock: reach.clock + COPY_LEAP },
+    left,
+    placed,
+    hasInlineExpiries,
+  });
   return copied;
 }
 
@@ -72,10 +75,9 @@ function* copyRows(
   return { copied, placed };
 }
 
-/** Leaves out what is only about the source: its decisions as a coordinator, and the nodes that it saw fail. */
 export function* participantRows(source: Snapshot): Iterable<LogRow> {
   for (const row of source.log(refuse)) {
-    const records = row.records.filter((record) => roleOf(record) === "participant" && record.kind !== "survived");
+    const records = row.records.filter(isCopied);
     if (records.length === row.records.length) yield row;
     else if (records.length > 0) yield { key: row.key, records, value: encodeRecords(String(row.key), records) };
   }
@@ -147,7 +149,7 @@ function finish(
   { commits, placed }: { commits: number; placed: number },
 ): void {
   const { reach: come } = source.progress;
-  const reach = { ...come, clock: come.clock + LEAP };
+  const reach = { ...come, clock: come.clock + COPY_LEAP };
   const progress = { ...source.progress, ...identity, epoch, commits: commits + 1, reach, placed };
   transact(target, () => void target.root.putSync("progress", progress));
   target.root.close();

@@ -19,7 +19,16 @@ const Added = z
   })
   .openapi("Added");
 const Removed = z
-  .object({ node: Name, kept: Kept, lost: z.array(z.string()).optional(), waitedMs: Waited })
+  .object({
+    node: Name,
+    kept: Kept,
+    lost: z.array(z.string()).optional(),
+    waitedMs: Waited,
+    validator: z
+      .looseObject({ rule: z.string() })
+      .optional()
+      .describe("The validator of the replica, which no longer applies."),
+  })
   .openapi("Removed");
 
 const REFUSED = {

@@ -29,6 +29,7 @@ type SimulateFlags = OutputFlags & {
   partition?: boolean;
   register?: boolean;
   restore?: boolean;
+  operator?: boolean;
 };
 
 /** Runs of these kinds are made when no flag names one. */
@@ -66,14 +67,15 @@ export function addSimulate(program: Command): void {
     )
     .option("--register", "2pc: use an external decision log (register), which can also become unreachable")
     .option("--restore", "also put the disk of one node back to an earlier moment")
+    .option("--operator", "also remove, add, replace and repair nodes, and fill disks")
     .examples("ayes simulate --seeds 10000", "ayes simulate --seed 42 --trace", "ayes simulate --json --from 5000")
     .runs(simulate);
 }
 
 /** Exit code 0 when every promise was kept, 1 otherwise. */
 async function simulate(flags: SimulateFlags): Promise<number> {
-  const { seed, partition = false, register, restore } = flags;
-  const variant = { partition, ...compact({ register, restore }) };
+  const { seed, partition = false, register, restore, operator } = flags;
+  const variant = { partition, ...compact({ register, restore, operator }) };
   const kinds = kindsOf(flags);
   const view = viewOf(process.stdout, flags, "ayes ");
   if (seed !== undefined) {
@@ -106,7 +108,8 @@ function announce(flags: SimulateFlags, kinds: typeof ALL): void {
 }
 
 /** The kinds of runs that the flags name, or all. */
-function kindsOf({ protocol, membership, register }: SimulateFlags): typeof ALL {
+function kindsOf({ protocol, membership, register, operator, restore, partition }: SimulateFlags): typeof ALL {
+  if (operator && (restore || partition)) throw new Problem("--operator cannot be used with --restore or --partition");
   if (register && (protocol ?? "2pc") + (membership ?? "all") !== "2pcall") {
     throw new Problem(
       "--register requires --protocol 2pc and --membership all: three-phase commit does not use an external " +
@@ -240,12 +243,13 @@ async function explain(
   play(plan, html, (line) => process.stdout.write(`${line}\n`));
 }
 
-function flagsOf({ membership, partition, register, restore }: Omit<RunKind, "protocol">): string {
+function flagsOf({ membership, partition, register, restore, operator }: Omit<RunKind, "protocol">): string {
   const flags = [
     membership === "up-set" && "--membership up-set",
     partition && "--partition",
     register && "--register",
     restore && "--restore",
+    operator && "--operator",
   ];
   return flags.flatMap((flag) => (flag ? [` ${flag}`] : [])).join("");
 }

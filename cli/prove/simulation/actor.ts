@@ -1,6 +1,8 @@
 /** Simulates a node: the shipped core and loop on a disk in memory, with crashes, pauses and wrong clocks. */
 
-import type { Envelope } from "../../../actors/message.js";
+import { type Members, orderOf } from "../../../actors/changes/steps.js";
+import type { InDoubt } from "../../../actors/doubt.js";
+import type { Envelope, Order } from "../../../actors/message.js";
 import { Node } from "../../../actors/node.js";
 import { Broken, type Output } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
@@ -22,11 +24,8 @@ import { SimulatedClock } from "./clock.js";
 /** The surroundings of a node: the network, the clock, and all that observes it. */
 export type Surroundings = {
   agenda: Agenda;
-  nodes: readonly NodeId[];
-  coordinators: readonly NodeId[];
-  replicas: readonly NodeId[];
-  /** See `NodeOptions`. */
-  founders: readonly NodeId[] | undefined;
+  isUpSet: boolean;
+  floor(): number;
   register: Address | undefined;
   judge: Address | undefined;
   settings: Settings;
@@ -55,6 +54,8 @@ const STEP_FACTOR = 50;
 
 export class Actor {
   readonly self: NodeId;
+  /** The members that it starts with. */
+  members: Members;
   disk = new MemoryDisk();
   contents = new MemoryContents();
   /** How long this node needs to get to a turn now. */
@@ -75,8 +76,9 @@ export class Actor {
   #attempted: Omit<Batch, "reach"> = NOTHING;
   #backlog: (() => void)[] = [];
 
-  constructor(self: NodeId, around: Surroundings) {
+  constructor(self: NodeId, members: Members, around: Surroundings) {
     this.self = self;
+    this.members = members;
     this.#around = around;
     this.turnMs = around.turnMs;
   }
@@ -104,7 +106,10 @@ export class Actor {
 
   /** Opens the disk, replays, and takes part from now on. Throws what the storage or the core throws. */
   start(): void {
-    const { nodes, coordinators, replicas, founders, register, judge, settings, durable } = this.#around;
+    const { isUpSet, register, judge, settings, durable } = this.#around;
+    const { coordinators } = this.members;
+    const { kind: _, ...members } = { ...orderOf(this.members), floor: this.#around.floor() };
+    const founders = isUpSet ? members.replicas : undefined;
     const storage = new ObservedStorage(this.disk, {
       done: (batch) => durable(this.self, batch, storage),
       failed: (batch) => {
@@ -112,7 +117,7 @@ export class Actor {
       },
     });
     const { epoch, reach } = storage;
-    const core = new Node({ self: this.self, nodes, replicas, founders, register, judge, epoch, reach, settings });
+    const core = new Node({ self: this.self, ...members, founders, register, judge, epoch, reach, settings });
     const records: LogRecord[] = [...storage.replay()];
     const writes = storage.scan({}, EVERYTHING).map(({ key, stored }) => ({ key, ...stored }));
     durable(this.self, this.#unconfirmed(records), storage);
@@ -123,7 +128,8 @@ export class Actor {
   }
 
   #run(core: Node, storage: MemoryStorage, vouching: Vouching): void {
-    const { nodes, send, agenda } = this.#around;
+    const { send, agenda } = this.#around;
+    const { nodes } = core.members;
     const journal = new Journal();
     journal.listen(this.#around.line);
     const clock = new SimulatedClock(
@@ -168,6 +174,39 @@ export class Actor {
     this.#perform(() => this.#life?.loop.peer(node, up, epoch, this.#around.exact ? "local" : "remote"));
   }
 
+  /** Whether it has all data, and its witnesses have vouched for it. */
+  get serves(): boolean {
+    return this.core?.serves === true && this.awaited.length === 0;
+  }
+
+  /** Takes in what has arrived, as a node does before it answers a call of its supervisor. */
+  catchUp(): void {
+    this.#life?.loop.turn();
+    if (this.storage?.owes) this.#life?.loop.flush();
+  }
+
+  settle(): InDoubt[] {
+    this.#life?.loop.flush();
+    return this.core?.inDoubt() ?? [];
+  }
+
+  restsWithout(node: NodeId): boolean {
+    return this.awaited.length === 0 && this.core?.restsWithout(node) === true;
+  }
+
+  obey(order: Order): true {
+    this.#life?.loop.receive({ source: "operator", target: this.self, epoch: 1, seq: 0, bodies: [order] });
+    this.catchUp();
+    return true;
+  }
+
+  /** Gives a node that is down other storage. Its epoch is raised, because the epoch alone would refuse older storage. */
+  mount(disk: MemoryDisk, contents: MemoryContents = this.contents): void {
+    disk.fault = undefined;
+    while (new MemoryStorage(disk).epoch < this.epoch);
+    Object.assign(this, { disk, contents });
+  }
+
   /** Gone at once, between two turns. */
   die(how: string, error?: unknown): void {
     if (!this.#life) return;
@@ -203,7 +242,7 @@ export class Actor {
 
   /** Nodes with data also hold contents. */
   #nodeContents(storage: MemoryStorage, core: Node): NodeContents | undefined {
-    const isReplica = this.#around.replicas.includes(this.self);
+    const isReplica = this.members.replicas.includes(this.self);
     return isReplica ? new NodeContents(this.contents, storage, core) : undefined;
   }
 

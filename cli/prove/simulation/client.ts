@@ -28,6 +28,7 @@ type Then = (report: OutcomeReport | undefined) => void;
 
 /** Before it asks again. */
 const PAUSE_MS = 50;
+const GATE_MS = 5;
 
 const NOTHING = () => undefined;
 
@@ -65,6 +66,7 @@ export class SimulatedClient {
       post: (node, body) => this.#questions.send(node, body),
       giveUp: (txn, gaveUp, _withinMs, end) => this.#giveUp(txn, gaveUp, end),
     });
+    cluster.gate.counters.push(this.#counter);
     this.#next();
   }
 
@@ -82,6 +84,8 @@ export class SimulatedClient {
   settle(): void {
     this.#settling = true;
     this.#requests = this.#requests.filter(({ kind }) => kind !== "function" && kind !== "expire");
+    // A client that an operator has held up would spend the time that the cluster has for settling on its own pauses.
+    if (this.#cluster.hasOperator) this.#requests = this.#requests.map((request) => ({ ...request, afterMs: 0 }));
     if (!this.#questions.isWaiting) this.#next();
   }
 
@@ -110,8 +114,8 @@ export class SimulatedClient {
     const admission = this.#server.admit(request);
     if (admission === "done") return this.#next();
     if (admission === "wait") return this.#pause(() => this.#serve(request));
-    if (admission === "used") return this.#begin({ ...request, isShared: true }, () => this.#next());
-    this.#begin(request, () => {
+    if (admission === "used") return this.#enter({ ...request, isShared: true }, () => this.#next());
+    this.#enter(request, () => {
       this.#server.end(request.txn);
       this.#next();
     });
@@ -123,7 +127,7 @@ export class SimulatedClient {
       nodes.map((node) => ({ digest, staged: this.#cluster.actor(node).contents.staged })),
     );
     for (const { digest, staged } of places) staged.add(digest);
-    this.#begin(request, () => {
+    this.#enter(request, () => {
       for (const { digest, staged } of places) staged.delete(digest);
       this.#next();
     });
@@ -140,12 +144,23 @@ export class SimulatedClient {
     return { ...asked, operations, date };
   }
 
+  /** A transaction waits while the members are being changed. */
+  #enter(request: TransactRequest, then: Then): void {
+    const { gate } = this.#cluster;
+    if (gate.isShut) return this.#pause(() => this.#enter(request, then), GATE_MS);
+    gate.inside += 1;
+    this.#begin(request, (report) => {
+      gate.inside -= 1;
+      then(report);
+    });
+  }
+
   #begin(undated: TransactRequest, then: Then): void {
     const request = this.#dated(undated);
     const { txn, protocol, leader, operations, checks, date, insists, isShared, isLed } = request;
     const deadlineMs = this.#deadlineMs;
     const isFresh = insists !== "repeats" && !isShared;
-    if (isFresh && !isLed && protocol === "2pc" && this.#cluster.takesCounts) return this.#count(request, then);
+    if (isFresh && !isLed && protocol === "2pc" && this.#cluster.takesCounts(txn)) return this.#count(request, then);
     const { decider } = this.#cluster;
     if (isFresh && !isLed && protocol === "2pc" && decider !== undefined) return this.#commitAt(decider, request, then);
     this.#unknown.set(txn, { protocol });
@@ -299,7 +314,7 @@ export class SimulatedClient {
         const deadlineMs = this.#deadlineMs;
         this.#questions.ask<Values>(replica, (number) => ({ ...read, request: number, deadlineMs }), onAnswer, onLate);
       },
-      transact: (asked, then) => this.#begin(asked, then),
+      transact: (asked, then) => this.#enter(asked, then),
       mayRetry: () => !this.#settling,
       pause: (ms, work) => this.#pause(work, ms),
       done: () => this.#next(),
@@ -317,7 +332,7 @@ export class SimulatedClient {
       ({ pages }) => {
         const operations = (pages?.[0]?.entries ?? []).map(({ key }) => expiryIn(key));
         if (operations.length === 0) this.#next();
-        else this.#begin({ ...asked, kind: "transact", operations, checks: [] }, () => this.#next());
+        else this.#enter({ ...asked, kind: "transact", operations, checks: [] }, () => this.#next());
       },
       () => this.#next(),
     );

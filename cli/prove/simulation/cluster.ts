@@ -1,20 +1,23 @@
 /** Simulates a cluster in one thread: nodes, network, failure detector and supervisor in one simulated time. */
 
+import type { Members } from "../../../actors/changes/steps.js";
+import { isTimeOrdered } from "../../../actors/forgotten-ids.js";
 import type { Envelope } from "../../../actors/message.js";
 import { Broken } from "../../../actors/protocol.js";
 import type { Settings } from "../../../actors/timeouts.js";
-import type { Address, Millis, NodeId } from "../../../actors/transaction.js";
+import type { Address, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
+import type { VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
 import { released } from "../../../runtime/nodes/instrumentation/journal.js";
 import { journalText, messageText } from "../../../runtime/nodes/instrumentation/journal-text.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { MemoryStorage } from "../../../storage/memory.js";
 import type { Batch } from "../../../storage/storage.js";
 import type { Seen } from "../traces.js";
-import { Actor } from "./actor.js";
+import { Actor, type Surroundings } from "./actor.js";
 import { Agenda } from "./agenda.js";
 import { Network, type Weather } from "./network.js";
 import type { Mix } from "./plan.js";
@@ -35,6 +38,7 @@ type ClusterPlan = {
   membership: Membership;
   /** Whether a register keeps the decisions, or a store decides. */
   register?: true | "store";
+  hasOperator?: true;
 };
 
 /** Observes a run. All checks use what it gets. */
@@ -60,11 +64,22 @@ const RESTARTED: Afterlife = { downMs: BACKOFF_MS, power: false, stumbles: 0 };
 export class SimulatedCluster {
   readonly agenda = new Agenda();
   readonly network: Network;
-  readonly nodes: readonly NodeId[];
-  readonly coordinators: readonly NodeId[];
-  readonly replicas: readonly NodeId[];
-  /** VOTE1. Whether clients may count votes. */
-  readonly takesCounts: boolean;
+  /** The nodes that are supervised. An operator changes these three lists in place, because the clients share them. */
+  readonly nodes: NodeId[];
+  readonly coordinators: NodeId[];
+  readonly replicas: NodeId[];
+  /** The nodes that do not start until they are released. */
+  readonly keptDown = new Set<NodeId>();
+  /** Holds back new transactions, and counts those that have begun. */
+  readonly gate = { isShut: false, inside: 0, counters: [] as Pick<VoteCounter, "size" | "close">[] };
+  /** POS9. What the data folder says. */
+  floor = 0;
+  /** Whether a coordinator has been given a new log. */
+  isRebuilt = false;
+  readonly #mayCount: boolean;
+  readonly hasOperator: boolean;
+  readonly #around: Surroundings;
+  #wasAlone = false;
   /** STORE1. The store that decides. */
   readonly decider: string | undefined;
   /** Gets a line for each event, if the run is traced. */
@@ -84,11 +99,12 @@ export class SimulatedCluster {
   readonly #watcher: Watcher;
 
   constructor(plan: ClusterPlan, { world: random, losses }: Chances, watcher: Watcher) {
-    this.coordinators = plan.coordinators;
-    this.replicas = plan.replicas;
-    const isPlain = plan.membership === "all" && !plan.register && plan.replicas.length > 1;
+    this.coordinators = [...plan.coordinators];
+    this.replicas = [...plan.replicas];
+    this.hasOperator = plan.hasOperator === true;
+    const isPlain = plan.membership === "all" && !plan.register;
     this.decider = plan.register === "store" ? "orders/scope" : undefined;
-    this.takesCounts = isPlain && plan.settings.retainedOutcomes >= REMEMBERED_LEAST;
+    this.#mayCount = isPlain && plan.settings.retainedOutcomes >= REMEMBERED_LEAST;
     this.nodes = [...new Set([...plan.coordinators, ...plan.replicas])];
     this.#random = random;
     this.#losses = losses;
@@ -96,26 +112,22 @@ export class SimulatedCluster {
     this.#watcher = watcher;
     this.network = new Network(this.agenda, random, plan.weather, (envelope) => this.#deliver(envelope));
     const register = plan.register === true ? new SimulatedRegister(this.agenda) : undefined;
-    for (const node of this.nodes) {
-      const actor = new Actor(node, {
-        agenda: this.agenda,
-        nodes: this.nodes,
-        coordinators: this.coordinators,
-        replicas: this.replicas,
-        settings: plan.settings,
-        // Two-phase commit must bear a detector that is wrong; three-phase commit relies on it.
-        exact: plan.protocol !== "2pc",
-        founders: plan.membership === "up-set" ? plan.replicas : undefined,
-        register: plan.register === true ? REGISTER : undefined,
-        judge: plan.register && REGISTER,
-        turnMs: plan.turnMs,
-        send: (envelope) => this.#send(envelope.target === REGISTER && register ? register.stamp(envelope) : envelope),
-        durable: (self, batch, storage) => watcher.durable(self, batch, storage),
-        line: (line) => this.#line(line),
-        died: (self, how, error) => this.#died(self, how, error),
-      });
-      this.#actors.set(node, actor);
-    }
+    this.#around = {
+      agenda: this.agenda,
+      settings: plan.settings,
+      // Two-phase commit must bear a detector that is wrong; three-phase commit relies on it.
+      exact: plan.protocol !== "2pc" || this.hasOperator,
+      isUpSet: plan.membership === "up-set",
+      register: plan.register === true ? REGISTER : undefined,
+      judge: plan.register && REGISTER,
+      floor: () => this.floor,
+      turnMs: plan.turnMs,
+      send: (envelope) => this.#send(envelope.target === REGISTER && register ? register.stamp(envelope) : envelope),
+      durable: (self, batch, storage) => watcher.durable(self, batch, storage),
+      line: (line) => this.#line(line),
+      died: (self, how, error) => this.#died(self, how, error),
+    };
+    for (const node of this.nodes) this.actorFor(node);
     const keeper = register ?? (plan.register && new SimulatedStore(plan.replicas));
     if (keeper) this.#openRegister(keeper);
   }
@@ -134,6 +146,64 @@ export class SimulatedCluster {
     });
   }
 
+  /**
+   * VOTE1. Whether clients may count the votes on this id. The changes of members rely on the rules of real clients, which count
+   * only under a new ULID, and only while all replicas are up. No simulated id is newer than a rebuilt log.
+   */
+  takesCounts(txn: TxnId): boolean {
+    const isReady = isTimeOrdered(txn) && !this.isRebuilt && this.replicas.every((node) => this.actor(node).isUp);
+    return this.#mayCount && this.replicas.length > 1 && (isReady || !this.hasOperator);
+  }
+
+  /** The actor of a node, which is made if the node has never been a member. */
+  actorFor(node: NodeId): Actor {
+    if (!this.#actors.has(node)) this.#actors.set(node, new Actor(node, this.#members, this.#around));
+    return this.actor(node);
+  }
+
+  get #members(): Members {
+    return { coordinators: [...this.coordinators], replicas: [...this.replicas], wasAlone: this.#wasAlone };
+  }
+
+  assign({ coordinators, replicas, wasAlone = false }: Members): void {
+    this.coordinators.splice(0, Number.POSITIVE_INFINITY, ...coordinators);
+    this.replicas.splice(0, Number.POSITIVE_INFINITY, ...replicas);
+    this.#wasAlone = wasAlone;
+  }
+
+  /** Adds a node that is kept down. */
+  supervise(node: NodeId): void {
+    this.actorFor(node).members = this.#members;
+    this.keptDown.add(node);
+    this.nodes.push(node);
+  }
+
+  discard(node: NodeId): void {
+    this.nodes.splice(this.nodes.indexOf(node), 1);
+    this.keptDown.delete(node);
+  }
+
+  keepDown(node: NodeId): void {
+    this.keptDown.add(node);
+    this.actor(node).die("is stopped");
+  }
+
+  release(node: NodeId): void {
+    this.keptDown.delete(node);
+    this.start(node);
+  }
+
+  /** Ends all nodes, and all that is in flight. The nodes are kept down, and will start with these members. */
+  crash(members: Members): void {
+    for (const node of this.nodes) this.keepDown(node);
+    this.network.loseAll();
+    this.assign(members);
+    this.nodes.length = 0;
+    this.keptDown.clear();
+    for (const node of new Set([...members.coordinators, ...members.replicas])) this.supervise(node);
+    for (const counter of this.gate.counters) counter.close();
+  }
+
   /** Starts every node that is down. */
   startAll(): void {
     for (const node of this.nodes) this.start(node);
@@ -141,7 +211,7 @@ export class SimulatedCluster {
 
   start(node: NodeId): void {
     const actor = this.actor(node);
-    if (actor.isUp) return;
+    if (actor.isUp || this.keptDown.has(node) || !this.nodes.includes(node)) return;
     try {
       actor.start();
     } catch (error) {

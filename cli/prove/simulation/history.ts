@@ -102,7 +102,15 @@ export class History {
   /** Its client does not wait for the first answer: there are several questions about it under way. */
   insist(txn: TxnId): void {
     const transaction = this.transactions.get(txn);
-    if (transaction) transaction.mayRunAgain = this.#network.rerunsAborted;
+    if (transaction) transaction.mayRunAgain ||= this.#network.rerunsAborted;
+  }
+
+  /** MEM9. The only log that had the aborts of these ids is gone. Such an id runs if its client sends it again. */
+  forgetAborts(txns: Iterable<TxnId> = this.transactions.keys()): void {
+    for (const txn of txns) {
+      const transaction = this.transactions.get(txn);
+      if (transaction) transaction.mayRunAgain ||= transaction.told !== "committed";
+    }
   }
 
   /** Records a certain answer about the end of a transaction. */

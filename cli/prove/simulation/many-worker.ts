@@ -13,6 +13,7 @@ export type RunKind = {
   partition: boolean;
   register?: boolean;
   restore?: boolean;
+  operator?: boolean;
 };
 
 /** Seeds from `first` on. */

@@ -5,6 +5,7 @@ import { CRASH_POINTS, type CrashPoint, type Moment } from "../../../runtime/api
 import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import type { FlushFault } from "../../../storage/memory-disk.js";
 import type { Afterlife } from "./cluster.js";
+import type { Errand } from "./operator/errands.js";
 import type { Mix } from "./plan.js";
 import type { Random } from "./random.js";
 
@@ -22,6 +23,10 @@ export type Fault = { at: Millis } & (
   | { kind: "total failure"; deaths: { node: NodeId; afterMs: Millis; afterlife: Afterlife }[]; from?: Cue }
   /** The node is killed, and its disk is put back to the snapshot of an earlier moment. */
   | { kind: "restore"; node: NodeId; snapshotAt: Millis; afterlife: Afterlife }
+  | { kind: "errand"; errand: Errand }
+  | { kind: "server crash"; downMs: Millis }
+  /** `hasReserve`: the node can still log decisions and deletions. */
+  | { kind: "full"; node: NodeId; forMs: Millis; hasReserve: boolean }
   | { kind: "pause"; node: NodeId; forMs: Millis }
   | { kind: "slow"; node: NodeId; forMs: Millis; turnMs: Millis }
   | { kind: "clock"; node: NodeId; byMs: Millis }
@@ -32,8 +37,8 @@ export type Fault = { at: Millis } & (
   | { kind: "suspicion"; node: NodeId; by: NodeId; forMs: Millis }
 );
 
-/** The faults of every kind of run. Only some runs have restored disks. */
-type Usual = Exclude<Fault["kind"], "restore">;
+/** The faults of every kind of run. Only some runs have restored disks, or an operator. */
+type Usual = Exclude<Fault["kind"], "restore" | "errand" | "server crash" | "full">;
 
 type Setting = {
   protocol: Mix;

@@ -9,7 +9,7 @@ import type { Cue, Fault } from "./misfortune.js";
 
 export class Nemesis {
   readonly #cluster: SimulatedCluster;
-  /** Callbacks that end a false suspicion or a partition. */
+  /** Callbacks that end a false suspicion, a partition or a lack of space. */
   readonly #errors = new Set<() => void>();
   #over = false;
 
@@ -34,16 +34,30 @@ export class Nemesis {
     for (const end of this.#errors) end();
   }
 
-  /** `Restores` puts disks back. */
+  /** `Restore` and `Operator` carry out their own faults. */
   #strike(fault: Fault): void {
-    if (fault.kind === "restore") return;
+    if (fault.kind === "restore" || fault.kind === "errand" || fault.kind === "server crash") return;
     if (fault.kind === "cut") this.#cut(fault);
+    else if (fault.kind === "full") this.#fill(fault);
     else if (fault.kind === "partition") this.#divide(fault);
     else if (fault.kind === "total failure") this.#when(fault.from, () => this.#killAll(fault));
     else if (!this.#cluster.actor(fault.node).isUp) return;
     else if ("afterlife" in fault) this.#kill(fault);
     else if (fault.kind === "suspicion") this.#suspect(fault.node, fault.by, fault.forMs);
     else this.#hinder(fault);
+  }
+
+  #fill({ node, forMs, hasReserve }: Extract<Fault, { kind: "full" }>): void {
+    const { disk } = this.#cluster.actor(node);
+    this.#cluster.note(`the disk of ${node} is full${hasReserve ? ", except for its reserve" : ""}`);
+    Object.assign(disk, { room: 0, ...(!hasReserve && { spare: 0 }) });
+    const end = (): void => {
+      if (!this.#errors.delete(end)) return;
+      this.#cluster.note(`the disk of ${node} has room again`);
+      Object.assign(disk, { room: Number.POSITIVE_INFINITY, spare: Number.POSITIVE_INFINITY });
+    };
+    this.#errors.add(end);
+    this.#cluster.agenda.after(forMs, end);
   }
 
   #cut(fault: Extract<Fault, { kind: "cut" }>): void {

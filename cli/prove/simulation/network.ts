@@ -31,6 +31,7 @@ export class Network {
   readonly #cuts = new Map<string, number>();
   /** When the last envelope of a link arrives. */
   readonly #lastAt = new Map<string, Millis>();
+  #losses = 0;
 
   constructor(agenda: Agenda, random: Random, weather: Weather, deliver: (envelope: Envelope) => void) {
     this.#agenda = agenda;
@@ -62,6 +63,11 @@ export class Network {
     this.#cuts.set(link, (this.#cuts.get(link) ?? 0) - 1);
   }
 
+  /** Drops the envelopes that are on their way. */
+  loseAll(): void {
+    this.#losses += 1;
+  }
+
   /** From now on every link is whole and quick. */
   heal(): void {
     this.#cuts.clear();
@@ -79,9 +85,10 @@ export class Network {
     const arrival = reorders ? at : Math.max(at, this.#lastAt.get(link) ?? 0);
     this.#lastAt.set(link, arrival);
     this.underway += 1;
+    const losses = this.#losses;
     this.#agenda.add(arrival, () => {
       this.underway -= 1;
-      this.#deliver(envelope);
+      if (losses === this.#losses) this.#deliver(envelope);
     });
   }
 }

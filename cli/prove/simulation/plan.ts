@@ -9,6 +9,7 @@ import { drawConnections } from "./connections.js";
 import { drawFiles } from "./files.js";
 import { drawFaults, drawRestore, type Fault } from "./misfortune.js";
 import type { Weather } from "./network.js";
+import { drawErrands } from "./operator/errands.js";
 import { Random } from "./random.js";
 import { drawClients, drawExpirers, lifetimesOf, names, type Request, spanOf } from "./workload.js";
 
@@ -22,6 +23,7 @@ export type Plan = {
   membership: Membership;
   /** Whether a register keeps the decisions of two-phase commit, or a store decides (STORE1). */
   register?: true | "store";
+  hasOperator?: true;
   coordinators: NodeId[];
   replicas: NodeId[];
   settings: Settings;
@@ -60,15 +62,34 @@ type Variant = {
   register?: boolean | "store";
   /** The disk of one node is also put back to an earlier moment. */
   restore?: boolean;
+  /** An operator also changes the members and repairs nodes, and disks fill up. */
+  operator?: boolean;
 };
 
 /** The plan of a seed: always the same. */
 export function planOf(seed: number, protocol: Mix, variant: Variant = {}): Plan {
-  const plan = usualPlanOf(seed, protocol, variant);
+  const usual = usualPlanOf(seed, protocol, variant);
+  const endMs = Math.min(spanOf(usual.clients), FAULTY_MS);
+  const plan = variant.operator ? withOperator(usual, endMs) : usual;
   if (!variant.restore) return plan;
   const nodes = [...new Set([...plan.coordinators, ...plan.replicas])];
-  const endMs = Math.min(spanOf(plan.clients), FAULTY_MS);
   return { ...plan, faults: [...plan.faults, drawRestore(new Random(seed, "restore"), { nodes, endMs })] };
+}
+
+/**
+ * Leaves out what a cluster with an operator does not have. Its supervisor never mistakes a running node for dead, its links
+ * deliver no message twice, and no node is both a coordinator and a replica, except in an up-set. The contents of files reach a
+ * new replica outside of the change.
+ */
+function withOperator(plan: Plan, endMs: Millis): Plan {
+  const { seed, replicas, membership, weather } = plan;
+  const random = new Random(seed, "errands");
+  const coordinators = membership === "all" && plan.coordinators[0] === replicas[0] ? ["c1"] : plan.coordinators;
+  const usual = random.some(plan.faults, random.pick([0.1, 0.5, 1])).filter(({ kind }) => kind !== "suspicion");
+  const errands = drawErrands(random, { coordinators, replicas, endMs, mayBeRemote: membership === "all" });
+  const clients = plan.clients.filter(({ requests }) => !requests.some((request) => "uploads" in request));
+  const faults = [...usual, ...errands];
+  return { ...plan, hasOperator: true, coordinators, clients, faults, weather: { ...weather, copies: 0 } };
 }
 
 function usualPlanOf(

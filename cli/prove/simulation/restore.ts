@@ -8,7 +8,7 @@
 import { isEnd, type LogRecord, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
-import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
+import { MemoryContents } from "../../../storage/memory.js";
 import type { MemoryDisk } from "../../../storage/memory-disk.js";
 import type { SimulatedCluster } from "./cluster.js";
 import type { Fault } from "./misfortune.js";
@@ -140,12 +140,8 @@ export class Restore {
     this.#mount(node, this.#snapshot as Volume, "the snapshot");
   }
 
-  /** The epoch alone would refuse a disk of an earlier run. It is raised here, as repeated starts on another machine can do. */
-  #mount(node: NodeId, volume: Volume, name: string): void {
-    const actor = this.#cluster.actor(node);
-    volume.disk.fault = undefined;
-    while (new MemoryStorage(volume.disk).epoch < actor.epoch);
-    Object.assign(actor, volume);
+  #mount(node: NodeId, { disk, contents }: Volume, name: string): void {
+    this.#cluster.actor(node).mount(disk, contents);
     this.#cluster.note(`${node} gets ${name}`);
   }
 }

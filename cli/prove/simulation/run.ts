@@ -14,6 +14,8 @@ import { SimulatedServer } from "./connections.js";
 import { SimulatedFollower } from "./follower.js";
 import { History } from "./history.js";
 import { Nemesis } from "./nemesis.js";
+import { Auditor } from "./operator/auditor.js";
+import { Operator } from "./operator/operator.js";
 import type { Plan } from "./plan.js";
 import { Random } from "./random.js";
 import { Restore, type RestoreFate } from "./restore.js";
@@ -28,6 +30,8 @@ export type Run = {
   settledMs: Millis;
   /** What became of a restored disk. */
   restore?: RestoreFate;
+  /** How often each command of the operator has succeeded. */
+  changes?: Operator["done"];
 };
 
 /**
@@ -72,6 +76,8 @@ class Simulation {
   readonly #followers: readonly SimulatedFollower[];
   readonly #nemesis: Nemesis;
   readonly #restore: Restore;
+  readonly #operator: Operator;
+  readonly #auditor: Auditor | undefined;
   readonly #contents = new ContentsWatch();
   readonly #broken: Violation[] = [];
 
@@ -114,11 +120,14 @@ class Simulation {
     const random = new Random(plan.seed, "followers");
     this.#followers = ["follower-1", "follower-2"].map((name) => new SimulatedFollower(name, this.#cluster, random));
     this.#nemesis = new Nemesis(this.#cluster, plan.faults);
+    const around = { cluster: this.#cluster, evidence: this.#evidence, random: new Random(plan.seed, "operator") };
+    this.#operator = new Operator(plan, { ...around, history: this.#history });
+    this.#auditor = plan.hasOperator && new Auditor(plan, this.#cluster, this.#history, around.random);
   }
 
   faultyPhase(): void {
     const { agenda } = this.#cluster;
-    const isBusy = () => this.#clients.some((client) => !client.isIdle);
+    const isBusy = () => this.#clients.some((client) => !client.isIdle) || !this.#operator.isIdle;
     while (this.#broken.length === 0 && isBusy() && agenda.step(this.#plan.faultyMs));
   }
 
@@ -128,9 +137,12 @@ class Simulation {
     if (this.#broken.length === 0) {
       this.#restore.heal();
       this.#nemesis.heal();
+      this.#operator.heal();
+      this.#auditor?.stop();
+      while (this.#broken.length === 0 && !this.#operator.isIdle) agenda.step();
       for (const client of this.#clients) client.settle();
       for (const follower of this.#followers) follower.rest();
-      this.#settle(healedAt);
+      this.#settle(agenda.now);
       this.#work();
       this.#expireAll();
       this.#followToTheEnd();
@@ -143,7 +155,8 @@ class Simulation {
     const committed = transactions.filter(({ told }) => told === "committed").length;
     const settledMs = agenda.now - healedAt;
     const counts = { turns: this.#cluster.turns, transactions: transactions.length, committed };
-    return { violations, ...counts, settledMs, ...(restore && { restore }) };
+    const changes = this.#plan.hasOperator && { changes: this.#operator.done };
+    return { violations, ...counts, settledMs, ...(restore && { restore }), ...changes };
   }
 
   #onBroken(node: Address, error: unknown): void {

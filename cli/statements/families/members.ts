@@ -1,5 +1,6 @@
 /** `node` and `repair`: replicas are added, removed, replaced, or given a new store. */
 
+import { validatorText } from "../../../actors/validator.js";
 import type { Added, Removed } from "../../../runtime/api/cluster/nodes.js";
 import type { Repaired } from "../../../runtime/api/cluster/repair.js";
 import { counted } from "../../terminal/amounts.js";
@@ -88,10 +89,13 @@ function addedText({ node, source, keys, contents, kept, waitedMs, lost = [] }: 
   ].join(". ");
 }
 
-function removedText({ node, kept, waitedMs, lost = [] }: Removed): string {
+function removedText({ node, kept, waitedMs, lost = [], validator }: Removed): string {
   const folder =
     kept === undefined || lost.length > 0 ? lostText(lost) : [`Its data folder is no longer needed: ${kept}`];
-  return [`${node} was removed from the cluster`, waitedText(waitedMs), ...folder].join(". ");
+  const rule = validator
+    ? [`Its validator (${validatorText(validator)}) no longer applies. To keep the rule, set it on another replica`]
+    : [];
+  return [`${node} was removed from the cluster`, ...rule, waitedText(waitedMs), ...folder].join(". ");
 }
 
 function repairedText({ node, source, keys, logRecords, contents, kept, lost = [] }: Repaired): string {

@@ -1,5 +1,6 @@
 /** Replicas that are added, removed and replaced while the cluster runs. */
 
+import type { Validator } from "../../../actors/validator.js";
 import type { OptionRules } from "../option-rules.js";
 
 /** Changes the replicas of a running cluster. */
@@ -71,6 +72,8 @@ export type Removed = {
   kept?: string;
   /** Up to 20 files whose content no running replica has. Keep the removed replica's folder then, because it may have them. */
   lost?: string[];
+  /** The validator of the removed replica, which no longer applies. Set it on another replica to keep it. */
+  validator?: Validator;
   /** How long transactions were paused, in milliseconds. */
   waitedMs: number;
 };

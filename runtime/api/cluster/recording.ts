@@ -43,7 +43,12 @@ export type Standpoint = {
   lazy: LogRecord[];
   validator: Validator;
   /** The members of the cluster, if they are not those of the heading. */
-  members?: { nodes: readonly NodeId[]; replicas: readonly NodeId[] };
+  members?: {
+    nodes: readonly NodeId[];
+    replicas: readonly NodeId[];
+    wasAlone?: boolean | undefined;
+    floor?: number | undefined;
+  };
   /** The state of its core that its log does not have; only when it was running already. */
   core?: NodeSnapshot;
 };

@@ -30,6 +30,8 @@ export type Shape = {
   register?: true;
   /** Whether replicas were added or removed later: then the option for their number is refused. */
   changed?: true;
+  /** Whether the cluster had only one replica before a change of members. Releases up to 0.5.0 did not note that. */
+  wasAlone?: boolean;
 };
 
 export type Role = "coordinator" | "replica" | "coordinator+replica";

@@ -55,8 +55,7 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
       if (parts.shape.membership === "up-set") await waitUntilServing(supervisor, SERVING_WITHIN_MS);
     },
     async repair(node, options) {
-      opened().nodes.requireIdle();
-      return assembly.repairs.repair(checkNode(node), checkForce(options));
+      return opened().repairs.repair(checkNode(node), checkForce(options));
     },
   };
 }

@@ -30,6 +30,7 @@ import { writeShape } from "./data-folder/cluster-file.js";
 import { type CleanStop, Epochs } from "./data-folder/epochs.js";
 import { DecisionService } from "./decisions/decision-log.js";
 import { DoubtService, type StoreDoubts } from "./decisions/in-doubt.js";
+import type { ReadLog } from "./decisions/stored-evidence.js";
 import { Examiners } from "./examiner/examiner.js";
 import { ExpiryClock } from "./expiry/clock.js";
 import { Expirer } from "./expiry/expirer.js";
@@ -123,7 +124,7 @@ export class Assembly {
   constructor(parts: Parts, whole: Whole) {
     this.#parts = parts;
     this.#whole = whole;
-    const { folder, shape, distance, options } = parts;
+    const { folder, shape, options } = parts;
     this.monitor = new Monitor(folder, options.log, this.tally, () => this.#look());
     this.#transport = this.#transportOf(parts);
     this.router = this.#routerOf(parts);
@@ -150,16 +151,17 @@ export class Assembly {
     this.faults = new FaultInjector(supervisor, shape, checkTried);
     this.stepping = new StepControl(supervisor, this.#clock);
     this.doubt = this.#doubtOf(parts, checkOpen);
-    this.validators = new Validators({ folder, shape, supervisor, clock: this.#clock, tell });
+    this.validators = new Validators({ folder, shape, supervisor, clock: this.#clock, tell, log: options.log });
     const [examiners, barrier] = [this.#examiners, this.#barrier];
-    const upkeep = { shape, supervisor, examiners, barrier, tasks: new Tasks(), files: this.files };
-    const [log, commits] = [options.log, this.#commits];
+    const [tasks, { files, doubt, validators, stepping }] = [new Tasks(), this];
     // Each part is named: the compiler finds one that is not there yet.
-    this.repairs = new RepairService({ ...upkeep, folder, distance, log, ask, commits, doubt: this.doubt });
-    const { repairs } = this;
-    this.backups = new BackupService({ ...upkeep, folder, checkOpen, repairs, expiryClock: this.#expiryClock });
-    const [{ validators, stepping }, { replicas }] = [this, shape];
-    this.nodes = new NodeService({ ...upkeep, parts, repairs, epochs: this.#epochs, validators, stepping, checkOpen });
+    const site = { parts, supervisor, examiners, barrier, files, doubt, epochs: this.#epochs, commits: this.#commits };
+    const repairs = new RepairService({ ...site, tasks, ask });
+    this.repairs = repairs;
+    const kept = { folder, shape, supervisor, examiners, tasks, repairs };
+    this.backups = new BackupService({ ...kept, checkOpen, expiryClock: this.#expiryClock });
+    this.nodes = new NodeService({ ...site, tasks, repairs, validators, stepping, checkOpen });
+    const [{ log }, { replicas }] = [options, shape];
     this.constraints = new Constraints({ ask, run });
     const seen = { cluster: shape.cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
     this.decisions = new DecisionService({ ask, run, runner: this.runner, ...seen, checkOpen });
@@ -305,7 +307,9 @@ export class Assembly {
       forget: (txn) => this.decisions.forgetStores(txn),
       settle: (...decided) => this.decisions.settleLost(...decided),
     };
-    return new DoubtService(this.supervisor, this.faults, checkOpen, stores, log);
+    const { supervisor, faults, inspection } = this;
+    const readLog: ReadLog = async (spec) => inspection.storedLog(spec);
+    return new DoubtService({ supervisor, faults, requireOpen: checkOpen, stores, readLog, log });
   }
 
   #foldersOf({ folder, shape }: Parts): FolderService {
@@ -330,7 +334,8 @@ export class Assembly {
       this.tracing.begin();
       const specs = specsFor(this.#parts, this.#epochs.recall(), readRules(folder));
       stop = this.#epochs.lastCleanStop();
-      await this.supervisor.start(specs, (failed) => !this.#outdated.error && canServeWithout(failed, shape));
+      await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape));
+      if (this.#outdated.error) await this.supervisor.stop().then(() => Promise.reject(this.#outdated.error));
     } catch (error) {
       this.router.close();
       this.#transport.close();

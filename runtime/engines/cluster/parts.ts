@@ -6,6 +6,7 @@ import type { OpenOptions } from "../../api/cluster/open-options.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Distance } from "../../nodes/hosts/distance.js";
 import type { NodeSpec } from "../../nodes/node-spec.js";
+import { readRaised } from "./data-folder/raised-position.js";
 import { specsOf } from "./data-folder/specs.js";
 import { patientSettings } from "./machines/options.js";
 import { registerPlace } from "./machines/register-setup.js";
@@ -29,5 +30,7 @@ export function specsFor(
 ): NodeSpec[] {
   const settings = patientSettings(options.settings, distance);
   const register = registerPlace(options);
-  return specsOf({ folder, shape, sockets, settings, detour: options.detour, register, epochs, validators });
+  const specs = specsOf({ folder, shape, sockets, settings, detour: options.detour, register, epochs, validators });
+  const floor = readRaised(folder);
+  return floor === 0 ? specs : specs.map((spec) => ({ ...spec, floor }));
 }

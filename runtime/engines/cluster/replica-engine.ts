@@ -70,7 +70,8 @@ class View {
     const keeping = new BackupService({ ...parts, checkOpen: ignore });
     const inspection = new Inspection(supervisor, [self], ignore, examiners);
     const faults = new FaultInjector(supervisor, this.#shape, ignore);
-    const doubt = new DoubtService(supervisor, faults, ignore, NO_STORES, log);
+    const readLog = inspection.storedLog.bind(inspection);
+    const doubt = new DoubtService({ supervisor, faults, requireOpen: ignore, stores: NO_STORES, readLog, log });
     const refuse = async (): Promise<never> => {
       throw new AyesError(
         "not-leader",
@@ -87,7 +88,7 @@ class View {
       compact: () => keeping.compact(),
       verify: () => {
         const how = { contentStatus: this.#contentStatus, examiner: () => examiners.start() };
-        return tasks.run("verify", (task) => verify(this.#stores, { ...how, task }));
+        return tasks.run({ kind: "verify" }, (task) => verify(this.#stores, { ...how, task }));
       },
       status: () => this.#status(),
       outcome: async (asked: string) => {

@@ -178,6 +178,7 @@ export class HostedNode implements NodeControl {
       ...(vouching.holds && { awaited: [...vouching.awaited] }),
       now: this.#clock.now(),
       room: this.#storage.room(),
+      clock: core.positions.clock,
       validator: core.validator,
       inDoubt: core.inDoubt(),
       forced: core.forced(),

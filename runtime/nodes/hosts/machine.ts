@@ -56,6 +56,7 @@ class DistantHost implements Host {
   readonly pid = undefined;
   readonly control: LineControl;
   isBeforeVouching = true;
+  seenEpoch = 0;
   readonly #spec: NodeSpec;
   readonly #distance: Distance;
   readonly #board: NoticeBoard;
@@ -122,6 +123,7 @@ class DistantHost implements Host {
   #onReady(notice: Extract<Notice, { notice: "ready" }>): void {
     const { self, sinceEpoch = 0 } = this.#spec;
     this.isBeforeVouching = notice.vouches !== true;
+    this.seenEpoch = notice.seen ?? 0;
     if (notice.epoch >= sinceEpoch) return this.#board.take(notice);
     this.#board.fail("stale-store", olderRun(self, notice.epoch, sinceEpoch));
     this.kill();

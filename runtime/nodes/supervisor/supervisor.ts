@@ -221,20 +221,6 @@ export class Supervisor {
     };
   }
 
-  /**
-   * Keeps a node down while `work` gives it new storage, and then starts it. If `work` fails, the node stays as it was
-   * before. `scrubbed`: the new storage need not be checked.
-   */
-  async replaceStorage<T>(node: NodeId, keeper: string, work: () => Promise<T>, scrubbed = true): Promise<T> {
-    const release = await this.keepDown(node, keeper);
-    const result = await work().catch(async (error: unknown) => {
-      await release(false);
-      throw error;
-    });
-    await release(true, scrubbed);
-    return result;
-  }
-
   /** Adds and starts a node whose store was just made. Resolves when it serves; rejects when it is known not to. */
   async add(spec: NodeSpec): Promise<void> {
     const [node, child] = newChild(spec);

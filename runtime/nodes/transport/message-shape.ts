@@ -236,7 +236,7 @@ const KINDS: Kinds = {
   force: { ...attempt, outcome: isOutcome, position: isCount, reason: isText, by: isText },
   forget: { txn: isText },
   outlive: { nodes: texts },
-  enroll: { nodes: texts, replicas: texts },
+  enroll: { nodes: texts, replicas: texts, wasAlone: isMark, floor: isPosition },
 };
 
 export const isMessage = variants("kind", recordsOf(KINDS)) as (body: unknown) => body is Message;

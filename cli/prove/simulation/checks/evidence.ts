@@ -62,6 +62,14 @@ export class Evidence {
     }
   }
 
+  /** Notes what a replica has now. The returned function gives that to the node that gets the copy. */
+  copyOf(source: NodeId, node: NodeId): () => void {
+    const { promised, joint, concluded, writer } = this.#replicas.get(source) as Replica;
+    const copy = { promised: new Map(promised), joint: new Map(joint), concluded: new Set(concluded) };
+    const replica = { ...copy, writer: new Map(writer), before: new Map(writer) };
+    return () => this.#replicas.set(node, replica);
+  }
+
   /** Records that are durable at a node, in order. Those that it has again after a restart say nothing new. */
   durable(node: NodeId, records: readonly LogRecord[], writes: readonly Write[]): void {
     for (const record of records) {

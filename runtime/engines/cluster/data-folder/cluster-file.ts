@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Members } from "../../../../actors/changes/steps.js";
 import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
@@ -111,8 +112,13 @@ export function writeShape(folder: string, shape: Shape): void {
 }
 
 /** Writes new members into the file, in one step, on disk on return. The rest of the file stays. */
-export function writeMembers(folder: string, members: Pick<Shape, "coordinators" | "replicas">): void {
+export function writeMembers(folder: string, members: Members): void {
   writeShape(folder, { ...parse(join(folder, SHAPE_FILE)), ...members, complete: true, changed: true });
+}
+
+/** ONE6. An earlier release may have changed the members in any way. */
+export function wasAlone({ wasAlone: noted, changed, generations = {} }: Shape): boolean {
+  return noted ?? (changed === true || Object.keys(generations).length > 0);
 }
 
 /** Notes that the list of members is an older copy. The note leaves with the file, if the newer file is put back. */
@@ -127,7 +133,7 @@ export function writeOutdated(folder: string, reason: string): void {
 /** Throws `stale-store` if a participant has found the list of members to be an older copy. */
 export function requireCurrent(shape: Shape & { outdated?: string }): void {
   if (shape.outdated !== undefined)
-    throw new AyesError("stale-store", shape.outdated, { node: shape.coordinators.join() });
+    throw new AyesError("stale-store", shape.outdated, { node: shape.coordinators.join(), next: "" });
 }
 
 /**
@@ -152,8 +158,9 @@ export function writeAddress(
   const machines = compact({ ...shape.machines, [node]: at }) as Record<NodeId, MachineAddress>;
   const before = new Set([...(shape.left?.[node] ?? []), shape.machines?.[node]]);
   const left = { ...shape.left, [node]: [...before].flatMap((address) => (address === at ? [] : (address ?? []))) };
-  writeShape(folder, { ...stored, replicas: Object.keys(machines), machines, left, ...compact({ generations }) });
-  shape.left = left;
+  const noted = { left, wasAlone: wasAlone(stored) || stored.replicas.length === 1 };
+  writeShape(folder, { ...stored, replicas: Object.keys(machines), machines, ...noted, ...compact({ generations }) });
+  Object.assign(shape, noted);
   assignAddress(shape, node, at);
 }
 

@@ -1,6 +1,6 @@
 /** Checks that a disk has room for one more copy of a store. */
 
-import { existsSync, statfsSync } from "node:fs";
+import { existsSync, realpathSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
@@ -14,12 +14,13 @@ const RESERVE_BYTES = 64 * 1024 * 1024;
  * made.
  */
 export function requireRoom(source: string, parent: string, reserve = RESERVE_BYTES): void {
-  const { bavail, bsize } = statfsSync(existsSync(parent) ? parent : dirname(parent));
+  const disk = realpathSync(existsSync(parent) ? parent : dirname(parent));
+  const { bavail, bsize } = statfsSync(disk);
   const needed = existsSync(fileOf(source)) ? usedBytes(fileOf(source)).held : 0;
   const room = Math.max(0, bavail * bsize - reserve);
   if (room < needed)
     throw new AyesError(
       "disk-full",
-      `a copy of the node's storage needs ${needed} bytes, but only ${room} bytes of disk space are available`,
+      `a copy of the node's storage needs ${needed} bytes, but only ${room} bytes of disk space are available in ${disk}${disk === parent ? "" : ` (for ${parent})`}. Nothing was changed`,
     );
 }

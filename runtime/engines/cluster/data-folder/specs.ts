@@ -7,7 +7,7 @@ import type { Validator } from "../../../../actors/validator.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { isTraced } from "../../../diagnostics/tracing.js";
 import type { NodeSpec, RegisterPlace } from "../../../nodes/node-spec.js";
-import { readEpochs, readShape } from "./cluster-file.js";
+import { readEpochs, readShape, wasAlone } from "./cluster-file.js";
 
 export type SpecParts = {
   folder: string;
@@ -38,6 +38,7 @@ export function specsOf(parts: SpecParts): NodeSpec[] {
     coordinators,
     replicas,
     founders: membership === "up-set" ? replicas : undefined,
+    ...(wasAlone(shape) && { wasAlone: true }),
     folder: join(folder, "nodes", self),
     create: !complete,
     sinceEpoch: epochs[self] ?? 0,

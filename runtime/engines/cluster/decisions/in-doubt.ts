@@ -24,6 +24,7 @@ import { laneOf } from "../../../participants/recovery/reports.js";
 import { compact } from "../../../support/defined-properties.js";
 import { checkOrder } from "../../../validation/heuristic-decisions.js";
 import { checkId } from "../../../validation/transactions.js";
+import { type ReadLog, StoredEvidence } from "./stored-evidence.js";
 
 /** What stores outside of the cluster have promised. */
 export type StoreDoubts = {
@@ -44,15 +45,27 @@ export const NO_STORES: StoreDoubts = {
 /** Evidence from one node about a transaction; `doubts` and `evidence` only if it answers. */
 type Account = ParticipantEvidence & { child: Child; doubts?: NodeDoubts | undefined };
 
+export type DoubtOptions = {
+  supervisor: Supervisor;
+  faults: FaultInjector;
+  /** Throws after the cluster was closed. */
+  requireOpen(): void;
+  stores: StoreDoubts;
+  /** Reads the log of a node from its disk. */
+  readLog: ReadLog;
+  log: Log | undefined;
+};
+
 export class DoubtService implements Doubts {
   readonly #supervisor: Supervisor;
   readonly #faults: FaultInjector;
   readonly #requireOpen: () => void;
   readonly #stores: StoreDoubts;
+  readonly #stored: StoredEvidence;
   readonly #log: Log | undefined;
 
-  /** `requireOpen` throws after the cluster was closed. */
-  constructor(supervisor: Supervisor, faults: FaultInjector, requireOpen: () => void, stores: StoreDoubts, log?: Log) {
+  constructor({ supervisor, faults, requireOpen, stores, readLog, log }: DoubtOptions) {
+    this.#stored = new StoredEvidence(readLog);
     this.#stores = stores;
     this.#supervisor = supervisor;
     this.#faults = faults;
@@ -71,6 +84,7 @@ export class DoubtService implements Doubts {
     this.#requireOpen();
     const id = checkId(txn);
     const { outcome, reason, nodes, by } = checkOrder(order, options);
+    this.#stored.forget();
     const accounts = await this.#accountsOf(id);
     if (await this.#stores.settle(id, outcome, promiseIn(accounts)?.position)) {
       const says = `${by} made a heuristic decision to ${order} transaction ${id}, because its deciding database is lost: ${reason}`;
@@ -132,7 +146,9 @@ export class DoubtService implements Doubts {
     const said = await Promise.all(children.map((child) => this.#ask(child, (control) => control.doubts())));
     const txns = [...new Set([...said.flatMap((doubts) => (doubts ? openIn(doubts) : [])), ...also])];
     if (txns.length === 0) return new Map();
-    const answers = await Promise.all(children.map((child) => this.#ask(child, (control) => control.evidenceOf(txns))));
+    const evidenceAt = async (child: Child): Promise<LogEvidence[] | undefined> =>
+      (await this.#ask(child, (control) => control.evidenceOf(txns))) ?? this.#stored.of(child, txns);
+    const answers = await Promise.all(children.map(evidenceAt));
     const found = txns.map((txn, index): [TxnId, Account[]] => {
       const accounts = children.map((child, place): Account => {
         const evidence: LogEvidence | undefined = answers[place]?.[index];
@@ -219,10 +235,17 @@ function doubtOf(txn: TxnId, accounts: readonly Account[]): Doubt {
 }
 
 function evidenceOf({ node, isUp, evidence, child }: Account, promise: Promised | undefined): DoubtEvidence {
-  if (!isUp)
-    return { node, isUp, proves: `is down, so its log cannot be read${child.reason ? `: ${child.reason}` : ""}` };
-  if (!evidence) return { node, isUp, proves: "is running but does not respond" };
   const votes = !promise || promise.participants.includes(node) || promise.protocol === "3pc";
+  if (!isUp) {
+    const isUndecided = !votes && evidence?.says === "unseen";
+    const stored = evidence && `its log shows that it ${isUndecided ? "has not decided" : provenBy(evidence)}`;
+    return {
+      node,
+      isUp,
+      proves: `is down, and ${stored ?? "its log cannot be read"}${child.reason ? `: ${child.reason}` : ""}`,
+    };
+  }
+  if (!evidence) return { node, isUp, proves: "is running but does not respond" };
   return { node, isUp, proves: votes ? provenBy(evidence) : "is the coordinator, and has decided or will decide" };
 }
 

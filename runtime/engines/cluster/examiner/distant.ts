@@ -1,19 +1,35 @@
 /** Examines the store of a participant for its coordinator: the process runs there, and its messages go over a line. */
 
+import type { NodeId } from "../../../../actors/transaction.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { isErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import { abortedAfter } from "../../../async/abort-signals.js";
 import { type Dialled, dialOrExplain, type Line } from "../../../network/connection.js";
-import { examineHere, type StartExaminer } from "./examiner.js";
+import type { Distance } from "../../../nodes/hosts/distance.js";
+import { type Examiner, type Examiners, examineHere, type StartExaminer } from "./examiner.js";
 import type { ExaminerMessage, Order } from "./examiner-entry.js";
 
 /** Orders that only read. */
-const READING = ["open", "examine", "entries", "latest", "needed", "contents"];
+const READING = ["open", "examine", "entries", "latest", "past", "needed", "contents"];
 const DIAL_WITHIN_MS = 5000;
 
+/** Starts an examiner where the storage of a node is. */
+export function examinerOf(
+  target: NodeId,
+  { shape, distance }: { shape: Shape; distance?: Distance | undefined },
+  examiners: Examiners,
+): Examiner {
+  const at = distance?.machines[target];
+  if (!distance || at === undefined) return examiners.start();
+  const { self: source, certificates } = distance;
+  const greeting = { cluster: shape.cluster, source, target, examine: true };
+  return examiners.start(examineAt({ at, greeting, certificates }));
+}
+
 /** Starts an examiner at the other end of a line, which is dialled for it. */
-export function examineAt(dialled: Dialled): StartExaminer {
+function examineAt(dialled: Dialled): StartExaminer {
   const node = dialled.greeting.target;
   return ({ hear, exit }) => {
     const closing = new AbortController();

@@ -1,9 +1,9 @@
 /** Replays a recording: runs every turn of every node again, and compares the results. */
 
 import { createHash } from "node:crypto";
+import { COPY_LEAP } from "../../../../actors/changes/copy.js";
 import { isOwnKey } from "../../../../actors/data/key-order.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { LEAP } from "../../../../storage/maintenance/copy.js";
 import { FORMAT, type Heading, type RecordingEntry, type Standpoint } from "../../../api/cluster/recording.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import { textOf } from "../tracing/recording-format.js";
@@ -127,7 +127,7 @@ export class Rerun {
   /** A node begins its next incarnation with what it had on disk, or more: its last turns may not have been recorded. */
   #compared(played: Played, life: RecordedLife, begun: Begun): Difference | undefined {
     // A leap of the clock shows that it was given a copy of another replica's store.
-    if (begun.reach.clock - life.core.positions.clock >= LEAP / 2) return undefined;
+    if (begun.reach.clock - life.core.positions.clock >= COPY_LEAP / 2) return undefined;
     if (isSame(life.durable, begun)) return undefined;
     life.stop();
     const had = life.durable;

@@ -69,8 +69,7 @@ export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, kn
 export function refusalOfStart({ spec, since, seen }: Enrolment, node: NodeId, epoch: number): AyesError | undefined {
   if (!seen || epoch > seen.epoch || (epoch === seen.epoch && since === seen.since)) return undefined;
   const detail = `the data folder of coordinator ${node} is an outdated copy: ${spec.self} has seen a later start of ${node}`;
-  const next = `put the newer folder back. If it is lost, run \`ayes export\` against ${spec.self} to save the data`;
-  return new AyesError("stale-store", detail, { node, next });
+  return new AyesError("stale-store", detail, { node });
 }
 
 type Generations = Pick<Enrolment, "generations">;
@@ -85,7 +84,7 @@ export function refusalOfMembers(told: Enrolment, known: Enrolment): AyesError |
   const isBehind = (node: NodeId): boolean => generationOf(node, told) < generationOf(node, known);
   if (!told.generations || !Object.keys(known.generations ?? {}).some(isBehind)) return undefined;
   const detail = `the data folder of coordinator ${coordinators.join()} is an outdated copy: ${self} has seen a later change of members`;
-  return new AyesError("stale-store", detail, { next: "put the newer folder back" });
+  return new AyesError("stale-store", detail);
 }
 
 /**

@@ -318,7 +318,7 @@ export class Post {
     if (state !== "up" || epoch === undefined) return line.refuse({ code, message: reason });
     this.#journal.listen(traceFilter);
     await this.#own((node) => node.call((control) => control.validate(validator))).catch(() => undefined);
-    line.send({ notice: "ready", epoch, vouches: true });
+    line.send({ notice: "ready", epoch, vouches: true, seen: this.#enrolment?.seen?.epoch });
     this.#journal.sendMissed(line);
   }
 

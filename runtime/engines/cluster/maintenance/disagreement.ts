@@ -1,6 +1,8 @@
 /**
- * Acts on replicas that hold different data. A replica that is known to be wrong stops serving. If no replica can be shown to
- * be right, a file in the data folder keeps Ayes from copying any of them, also after a restart.
+ * Acts on replicas that hold different data. A replica that is outvoted stops serving. If none is, a file in the data folder
+ * keeps Ayes from copying any replica, also after a restart.
+ *
+ * A majority is never stopped. The single replica with the latest value may have it from a wrong heuristic decision.
  */
 
 import { rmSync } from "node:fs";
@@ -18,13 +20,13 @@ import { writeBeside } from "../data-folder/cluster-file.js";
 const DISPUTE_FILE = "disputed";
 
 /**
- * Saves the result of a comparison of all replicas, during which no transaction ran. Returns the replicas that are wrong, each
+ * Saves the result of a comparison of all replicas, during which no transaction ran. Returns the replicas that are outvoted, each
  * with the reason.
  */
 export function noteComparison(folder: string, found: Verification): Map<NodeId, string> {
-  const { differences, nodes } = found;
-  const right = nodes.filter(({ role, whole }) => role === "replica" && whole).map(({ node }) => node);
-  if (differences.length > 0 && right.length === 0) {
+  const { differences } = found;
+  const right = rightIn(found);
+  if (new Set(differences.flatMap(({ nodes }) => nodes)).size > right.length) {
     writeBeside(folder, DISPUTE_FILE, `${disputeOf(found).message}\n`);
     return new Map();
   }
@@ -62,9 +64,14 @@ export function isDisputed(folder: string): boolean {
   return isFile(join(folder, DISPUTE_FILE));
 }
 
+/** The replicas that hold the latest committed values. */
+export function rightIn({ nodes }: Verification): NodeId[] {
+  return nodes.filter(({ role, whole }) => role === "replica" && whole).map(({ node }) => node);
+}
+
 export function disputeOf({ differences: [first] }: Verification): AyesError {
-  const detail = `${first?.nodes.join(", ")} disagree about the key ${JSON.stringify(first?.key)}, and none of them is known to be right. Nothing was copied`;
+  const detail = `the replicas disagree about the key ${JSON.stringify(first?.key)}, and none of them is outvoted. Nothing was copied`;
   const next =
-    "run `ayes verify` to list the keys, and write them again. To save the data of one replica as it is, run `ayes backup FOLDER/nodes/NODE FILE`";
+    "run `ayes verify`, and follow its advice. To save the data of one replica as it is, run `ayes backup FOLDER/nodes/NODE FILE`";
   return new AyesError("corrupt-data", detail, { next });
 }

@@ -4,7 +4,7 @@
  */
 
 import { join } from "node:path";
-import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
+import { mayHaveForgotten } from "../../../../actors/forgotten-ids.js";
 import { type Horizon, isEnd, type LogRecord, partsIn } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
@@ -110,7 +110,7 @@ function memoryOf(records: readonly LogRecord[]): Memory {
 }
 
 function recalls(memory: Memory | undefined, txn: TxnId): boolean {
-  const covers = ({ ordered, ahead = "", other }: Horizon): boolean =>
-    isTimeOrdered(txn) ? txn <= ordered || txn <= ahead : other;
-  return memory === undefined || memory.known.has(txn) || memory.horizons.some(covers);
+  return (
+    memory === undefined || memory.known.has(txn) || memory.horizons.some((horizon) => mayHaveForgotten(txn, horizon))
+  );
 }

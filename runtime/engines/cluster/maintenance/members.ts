@@ -1,5 +1,6 @@
 /** Checks and changes the members of a cluster, in this program and at its nodes. */
 
+import { type Members, orderOf } from "../../../../actors/changes/steps.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
@@ -12,8 +13,6 @@ import { checkNodeId } from "../../../validation/names.js";
 import { checkNode } from "../../../validation/requests.js";
 import { isIrreplaceable, MOST_NODES } from "../data-folder/cluster-file.js";
 
-export type Members = Pick<Shape, "coordinators" | "replicas">;
-
 /** The name of a node is also that of a folder, a socket and a thread. */
 const NAME = /^[a-z][a-z0-9-]{0,15}$/;
 /** Addresses that are taken; and `constructor`, which every object has: many objects have a field for each node. */
@@ -24,13 +23,9 @@ export function nodesOf({ coordinators, replicas }: Members): NodeId[] {
   return [...new Set([...coordinators, ...replicas])];
 }
 
-/** In an up-set every replica may coordinate. */
-export function membersWith({ membership, coordinators }: Shape, replicas: readonly NodeId[]): Members {
-  return { replicas: [...replicas], coordinators: [...(membership === "up-set" ? replicas : coordinators)] };
-}
-
 /** Changes the lists in place, because all parts of the program share them. */
-export function assignMembers(shape: Shape, { coordinators, replicas }: Members): void {
+export function assignMembers(shape: Shape, { coordinators, replicas, wasAlone = false }: Members): void {
+  shape.wasAlone = wasAlone;
   shape.coordinators.splice(0, Number.POSITIVE_INFINITY, ...coordinators);
   shape.replicas.splice(0, Number.POSITIVE_INFINITY, ...replicas);
 }
@@ -78,9 +73,9 @@ export function checkMember(node: unknown, shape: Shape, what: "removed" | "repl
  */
 export async function enroll(supervisor: Supervisor, shape: Shape, members: Members): Promise<void> {
   const { membership, machines = {}, generations } = shape;
-  const { coordinators, replicas } = members;
-  const order = { kind: "enroll", nodes: nodesOf(members), replicas } as const;
-  const spec = { coordinators, replicas, founders: membership === "up-set" ? replicas : undefined };
+  const { coordinators, replicas, wasAlone } = members;
+  const order = orderOf(members);
+  const spec = { coordinators, replicas, wasAlone, founders: membership === "up-set" ? replicas : undefined };
   const told = supervisor.children().map(async (child) => {
     const { host } = child;
     const tell: Call<void> = (control) =>

@@ -11,14 +11,14 @@
 
 import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Became } from "../../../../actors/changes/steps.js";
+import { isPlacedAtRestart } from "../../../../actors/changes/work.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { IDENTITY_FILE } from "../../../../storage/guard.js";
 import { flushFolder } from "../../../../storage/system.js";
 import { AyesError } from "../../../api/errors.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { hasOwnDisk } from "../data-folder/own-disk.js";
-
-type Became = "damaged" | "replaced" | "removed";
 
 const COMPLETE = ".new";
 const PLACING = ".placing";
@@ -48,8 +48,9 @@ export function finishPlacements(folder: string, members: readonly NodeId[]): vo
   if (!existsSync(parent)) return;
   for (const name of readdirSync(parent)) {
     const [node = "", rest] = name.split(".");
-    const isDue = rest === "new" && members.includes(node) && !lstatSync(join(parent, node), MAYBE);
-    if (isDue) move(join(parent, name), join(parent, node));
+    const hasStorage = lstatSync(join(parent, node), MAYBE) !== undefined;
+    if (isPlacedAtRestart({ isComplete: rest === "new", isMember: members.includes(node), hasStorage }))
+      move(join(parent, name), join(parent, node));
     else if (rest === "new" || rest === "draft") remove(join(parent, name));
   }
   // One failed disk must not keep the cluster from opening. Its node reports the failure when it starts.

@@ -3,48 +3,24 @@
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId } from "../../../../actors/transaction.js";
 import type { Repaired, Task, Verification } from "../../../api/cluster/repair.js";
-import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import type { Doubts } from "../../../api/in-doubt.js";
-import type { Log } from "../../../api/log.js";
 import { poll } from "../../../async/polling.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
-import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { ContentStatus } from "../../../nodes/state/node-contents.js";
-import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
-import type { Commits } from "../commit/commits.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
-import { examineAt } from "../examiner/distant.js";
-import type { Examiner, Examiners } from "../examiner/examiner.js";
-import type { FileService } from "../files/file-service.js";
-import type { Barrier } from "../routing/barrier.js";
+import { examinerOf } from "../examiner/distant.js";
+import type { Parts } from "../parts.js";
 import { servingOf } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
-import { renewLog } from "./coordinator-log.js";
-import { condemn, disputeOf, endDispute, isDisputed, noteComparison } from "./disagreement.js";
-import { repairAway } from "./machine-changes.js";
-import { repair } from "./repair.js";
+import { condemn, disputeOf, endDispute, isDisputed, noteComparison, rightIn } from "./disagreement.js";
+import { repairAway, repairCoordinator, repairHere } from "./repair.js";
+import type { SiteParts } from "./site.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
 
-export type RepairServiceOptions = {
-  folder: string;
-  shape: Shape;
-  supervisor: Supervisor;
-  examiners: Examiners;
-  tasks: Tasks;
-  files: Pick<FileService, "mender" | "restorer">;
-  ask(question: ReadQuestion): Promise<ReadAnswer>;
-  commits: Pick<Commits, "restsWithout">;
-  /** Holds transactions back while a coordinator gets a new log. */
-  barrier: Barrier;
-  doubt: Pick<Doubts, "list" | "resolve">;
-  /** Where the replicas are, if they are on other machines. */
-  distance: Distance | undefined;
-  log?: Log | undefined;
-};
+export type RepairServiceOptions = SiteParts & { tasks: Tasks; ask(question: ReadQuestion): Promise<ReadAnswer> };
 
 /** Attempts to compare a key that changes. One that changes each time counts as equal. */
 const TRIES = 5;
@@ -52,12 +28,13 @@ const READ_MS = 5000;
 const DIFFERS = "has data that differs from the other replicas";
 
 export class RepairService {
-  readonly #options: RepairServiceOptions;
+  readonly #options: RepairServiceOptions & Pick<Parts, "folder" | "shape"> & Pick<Parts["options"], "log">;
   /** What helps replicas that held other data than the rest when all were compared last. */
   readonly #odd = new Map<NodeId, string>();
 
   constructor(options: RepairServiceOptions) {
-    this.#options = options;
+    const { folder, shape, options: given } = options.parts;
+    this.#options = { ...options, folder, shape, log: given.log };
   }
 
   get tasks(): Task[] {
@@ -71,17 +48,16 @@ export class RepairService {
   }
 
   #repair(node: NodeId, force: boolean): Promise<Repaired> {
-    const { shape, supervisor, files, tasks, distance } = this.#options;
-    const parts = { ...this.#options, mender: files.mender, restorer: files.restorer };
+    const { shape, supervisor, tasks } = this.#options;
+    tasks.requireAlone({ kind: "repair", node });
     const isAway = supervisor.child(node).spec.machine !== undefined;
-    return tasks.run(`repair ${node}`, async (task) => {
-      if (!isIrreplaceable(node, shape)) await this.requireAgreement(node);
-      if (isAway && distance) return repairAway(node, { ...parts, distance });
-      const examinerOf = (other: NodeId) => this.#examinerOf(other);
-      if (isIrreplaceable(node, shape)) return renewLog(node, force, { ...parts, examinerOf });
+    return tasks.run({ kind: "repair", node }, async (task) => {
       const contentStatus = (digest: Digest) => this.#contentStatus(node, digest);
       const soundOf = (sources: readonly NodeId[]) => this.#soundOf(sources, task);
-      return repair(node, force, { ...parts, contentStatus, task, soundOf });
+      const around = { ...this.#options, task, contentStatus, soundOf };
+      if (isIrreplaceable(node, shape)) return repairCoordinator(node, force, around);
+      await this.requireAgreement(node, true);
+      return isAway ? repairAway(node, around) : repairHere(node, force, around);
     });
   }
 
@@ -89,7 +65,7 @@ export class RepairService {
     const { supervisor, tasks, log } = this.#options;
     const all = supervisor.children().map(({ spec }) => spec.self);
     const contentStatus = (node: NodeId, digest: Digest) => this.#contentStatus(node, digest);
-    const found = await tasks.run("verify", (task) => this.#look(all, { task, contentStatus }));
+    const found = await tasks.run({ kind: "verify" }, (task) => this.#look(all, { task, contentStatus }));
     const odd = new Set(found.differences.flatMap(({ nodes }) => nodes));
     this.#odd.clear();
     for (const { node, next = "" } of found.nodes) {
@@ -104,14 +80,14 @@ export class RepairService {
 
   /**
    * Rejects if `verify` has found replicas that disagree, and they still do. The replica that the operator has named for a repair
-   * or a replacement does not count.
+   * or a replacement does not count. `canChoose`: the caller copies only a replica with the latest committed values.
    */
-  async requireAgreement(except?: NodeId): Promise<void> {
+  async requireAgreement(except?: NodeId, canChoose = false): Promise<void> {
     const { folder, shape, supervisor } = this.#options;
     if (!isDisputed(folder)) return;
     const isReadable = (node: NodeId): boolean => shape.machines === undefined || supervisor.host(node) !== undefined;
     const found = await this.#compare(shape.replicas.filter((node) => node !== except && isReadable(node)));
-    if (found.differences.length > 0) throw disputeOf(found);
+    if (found.differences.length > 0 && !(canChoose && rightIn(found).length > 0)) throw disputeOf(found);
   }
 
   async #stopWrongReplicas(): Promise<void> {
@@ -142,11 +118,11 @@ export class RepairService {
     return next === undefined || node.reason !== undefined ? node : { ...node, reason: `it ${DIFFERS}`, next };
   }
 
-  async #soundOf(sources: readonly NodeId[], task: Task): Promise<readonly NodeId[]> {
+  async #soundOf(sources: readonly NodeId[], task: Task): Promise<NodeId[]> {
     const { nodes } = await this.#look(sources, { task, rowsOnly: true });
     const sound = nodes.filter(({ whole }) => whole).map(({ node }) => node);
     // If all are damaged, the copy fails with the reason.
-    return sound.length > 0 ? sound : sources;
+    return sound.length > 0 ? sound : [...sources];
   }
 
   async #look(
@@ -170,16 +146,8 @@ export class RepairService {
     const moves = membership === "up-set" ? serving.length > 0 : running.length === replicas.length;
     const confirm = moves ? (key: Key) => this.#differs(key, serving) : undefined;
     const upSet = membership === "up-set" ? { founders: replicas, running, serving } : undefined;
-    return verify(stores, { ...how, confirm, upSet, running, examiner: (node) => this.#examinerOf(node) });
-  }
-
-  #examinerOf(target: NodeId): Examiner {
-    const { shape, distance, examiners } = this.#options;
-    const at = distance?.machines[target];
-    if (!distance || at === undefined) return examiners.start();
-    const { self: source, certificates } = distance;
-    const greeting = { cluster: shape.cluster, source, target, examine: true };
-    return examiners.start(examineAt({ at, greeting, certificates }));
+    const examiner = (node: NodeId) => examinerOf(node, this.#options.parts, this.#options.examiners);
+    return verify(stores, { ...how, confirm, upSet, running, examiner });
   }
 
   /** Undefined when the node is down: then its store does not change. */

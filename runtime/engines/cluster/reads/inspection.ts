@@ -51,11 +51,11 @@ export class Inspection {
     const most = checkLimit(limit);
     const child = this.#supervisor.child(checkNode(node));
     const live = await callIfUp(child, (control) => control.log(most));
-    return (live ?? (await this.#storedLog(child.spec)).slice(-most)).map(shownRecord);
+    return (live ?? (await this.storedLog(child.spec)).slice(-most)).map(shownRecord);
   }
 
   /** Reads the log of a node that is down or does not respond, in another process, because its storage may be damaged. */
-  #storedLog(spec: NodeSpec): Promise<LogRecord[]> {
+  storedLog(spec: NodeSpec): Promise<LogRecord[]> {
     const node = spec.self;
     const next = "start it, or run `ayes debug` with its data folder on its machine";
     if (spec.machine) throw new AyesError("unavailable", `${node} and its log are unreachable`, { node, next });

@@ -8,6 +8,8 @@ const MOST = 10_000;
 
 export class Barrier {
   #shut: Promise<void> | undefined;
+  #holders = 0;
+  #open: (() => void) | undefined;
   #waiting = 0;
   #inside = 0;
 
@@ -16,13 +18,15 @@ export class Barrier {
     return this.#inside === 0;
   }
 
-  /** Makes new transactions wait until the returned function is called. */
+  /** Makes new transactions wait until the returned function is called, and that of every other caller too. */
   shut(): () => void {
-    const { promise, resolve: open } = deferred();
-    this.#shut = promise;
+    if (this.#holders === 0) ({ promise: this.#shut, resolve: this.#open } = deferred());
+    this.#holders += 1;
     return () => {
+      this.#holders -= 1;
+      if (this.#holders > 0) return;
       this.#shut = undefined;
-      open();
+      this.#open?.();
     };
   }
 

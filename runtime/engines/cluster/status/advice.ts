@@ -32,7 +32,7 @@ export function adviceForOdd(node: NodeId, isKnown: boolean): string {
   return `no node remembers which values were committed last. Inspect the keys with \`ayes get KEY --replica ${node}\`, then write them again`;
 }
 
-/** For a replica on another machine: only there can its store be removed. */
+/** For a replica on another machine that still runs: only there can its store be removed. */
 export function adviceForAway(node: NodeId): string {
   return `stop ${node}, delete its data folder and start it again. Then run \`ayes repair ${node}\` to copy a replica that has the latest committed values`;
 }

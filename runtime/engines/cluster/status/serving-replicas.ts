@@ -26,23 +26,6 @@ export async function requireServing(replicas: readonly NodeId[], supervisor: Su
 }
 
 /**
- * The replicas that hold the data when one is gone. Rejects with `unavailable`, and what the others lack, when there is
- * none.
- */
-export async function requireOthers(
-  node: NodeId,
-  replicas: readonly NodeId[],
-  supervisor: Supervisor,
-): Promise<NodeId[]> {
-  const others = replicas.filter((other) => other !== node);
-  const { serving, lacks } = await survey(others, supervisor);
-  if (serving.length > 0) return serving;
-  const why = others.length === 0 ? "" : ` (${lacks})`;
-  const detail = `no running replica other than ${node} has all the data${why}. Nothing was changed`;
-  throw new AyesError("unavailable", detail, { node });
-}
-
-/**
  * Opens the data of a replica to be copied. Rejects with `unavailable` unless the replica served all the while: one
  * that was back in between could be half of a copy itself.
  */

@@ -9,8 +9,10 @@ import { readText } from "../../../../storage/guard.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
+import type { Log } from "../../../api/log.js";
 import type { ValidatorFunction } from "../../../api/operations.js";
 import type { Clock } from "../../../nodes/clock.js";
+import type { NodeSpec } from "../../../nodes/node-spec.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { describe } from "../../../support/json-shape.js";
 import { messageOf, truncate } from "../../../support/thrown-values.js";
@@ -24,6 +26,7 @@ export type ValidatorsOptions = {
   shape: Shape;
   supervisor: Supervisor;
   clock: Clock;
+  log?: Log | undefined;
   tell(node: NodeId, verdict: VerdictReport): void;
 };
 
@@ -85,6 +88,14 @@ export class Validators {
   forget(node: NodeId): void {
     this.#functions.delete(node);
     if (readRules(this.#options.folder)[node]) this.#save(node, ALWAYS);
+  }
+
+  /** Logs and returns the rule that no longer holds, because its node has been removed. */
+  dropped({ self: node, validator = ALWAYS }: NodeSpec): Validator | undefined {
+    if (validator.rule === "always") return undefined;
+    const says = `the validator of ${node} (${validator.rule}) no longer applies, because ${node} was removed. To keep the rule, set it on another replica`;
+    this.#options.log?.({ level: "warn", event: "validator-dropped", says, node });
+    return validator;
   }
 
   hear(body: Consider | Lapsed, node: NodeId): void {

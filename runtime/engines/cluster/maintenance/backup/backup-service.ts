@@ -43,7 +43,7 @@ export class BackupService implements Keeping {
     const { tasks, checkOpen } = this.#options;
     checkOpen();
     await this.#options.repairs?.requireAgreement();
-    const task = tasks.begin("backup");
+    const task = tasks.begin({ kind: "backup" });
     const writer = new BackupWriter();
     try {
       const parts = { ...this.#options, task, contents: this.#contents };
@@ -67,7 +67,7 @@ export class BackupService implements Keeping {
     return oneByOne(nodes, (node) => {
       // The cluster may have been closed while others were compacted.
       checkOpen();
-      return tasks.run(`compact ${node}`, async () => {
+      return tasks.run({ kind: "compact", node }, async () => {
         const compacted = await compactNode(node, { supervisor, examiners });
         // In an up-set the next node may be the only complete one until this one has caught up.
         if (shape.membership === "up-set") await waitUntilServing(supervisor, SERVING_WITHIN_MS);

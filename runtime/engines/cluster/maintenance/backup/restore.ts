@@ -21,7 +21,7 @@ import { VERSION } from "../../../../support/version.js";
 import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { lockFolder } from "../../data-folder/lock-file.js";
 import { writeRules } from "../../validators/validators.js";
-import { logOf } from "../node-log.js";
+import { logOf } from "../coordinator-log.js";
 import type { BackupEntry, Beginning } from "./backup-format.js";
 import { entriesOf, verifyBackup } from "./verified-backup.js";
 

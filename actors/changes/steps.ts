@@ -1,0 +1,151 @@
+/**
+ * The steps of which a change of members or a repair consists. A procedure yields one step after the other, and gets each
+ * result back, or has the step's error thrown into it. The runtime and the simulator differ only in how they carry out a step.
+ */
+
+import type { InDoubt } from "../doubt.js";
+import type { Enroll } from "../message.js";
+import type { Concluded, Horizon, LogRecord } from "../record.js";
+import type { Millis, NodeId, Position, TxnId } from "../transaction.js";
+
+/** `wasAlone`: the cluster has had one replica, which decided without its coordinator (ONE6). */
+export type Members = { coordinators: NodeId[]; replicas: NodeId[]; wasAlone?: boolean };
+
+export function orderOf({ coordinators, replicas, wasAlone }: Members): Enroll {
+  const nodes = [...new Set([...coordinators, ...replicas])];
+  return { kind: "enroll", nodes, replicas, ...(wasAlone && { wasAlone }) };
+}
+
+/** A cluster at the beginning of a change. `isRemote`: each replica is on a machine of its own. */
+export type Layout = Members & { membership: "all" | "up-set"; isRemote: boolean };
+
+/** Why a node is kept down. The status shows these words. */
+export type Keeper = "being removed" | "being replaced" | "being repaired";
+
+/** What has become of old storage that is moved aside. */
+export type Became = "damaged" | "replaced" | "removed";
+
+/** A node as a survey has found it. */
+export type Sighting = {
+  node: NodeId;
+  isDown: boolean;
+  /** Why a node that is not down has given no answer. */
+  silence?: string;
+  /** Its open transactions, after it has flushed the ones that have ended. */
+  open: InDoubt[];
+  /** Why it may still need the node that is to be absent. */
+  need?: "vote" | "in-sync";
+};
+
+/** A transaction that waits for a coordinator. `isSettling`: the replicas can still find its outcome by themselves. */
+export type Orphan = { txn: TxnId; isSettling: boolean; hasDatabases: boolean };
+
+/** How transactions ended. `horizon`: up to where transactions were forgotten. */
+export type Remembered = { ends: readonly Concluded[]; horizon: Horizon | null };
+
+export interface Steps {
+  now(): Millis;
+  /** The time of the day. */
+  date(): Millis;
+  sleep(ms: Millis): void;
+
+  /** Throws if the disks, the files or the machines do not allow the change. `others` are the other replicas that serve. */
+  check(others: readonly NodeId[]): void;
+  isRunning(node: NodeId): boolean;
+  /** For each node, why it does not serve. Undefined for a node that has all data. */
+  lacksOf(nodes: readonly NodeId[]): (string | undefined)[];
+  /** Asks every node except `absent`. */
+  survey(absent: NodeId | undefined): Sighting[];
+  /** Whether no running node and no client waits for a vote, and all know that this node is down. */
+  restsWithout(node: NodeId): boolean;
+
+  /** Makes new transactions wait until `open`. */
+  shut(): void;
+  open(): void;
+  /** Whether every transaction that has begun is answered. */
+  isIdle(): boolean;
+
+  /** Ends a node and keeps it down. A second call for the same node changes nothing. */
+  stop(node: NodeId, keeper: Keeper): void;
+  /** Calls `stop` as soon as the node does not respond, until the procedure ends or releases the node. */
+  stopIfFailing(node: NodeId, keeper: Keeper): void;
+  /** Keeps those of the nodes down that hang, until the procedure ends. */
+  stopHung(nodes: readonly NodeId[]): void;
+  /** Lets a node that `stop` has ended start again, if it was running. */
+  release(node: NodeId): void;
+  /** Starts a node that `stop` has ended, on its new storage. A machine first copies the storage of `source`. */
+  restart(node: NodeId, source?: NodeId): void;
+  /** Starts a new member. A machine first copies the storage of `source`. */
+  launch(node: NodeId, source?: NodeId): void;
+  /** Ends the supervision of a node that is kept down. */
+  discard(node: NodeId): void;
+
+  /** Copies the first undamaged source into a draft of the node's storage, and returns that source. */
+  copy(node: NodeId, sources: readonly NodeId[]): NodeId;
+  /** Adds the source's later writes to the draft. Returns false if the source has discarded some of them. */
+  renew(): boolean;
+  /** Puts the draft in the place of the node's storage. A crash leaves the old storage or the new one. */
+  place(node: NodeId, became: Became): void;
+  /** Compares the replicas, and returns those that hold the latest commits. */
+  soundOf(sources: readonly NodeId[]): NodeId[];
+  /** Sends the contents of running uploads to a new replica. */
+  spreadUploads(): void;
+
+  /** Tells all nodes the members. A node that is down gets them at its start. */
+  enroll(members: Members): void;
+  /** Makes these the members for clients. */
+  assign(members: Members): void;
+  /** Writes the members to disk, in one step. Every later start of the cluster has these members. */
+  saveMembers(members: Members): void;
+  /** Writes to disk that no earlier storage of this machine may vote. The machine is a member afterwards only if `isMember`. */
+  retire(node: NodeId, isMember: boolean): void;
+  /** Sets or removes the address at which a new machine is dialled. */
+  dial(node: NodeId, isDialled: boolean): void;
+
+  /** The highest position that these replicas have, or that an earlier change has raised any replica to. */
+  highestPosition(replicas: readonly NodeId[]): Position;
+  /** Writes the floor of the order to disk. Each coordinator takes the order, or is ended and gets the floor at its start. */
+  saveFloor(order: Enroll): void;
+  /** Sends the order to these replicas, and returns those that have made their new clock durable. */
+  raise(replicas: readonly NodeId[], order: Enroll): NodeId[];
+
+  /** The transactions in doubt that wait for this coordinator. */
+  orphansOf(coordinator: NodeId): Orphan[];
+  /** Commits a transaction by a heuristic decision. */
+  force(txn: TxnId, reason: string): void;
+  readLog(replica: NodeId): { records: LogRecord[]; clock: Position };
+  /** Writes a draft of a coordinator's storage. Its first epoch is above `epoch`. */
+  draftLog(coordinator: NodeId, log: Remembered & { epoch: number; clock: Position }): void;
+}
+
+export type Step = { [Name in keyof Steps]: { name: Name; args: Parameters<Steps[Name]> } }[keyof Steps];
+
+export type Procedure<Result = void> = Generator<Step, Result, unknown>;
+
+export function* step<Name extends keyof Steps>(
+  name: Name,
+  ...args: Parameters<Steps[Name]>
+): Procedure<ReturnType<Steps[Name]>> {
+  return (yield { name, args } as Step) as ReturnType<Steps[Name]>;
+}
+
+/** Why a procedure does not go on. `next` is advice for the operator. */
+export class Refusal extends Error {
+  override readonly name = "Refusal";
+  readonly code: "invalid" | "unavailable" | "in-doubt";
+  readonly about: { node?: NodeId; next?: string };
+
+  constructor(code: Refusal["code"], detail: string, about: Refusal["about"] = {}) {
+    super(detail);
+    this.code = code;
+    this.about = about;
+  }
+}
+
+const NAMED_MOST = 5;
+
+/** The first names, and the number of the others. */
+export function listed(names: readonly string[], separator: string): string {
+  const more = names.length > NAMED_MOST ? `, and ${names.length - NAMED_MOST} more` : "";
+  return `${names.slice(0, NAMED_MOST).join(separator)}${more}`;
+}

@@ -1,0 +1,58 @@
+/** Draws what a simulated operator does, and the failures that prompt it or interrupt it. */
+
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import type { Fault } from "../misfortune.js";
+import type { Random } from "../random.js";
+
+export type Command = "add" | "remove" | "replace" | "repair" | "rebuild";
+
+/** One command of the operator. It waits for the command before it. */
+export type Errand = {
+  command: Command;
+  /** The node, if it is a member by then. Otherwise the last replica takes its place. */
+  node: NodeId;
+  /** The node's disk fails this long before the command. It is found again at the end, unless the node has new storage. */
+  lostForMs?: Millis;
+  /** The crash of a node or of the whole server, after this many steps that change something. */
+  mishap?: { afterSteps: number; victim: NodeId | "server"; downMs: Millis };
+  /** The command is carried out as on several machines. */
+  isRemote: boolean;
+};
+
+type Setting = { coordinators: readonly NodeId[]; replicas: readonly NodeId[]; endMs: Millis; mayBeRemote: boolean };
+
+const STEPS_MOST = 12;
+
+export function drawErrands(random: Random, setting: Setting): Fault[] {
+  const { coordinators, replicas, endMs } = setting;
+  const nodes = [...new Set([...coordinators, ...replicas])];
+  const apart = coordinators.filter((node) => !replicas.includes(node));
+  const isRemote = setting.mayBeRemote && random.chance(0.3);
+  const commands: Command[] = ["add", "add", "remove", "remove", "remove", "replace", "repair"];
+  if (apart.length > 0) commands.push("rebuild");
+  return Array.from({ length: random.whole(1, 8) }).flatMap((): Fault[] => {
+    const [at, command] = [random.whole(0, endMs), random.pick(commands)];
+    const node = random.pick(command === "rebuild" ? apart : replicas);
+    const isLost = command === "rebuild" || (command !== "add" && random.chance(0.5));
+    const victim = random.chance(0.5) ? "server" : random.pick(nodes);
+    const mishap = { afterSteps: random.whole(1, STEPS_MOST), victim, downMs: random.skewed(20, 1000) };
+    const errand: Errand = {
+      ...{ command, node, isRemote },
+      ...(isLost && { lostForMs: random.skewed(1, 500) }),
+      ...(random.chance(0.5) && { mishap }),
+    };
+    const sharing = random.chance(0.5) ? apart : random.some(nodes);
+    const prelude = random.chance(0.4) ? drawFullDisks(random, at, [node, ...sharing]) : [];
+    return [...prelude, { at, kind: "errand", errand }];
+  });
+}
+
+/** Nodes often share a disk, and a full disk often ends with a restart of the server. */
+function drawFullDisks(random: Random, until: Millis, nodes: readonly NodeId[]): Fault[] {
+  const at = Math.max(0, until - random.skewed(10, 500));
+  const forMs = until - at + random.skewed(1, 500);
+  const full = [...new Set(nodes)].map(
+    (node): Fault => ({ at, kind: "full", node, forMs, hasReserve: random.chance(0.3) }),
+  );
+  return random.chance(0.5) ? [...full, { at: until, kind: "server crash", downMs: random.skewed(20, 500) }] : full;
+}

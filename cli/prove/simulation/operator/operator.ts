@@ -1,0 +1,166 @@
+/** A simulated operator, who runs the product's procedures for changes of members, one after the other. */
+
+import { add, remove, repair, replace } from "../../../../actors/changes/changes.js";
+import { rebuildLog } from "../../../../actors/changes/rebuilt-log.js";
+import { type Layout, type Procedure, Refusal, type Step } from "../../../../actors/changes/steps.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import type { SimulatedCluster } from "../cluster.js";
+import type { Plan } from "../plan.js";
+import type { Command, Errand } from "./errands.js";
+import { type DataFolder, SimulatedSite, StepFailure, type Surroundings, type Waiting } from "./simulated-site.js";
+
+/** The steps after which a crash can find something new. */
+const CHANGING: ReadonlySet<Step["name"]> = new Set([
+  ...(["stop", "restart", "launch", "discard", "copy", "renew", "place"] as const),
+  ...(["enroll", "assign", "saveMembers", "retire", "saveFloor", "raise", "shut", "draftLog"] as const),
+]);
+const REPLICAS_MOST = 5;
+
+export class Operator {
+  /** How often each command has succeeded. */
+  readonly done: Partial<Record<Command, number>> = {};
+  readonly #around: Surroundings;
+  readonly #cluster: SimulatedCluster;
+  readonly #folder: DataFolder;
+  readonly #membership: Plan["membership"];
+  readonly #waiting: Errand[] = [];
+  #running: Waiting<void> | undefined;
+  #isHealed = false;
+
+  constructor(plan: Plan, around: Omit<Surroundings, "folder">) {
+    const { cluster } = around;
+    const members = { coordinators: [...plan.coordinators], replicas: [...plan.replicas] };
+    this.#folder = { members, lost: new Set() };
+    this.#around = { ...around, folder: this.#folder };
+    this.#cluster = cluster;
+    this.#membership = plan.membership;
+    for (const fault of plan.faults) {
+      if (fault.kind === "errand") cluster.agenda.add(fault.at, () => this.#take(fault.errand));
+      if (fault.kind === "server crash")
+        cluster.agenda.add(fault.at, () => this.#isHealed || this.#crash(fault.downMs));
+    }
+  }
+
+  get isIdle(): boolean {
+    return this.#running === undefined;
+  }
+
+  /** No command begins from now on, and the lost disks are found again once the last command has ended. */
+  heal(): void {
+    this.#isHealed = true;
+    this.#waiting.length = 0;
+    if (this.isIdle) this.#end();
+  }
+
+  #take(errand: Errand): void {
+    if (this.#isHealed) return;
+    this.#waiting.push(errand);
+    if (this.isIdle) this.#end();
+  }
+
+  /** Lets the nodes that a command has kept down start again, and begins the next command. */
+  #end(): void {
+    this.#running = undefined;
+    this.#cluster.gate.isShut = false;
+    if (this.#isHealed) this.#folder.lost.clear();
+    for (const node of this.#cluster.keptDown) if (!this.#folder.lost.has(node)) this.#cluster.release(node);
+    const errand = this.#waiting.shift();
+    if (!errand) return;
+    this.#running = this.#carryOut(errand);
+    this.#resume(this.#running);
+  }
+
+  #resume(running: Waiting<void>): void {
+    if (running !== this.#running) return;
+    const next = running.next();
+    if (running !== this.#running) return;
+    if (next.done) this.#end();
+    else this.#cluster.agenda.after(next.value, () => this.#resume(running));
+  }
+
+  *#carryOut(errand: Errand): Waiting<void> {
+    const { command, lostForMs, isRemote } = errand;
+    const node = this.#nodeOf(errand);
+    if (node === undefined) return;
+    // A replica on another machine gets new storage only while it is down.
+    if (lostForMs !== undefined || (isRemote && (command === "replace" || command === "repair"))) {
+      this.#cluster.note(`the disk of ${node} fails`);
+      this.#folder.lost.add(node);
+      this.#cluster.keepDown(node);
+      yield lostForMs ?? 0;
+    }
+    this.#cluster.note(`the operator runs: ${command} ${node}`);
+    try {
+      const layout = { ...this.#folder.members, membership: this.#membership, isRemote };
+      yield* this.#run(procedureOf(command, node, layout), errand);
+      this.done[command] = (this.done[command] ?? 0) + 1;
+      this.#cluster.note(`${command} ${node} has succeeded`);
+    } catch (error) {
+      if (!(error instanceof Refusal || error instanceof StepFailure)) throw error;
+      this.#cluster.note(`${command} ${node} has failed: ${error.message}`);
+    }
+  }
+
+  #nodeOf({ command, node }: Errand): NodeId | undefined {
+    const { replicas } = this.#folder.members;
+    if (command === "rebuild") return node;
+    if (command !== "add") return replicas.includes(node) ? node : replicas.at(-1);
+    return Array.from({ length: REPLICAS_MOST }, (_, index) => `n${index + 1}`).find(
+      (name) => !replicas.includes(name),
+    );
+  }
+
+  *#run(procedure: Procedure<unknown>, { mishap, isRemote }: Errand): Waiting<void> {
+    const { steps } = new SimulatedSite(this.#around, isRemote);
+    let changes = 0;
+    for (let next = procedure.next(); !next.done; ) {
+      const { name, args } = next.value;
+      if (name === "force") throw new Error("the simulated operator makes no heuristic decision");
+      if (CHANGING.has(name)) this.#cluster.note(`step ${name} ${JSON.stringify(args[0]) ?? ""}`.slice(0, 100));
+      const result = yield* resultOf(() => Reflect.apply(steps[name], undefined, args));
+      if (CHANGING.has(name) && ++changes === mishap?.afterSteps && !this.#isHealed) yield* this.#strike(mishap);
+      next = result instanceof StepFailure ? procedure.throw(result) : procedure.next(result);
+    }
+  }
+
+  *#strike({ victim, downMs }: NonNullable<Errand["mishap"]>): Waiting<void> {
+    if (victim === "server") {
+      this.#crash(downMs);
+      // The procedure is never resumed.
+      yield 0;
+    } else if (this.#cluster.actor(victim).isUp) {
+      this.#cluster.afterlife(victim, { downMs, power: true, stumbles: 0 });
+      this.#cluster.actor(victim).die("is killed");
+    }
+  }
+
+  /** The process that runs the procedure, the nodes and the clients' requests ends. It starts with the members on its disk. */
+  #crash(downMs: Millis): void {
+    this.#cluster.note("the server crashes");
+    this.#cluster.crash(this.#folder.members);
+    this.#running = (function* (): Waiting<void> {
+      yield downMs;
+    })();
+    this.#resume(this.#running);
+  }
+}
+
+function procedureOf(command: Command, node: NodeId, layout: Layout): Procedure<unknown> {
+  if (command === "repair") return repair(node, layout, false);
+  return command === "rebuild" ? rebuildLog(node, layout, false) : { add, remove, replace }[command](node, layout);
+}
+
+/** Carries out a step, and returns its result or its `StepFailure`. */
+function* resultOf(begin: () => unknown): Waiting<unknown> {
+  try {
+    const begun = begin();
+    return isWaiting(begun) ? yield* begun : begun;
+  } catch (error) {
+    if (error instanceof StepFailure) return error;
+    throw error;
+  }
+}
+
+function isWaiting(result: unknown): result is Waiting<unknown> {
+  return typeof result === "object" && result !== null && "next" in result;
+}
