@@ -13,6 +13,7 @@ import { LEAK_MUTANTS } from "./leaks.js";
 import { MEMBER_MUTANTS } from "./members.js";
 import { MUTANTS, type Mutant } from "./mutants.js";
 import { ONE_PHASE_MUTANTS } from "./one-phase.js";
+import { OPERATOR_MUTANTS } from "./operator.js";
 import { POSITION_MUTANTS } from "./positions.js";
 import { READS } from "./reads.js";
 import { REGISTER_MUTANTS } from "./register.js";
@@ -37,6 +38,7 @@ export const ALL: readonly Mutant[] = [
   ...REGISTER_MUTANTS,
   ...BY_VOTES_MUTANTS,
   ...MEMBER_MUTANTS,
+  ...OPERATOR_MUTANTS,
   ...ONE_PHASE_MUTANTS,
   ...JOB_MUTANTS,
   ...SAGA_MUTANTS,

@@ -65,7 +65,7 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "by votes: an id that comes again is ruled out after a restart, though it may have committed",
     test: "test/cli/prove/exploration/exploration-by-votes.long.test.js",
-    patches: [{ file: BY_VOTES, find: "return !isFresh && isTimeOrdered", put: "return false && isTimeOrdered" }],
+    patches: [{ file: BY_VOTES, find: "return !isFresh && (", put: "return false && (" }],
   },
   {
     name: "by votes: another request under a lost id gets the answer",

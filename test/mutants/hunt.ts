@@ -8,13 +8,18 @@ import { simulate } from "../../cli/prove/simulation/run.js";
 export type Hunt = { found: boolean; seeds: number; by: string; skipped?: string };
 
 const { values } = parseArgs({
-  options: { seeds: { type: "string", default: "1000" }, protocol: { type: "string", default: "2pc" } },
+  options: {
+    seeds: { type: "string", default: "1000" },
+    protocol: { type: "string", default: "2pc" },
+    faults: { type: "string" },
+  },
 });
 process.stdout.write(`${JSON.stringify(hunt(Number(values.seeds), values.protocol as Mix))}\n`);
 
 function hunt(most: number, protocol: Mix): Hunt {
+  const variant = { restore: values.faults === "restore", operator: values.faults === "operator" };
   for (let seed = 1; seed <= most; seed += 1) {
-    const [violation] = simulate(planOf(seed, protocol)).violations;
+    const [violation] = simulate(planOf(seed, protocol, variant)).violations;
     if (violation) return { found: true, seeds: seed, by: `${violation.promise}: ${violation.says}` };
   }
   return { found: false, seeds: most, by: "" };

@@ -15,7 +15,6 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Mix } from "../../cli/prove/simulation/plan.js";
 import type { Hunt } from "./hunt.js";
 import type { Mutant, Patch } from "./mutants.js";
 
@@ -32,9 +31,7 @@ export async function examine(mutant: Mutant, seeds: number): Promise<Hunt> {
   try {
     plant(mutant, folder);
     if (mutant.workload) return await byWorkload(folder, Math.min(seeds, WORKLOAD.seeds), mutant.workload);
-    return mutant.test
-      ? await byTest(join(folder, mutant.test))
-      : await bySimulator(folder, seeds, mutant.protocol ?? "2pc");
+    return mutant.test ? await byTest(join(folder, mutant.test)) : await bySimulator(folder, seeds, mutant);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -88,13 +85,14 @@ export function checkFit({ name, patches }: Mutant): void {
   }
 }
 
-async function bySimulator(folder: string, seeds: number, protocol: Mix): Promise<Hunt> {
+async function bySimulator(folder: string, seeds: number, { protocol = "2pc", faults }: Mutant): Promise<Hunt> {
   const { output, code } = await run([
     join(folder, "test/mutants/hunt.js"),
     "--seeds",
     String(seeds),
     "--protocol",
     protocol,
+    ...(faults ? ["--faults", faults] : []),
   ]);
   if (code !== 0) throw new Error(`the hunt failed: ${output}`);
   return JSON.parse(output.trim().split("\n").at(-1) ?? "") as Hunt;

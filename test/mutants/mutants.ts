@@ -14,6 +14,8 @@ export type Mutant = {
   test?: string;
   /** What the simulator runs, if not two-phase commits. */
   protocol?: Mix;
+  /** The faults that the simulator adds to its usual ones. */
+  faults?: "restore" | "operator";
   /** Runs the job workload instead of the simulator. Only a violation of one of the `rules` counts. */
   workload?: Pick<Choice, "setup" | "faults" | "operations"> & { rules: string[] };
 };
@@ -80,8 +82,8 @@ export const MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: TRANSACTIONS,
-        find: "        this.#note(record);\n    }\n    /** When alarms",
-        put: "    }\n    /** When alarms",
+        find: "        this.#note(record);\n    }\n    /** The transactions of each role",
+        put: "    }\n    /** The transactions of each role",
       },
     ],
   },

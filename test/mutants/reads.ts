@@ -23,8 +23,8 @@ export const READS: readonly Mutant[] = [
     patches: [
       {
         file: TRANSACTIONS,
-        find: "        this.#note(record);\n    }\n    /** When alarms",
-        put: "        this.#note({ ...record, ranges: [] });\n    }\n    /** When alarms",
+        find: "        this.#note(record);\n    }\n    /** The transactions of each role",
+        put: "        this.#note({ ...record, ranges: [] });\n    }\n    /** The transactions of each role",
       },
     ],
   },

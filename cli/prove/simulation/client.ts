@@ -84,8 +84,6 @@ export class SimulatedClient {
   settle(): void {
     this.#settling = true;
     this.#requests = this.#requests.filter(({ kind }) => kind !== "function" && kind !== "expire");
-    // A client that an operator has held up would spend the time that the cluster has for settling on its own pauses.
-    if (this.#cluster.hasOperator) this.#requests = this.#requests.map((request) => ({ ...request, afterMs: 0 }));
     if (!this.#questions.isWaiting) this.#next();
   }
 

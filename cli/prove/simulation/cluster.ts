@@ -77,7 +77,7 @@ export class SimulatedCluster {
   /** Whether a coordinator has been given a new log. */
   isRebuilt = false;
   readonly #mayCount: boolean;
-  readonly hasOperator: boolean;
+  readonly #hasOperator: boolean;
   readonly #around: Surroundings;
   #wasAlone = false;
   /** STORE1. The store that decides. */
@@ -101,7 +101,7 @@ export class SimulatedCluster {
   constructor(plan: ClusterPlan, { world: random, losses }: Chances, watcher: Watcher) {
     this.coordinators = [...plan.coordinators];
     this.replicas = [...plan.replicas];
-    this.hasOperator = plan.hasOperator === true;
+    this.#hasOperator = plan.hasOperator === true;
     const isPlain = plan.membership === "all" && !plan.register;
     this.decider = plan.register === "store" ? "orders/scope" : undefined;
     this.#mayCount = isPlain && plan.settings.retainedOutcomes >= REMEMBERED_LEAST;
@@ -116,7 +116,7 @@ export class SimulatedCluster {
       agenda: this.agenda,
       settings: plan.settings,
       // Two-phase commit must bear a detector that is wrong; three-phase commit relies on it.
-      exact: plan.protocol !== "2pc" || this.hasOperator,
+      exact: plan.protocol !== "2pc" || this.#hasOperator,
       isUpSet: plan.membership === "up-set",
       register: plan.register === true ? REGISTER : undefined,
       judge: plan.register && REGISTER,
@@ -152,7 +152,7 @@ export class SimulatedCluster {
    */
   takesCounts(txn: TxnId): boolean {
     const isReady = isTimeOrdered(txn) && !this.isRebuilt && this.replicas.every((node) => this.actor(node).isUp);
-    return this.#mayCount && this.replicas.length > 1 && (isReady || !this.hasOperator);
+    return this.#mayCount && this.replicas.length > 1 && (isReady || !this.#hasOperator);
   }
 
   /** The actor of a node, which is made if the node has never been a member. */

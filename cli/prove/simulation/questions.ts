@@ -64,7 +64,10 @@ export class Questions {
     const request = this.#request;
     const waiting = { request, onAnswer: (body: Reply) => onAnswer(body as Body) };
     this.#waiting = waiting;
-    this.send(node, question(request));
+    // The plan names the replicas at its beginning. A real client reads from those that are members now.
+    const body = question(request);
+    const { replicas } = this.#cluster;
+    this.send(body.kind === "read" && !replicas.includes(node) ? (replicas[0] ?? node) : node, body);
     this.#cluster.agenda.after(this.#asker.patienceMs, () => this.#waiting === waiting && onLate());
   }
 

@@ -46,6 +46,8 @@ export class Auditor {
     const told = [...this.#history.transactions.values()].filter((one) => one.told && this.#protocols.has(one.txn));
     if (told.length === 0 || this.#cluster.gate.isShut) return;
     const { txn, operations, checks, date, told: outcome } = this.#random.pick(told);
+    // MEM9. Only the coordinator has logged a transaction that writes nothing.
+    if (operations.length === 0 && this.#cluster.isRebuilt) return;
     const protocol = this.#protocols.get(txn) ?? "2pc";
     const about = { request: ++this.#requests, txn, protocol };
     const body: Message =

@@ -56,7 +56,7 @@ export class JointCommits implements Commits<Write> {
     batch.date = router.expiryClock.now();
     const end = await counter.count(batch, router.coordinators.homeOf(txn));
     if (end === "read") return writes.map(() => undefined);
-    if (!end) for (const part of writes) this.#unsettled.set(part.txn, txn);
+    if (!end || end.refused) for (const part of writes) this.#unsettled.set(part.txn, txn);
     return writes.map((write, place) =>
       this.#endingOf(write, end && { ...end, standing: standingOf(end.standing, writes.length, place) }),
     );

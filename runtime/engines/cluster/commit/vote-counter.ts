@@ -41,6 +41,10 @@ type Counting = {
   then: Then;
   isAtStore: boolean;
   isGivenUp?: true;
+  /** The replicas that have prepared the transaction, or still may. */
+  preparing: readonly NodeId[];
+  /** Is set while the abort has no record. It ends the transaction as aborted, or else as unknown. */
+  finish?: (isAborted: boolean) => void;
 };
 /** One that was aborted before all had voted: each late promise is told so, else it would hold its keys until it asks. */
 type Late = { silent: readonly NodeId[]; decision: Decide; until: Millis };
@@ -48,12 +52,9 @@ type Late = { silent: readonly NodeId[]; decision: Decide; until: Millis };
 const LATE_MS = 5000;
 
 /** What the program is told after its transaction was given up. */
-function ended(end: End, why: Why, isRefused: boolean): End {
-  const own: End = { standing: { state: "aborted", why } };
-  // The disk of the coordinator may be too full for a record. Then a refusal has to do, and a silence is no answer.
-  if (end?.refused) return isRefused ? own : undefined;
+function ended(end: End, why: Why): End {
   // Only the replica knows of newer ids, after which the next one has to sort.
-  return end?.standing.state === "expired" && why.code === "expired" ? own : end;
+  return end?.standing.state === "expired" && why.code === "expired" ? { standing: { state: "aborted", why } } : end;
 }
 
 export class VoteCounter {
@@ -93,13 +94,15 @@ export class VoteCounter {
   #begin({ txn, deadlineMs, decider }: Counted, settler: NodeId, then: Then, silent: readonly NodeId[]): Counting {
     const at = this.#options.clock.now();
     const count = { txn, silent, yes: [], position: 0 };
-    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore: decider !== undefined };
+    const isAtStore = decider !== undefined;
+    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore, preparing: silent };
     this.#open.set(txn, counting);
     return counting;
   }
 
   hear(voter: NodeId, ballot: VoteReport): void {
     const counting = this.#open.get(ballot.txn);
+    if (counting && ballot.vote !== "yes") counting.preparing = counting.preparing.filter((node) => node !== voter);
     if (!counting || this.#late.has(ballot.txn)) return this.#hearLate(voter, ballot);
     if (!counting.count.silent.includes(voter)) return;
     const { vote, why = unavailable(voter, `${voter} voted no`), unfit } = ballot;
@@ -121,6 +124,7 @@ export class VoteCounter {
   look(now: Millis): void {
     for (const counting of [...this.#open.values()]) {
       const { silent } = counting.count;
+      if (counting.finish) this.#finishUnrecorded(counting, now);
       if (counting.isGivenUp || now < counting.until) continue;
       this.#giveUp(counting, unavailable(silent[0] ?? "", `${silent.join(", ")} did not vote in time`), false);
     }
@@ -173,15 +177,33 @@ export class VoteCounter {
     // It cannot commit any more, so the keys are freed at once. The program hears of it when the abort is on disk.
     if (isRefused) this.#abort(counting, why);
     giveUp(txn, why, Math.max(0, counting.until - clock.now()), (end) => {
-      if (!this.#open.delete(txn)) return;
-      if (end?.standing.state === "aborted" && !isRefused) {
+      const finish = (result: End): void => {
+        if (this.#open.delete(txn)) counting.then(result && unfit ? { ...result, unfit: [...unfit] } : result);
+      };
+      const refused = end?.refused;
+      if (refused && !isRefused) return finish(undefined);
+      if (refused) {
+        counting.finish = (isAborted) =>
+          finish(isAborted ? { standing: { state: "aborted", why } } : { standing: { state: "unseen" }, refused });
+        return this.#finishUnrecorded(counting);
+      }
+      if (end?.standing.state === "aborted" && !isRefused && this.#open.has(txn)) {
         this.#abort(counting, why);
         // A replica that has stalled must find the abort before the next prepare, which would otherwise conflict with this one.
         this.#tell(counting.count.silent, decisionOf(counting.count, why));
       }
-      const result = ended(end, why, isRefused);
-      counting.then(result && unfit ? { ...result, unfit: [...unfit] } : result);
+      finish(ended(end, why));
     });
+  }
+
+  /**
+   * VOTE2. The disk of the coordinator is too full for the abort. A no vote is on no disk either, and its replica may be removed.
+   * So the abort is certain only if no replica has prepared.
+   */
+  #finishUnrecorded({ count, preparing, finish, until }: Counting, now = this.#options.clock.now()): void {
+    const { silent = [] } = this.#late.get(count.txn) ?? {};
+    const mayAllRefuse = now < until && preparing.every((node) => silent.includes(node));
+    if (preparing.length === 0 || !mayAllRefuse) finish?.(preparing.length === 0);
   }
 
   /** The phases as a coordinator has them. The promises are on disk, so to decide takes no time. */
@@ -207,6 +229,8 @@ export class VoteCounter {
     if (vote === "yes") this.#tell([voter], late.decision);
     late.silent = late.silent.filter((node) => node !== voter);
     if (late.silent.length === 0) this.#late.delete(txn);
+    const counting = this.#open.get(txn);
+    if (counting) this.#finishUnrecorded(counting);
   }
 
   #tell(nodes: readonly NodeId[], decision: Decide): void {

@@ -114,10 +114,30 @@ t.test("the coordinator has found a commit, knows nothing any more, or has no ro
   );
 
   const full = () => begun(() => ({ standing: { state: "unseen" }, refused: { code: "disk-full" } }));
-  const refused = full();
-  refused.vote("n2", { vote: "no", why: CONFLICT });
-  refused.answer();
-  t.same(refused.ends, [{ standing: { state: "aborted", why: CONFLICT } }]);
+  const unknown = { standing: { state: "unseen" }, refused: { code: "disk-full" } };
+  const afterRefusal = (last: (run: ReturnType<typeof begun>) => void) => {
+    const run = full();
+    run.vote("n2", { vote: "no", why: CONFLICT });
+    run.answer();
+    t.same(run.ends, [], "without a record, the abort waits for the other vote");
+    last(run);
+    t.equal(run.counter.size, 0);
+    return run.ends;
+  };
+  const no = { vote: "no", why: CONFLICT } as const;
+  t.same(
+    afterRefusal(({ vote }) => vote("n1", no)),
+    [{ standing: { state: "aborted", why: CONFLICT } }],
+  );
+  t.same(
+    afterRefusal(({ vote }) => vote("n1")),
+    [unknown],
+    "it commits if n1 loses the abort and n2 is removed",
+  );
+  t.same(
+    afterRefusal(({ counter }) => counter.look(1000)),
+    [unknown],
+  );
   const silent = full();
   silent.counter.look(1000);
   silent.answer();

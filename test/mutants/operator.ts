@@ -1,0 +1,49 @@
+/** Planted bugs in what protects a cluster from its operator: the check of restored disks, and the procedures of changes. */
+
+import type { Mutant } from "./mutants.js";
+
+const CHANGES = "actors/changes/changes.js";
+const STANDSTILL = "actors/changes/standstill.js";
+const REBUILT_LOG = "actors/changes/rebuilt-log.js";
+const BY_VOTES = "actors/two-phase/by-votes.js";
+const VOUCHING = "actors/vouching/vouching.js";
+
+function restored(name: string, file: string, find: string, put: string): Mutant {
+  return { name: `restored disk: ${name}`, faults: "restore", patches: [{ file, find, put }] };
+}
+
+function changed(name: string, file: string, find: string, put: string): Mutant {
+  return { name: `operator: ${name}`, faults: "operator", patches: [{ file, find, put }] };
+}
+
+export const OPERATOR_MUTANTS: readonly Mutant[] = [
+  restored("VOUCH1, no node is checked", VOUCHING, "options.epoch === 1 ? 0 : NEVER", "0"),
+  restored("VOUCH1, a node acts while it waits", VOUCHING, "return this.#awaited.length > 0;", "return false;"),
+  restored("VOUCH2, testimony is ignored", VOUCHING, "throw stale(this.#options.self, witness, commit);", ";"),
+  changed(
+    "VOTE2, a no vote is an abort without a record",
+    "runtime/engines/cluster/commit/vote-counter.js",
+    "finish?.(preparing.length === 0);",
+    "finish?.(true);",
+  ),
+  changed("ONE6, the commits of an only replica are unknown", BY_VOTES, " || wasAlone === true", ""),
+  changed("POS8, positions do not rise", CHANGES, "const RAISE = 2 ** 35;", "const RAISE = 0;"),
+  changed("POS9, a commit lies below the floor", BY_VOTES, "env.floor ?? 0", "0"),
+  changed("MEM1, a removal is not written to disk", CHANGES, 'else\n        yield* step("saveMembers", after);', ""),
+  changed(
+    "MEM2, the nodes do not learn of a new replica",
+    CHANGES,
+    'yield* step("enroll", after);\n    try {',
+    "try {",
+  ),
+  changed("MEM2, the last writes are not copied", CHANGES, 'if (yield* step("renew"))', "if (true)"),
+  {
+    name: "operator: MEM3, members change while transactions are open",
+    faults: "operator",
+    patches: [{ file: STANDSTILL, find: "unrest.length + awaited.length === 0", put: "true" }],
+  },
+  changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
+  changed("MEM5, the last complete replica leaves", STANDSTILL, "lacks[index] === undefined", "true"),
+  changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";"),
+  changed("MEM8, a new log lacks the outcomes", REBUILT_LOG, "ends: [...ends.values()]", "ends: []"),
+];
