@@ -14,7 +14,7 @@ import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
 import { runTexts } from "./exec.js";
-import { nodesIn } from "./repl.js";
+import { firstCrash, nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
 import { type LogFlags, logTo, withLog } from "./server/log.js";
 import { type Serving, serve } from "./serving.js";
@@ -105,6 +105,7 @@ async function banner(cluster: Cluster, { served, taken }: { served: Serving; ta
     ...status.nodes
       .filter(({ state }) => state !== "up")
       .map((node) => `warning: ${node.id} ${node.state}: ${whyAway(node)}`),
+    ...firstCrash(status),
     "Type help to list the commands. Press Ctrl-D to exit.",
   ];
 }

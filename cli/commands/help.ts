@@ -1,7 +1,7 @@
 /** `ayes help` and `ayes --help`: an overview on one screen, the full list with `--all`, or the help of one command. */
 
 import { Help } from "commander";
-import { helpText, rowsText } from "../statements/parsing/grammar.js";
+import { helpText, rowsText, topicNamed } from "../statements/parsing/grammar.js";
 import { type Command, helpColumns } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { wrapped } from "../terminal/width.js";
@@ -40,6 +40,10 @@ export function addHelp(program: Command): void {
 }
 
 function showCommand(program: Command, words: readonly string[]): void {
+  const subject = words.join(" ").toLowerCase();
+  const group = groupsOf(program).find(([heading]) => heading.toLowerCase() === `${subject}:`);
+  const isCommand = program.commands.some((one) => one.name() === subject);
+  if (group && !isCommand) return void process.stdout.write(page([groupText(...group)]));
   let command = program;
   for (const word of words) {
     const found = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
@@ -47,6 +51,7 @@ function showCommand(program: Command, words: readonly string[]): void {
     command = found;
   }
   if (command !== program) return command.outputHelp();
+  if (topicNamed(subject)) return void process.stdout.write(page([helpText(subject)]));
   const statement = promptStatement(program, words[0] ?? "") ?? refuseUnknown(program, words);
   process.stdout.write(page([helpText(statement), `${promptOnlyText(statement)}.`]));
 }
@@ -61,12 +66,14 @@ function overview(program: Command): string {
 function fullHelp(program: Command): string {
   const help = new Help();
   const width = Math.max(...program.commands.map((command) => command.name().length));
-  const groups = groupsOf(program).map(([heading, commands]) => {
-    return `${heading}\n${rowsText(commands.map((command) => [command.name().padEnd(width), command.summary()]))}`;
-  });
+  const groups = groupsOf(program).map((group) => groupText(...group, width));
   const options = help.visibleOptions(program).map((one) => [one.flags, help.optionDescription(one)] as const);
   const more = "Run `ayes help COMMAND` for the options and examples of one command.";
   return page([head(program), ...groups, WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rowsText(options)}`, more]);
+}
+
+function groupText(heading: string, commands: readonly Command[], width = 0): string {
+  return `${heading}\n${rowsText(commands.map((command) => [command.name().padEnd(width), command.summary()]))}`;
 }
 
 function head(program: Command): string {

@@ -28,22 +28,31 @@ async function repl(url: string | undefined, flags: ScriptFlags): Promise<number
   const place = placeOf(url ?? flags.url);
   const { withLink } = await import("./scripts.js");
   return withLink(place, async (link) => {
-    if (isInteractive() && !flags.execute && !flags.file) return prompt(link, flags, [await greet(link, place)]);
+    if (isInteractive() && !flags.execute && !flags.file) return prompt(link, flags, await greet(link, place));
     await link.cluster(); // Nothing to run on is an error, also when there is nothing to run.
     return runScript(link, flags);
   });
 }
 
 /** A cluster that is not there yet is no reason to leave: the prompt says so and connects when it comes. */
-async function greet(link: Link, place: string): Promise<string> {
+async function greet(link: Link, place: string): Promise<string[]> {
   try {
     const status = await (await link.cluster()).status();
-    return `connected to ${redactUrls(place)}: ${nodesIn(status)}`;
+    return [`connected to ${redactUrls(place)}: ${nodesIn(status)}`, ...firstCrash(status)];
   } catch (error) {
     const failure = asAyesError(error);
     link.failed(failure);
-    return sentences(explain(failure.why), `The prompt keeps trying to connect to ${redactUrls(place)}.`);
+    return [sentences(explain(failure.why), `The prompt keeps trying to connect to ${redactUrls(place)}.`)];
   }
+}
+
+/** Suggests statements for a first crash, if the cluster allows it and is healthy. */
+export function firstCrash({ chaos, nodes }: Status): string[] {
+  if (!chaos || nodes.some(({ state }) => state !== "up")) return [];
+  const [only, other] = nodes.filter(({ role }) => role === "coordinator");
+  // With several coordinators, the write may go to one that does not crash.
+  const [id, point] = only && !other ? [only.id, "after-decision"] : [nodes.at(-1)?.id, "after-vote"];
+  return [`For a first crash, type \`crash ${id} at ${point} stay\`, then a write, \`status\` and \`restart ${id}\`.`];
 }
 
 /** Counts the nodes of a cluster, for the first line of a prompt. */

@@ -16,6 +16,7 @@ import { onStopSignal } from "../terminal/signals.js";
 import { misplacedOption, typosOf } from "../terminal/suggestions.js";
 import { fileReader } from "../terminal/values.js";
 import { withLink } from "./scripts.js";
+import { promptOnlyText } from "./unknown-command.js";
 
 const SHELL_OPTIONS = ["--json", "--quiet", "--url", "--token-file", "--ca", "--cert", "--help"];
 
@@ -43,7 +44,10 @@ export function runStatement(statement: Statement, flags: RemoteFlags): Promise<
 
 /** Runs one statement that a shell has cut into words: `ayes put a 1`. */
 export function runWords(words: readonly string[], flags: RemoteFlags, command: Command): Promise<number> {
-  return runStatement(statementIn(words, command), flags);
+  const statement = statementIn(words, command);
+  // `ayes start transaction` would open a transaction that ends with the command.
+  if (statement.kind === "begin") throw new Problem(promptOnlyText("begin"));
+  return runStatement(statement, flags);
 }
 
 /** Parses the words. If the parser trips over an option of another command, says what to use instead. */

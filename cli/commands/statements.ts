@@ -3,6 +3,9 @@
 import { aliasesOf, COMMAND_NAMES, type CommandName, describe } from "../statements/parsing/grammar.js";
 import type { Command } from "../terminal/command.js";
 import { type RemoteFlags, remote } from "../terminal/options.js";
+import { Problem } from "../terminal/problem.js";
+
+const NO_TRANSACTION = "to start a cluster, run `ayes up`. `ayes start ID 2pc|3pc OPERATION` runs a transaction";
 
 /** Adds a command for each statement that can stand alone. */
 export function addStatements(program: Command): void {
@@ -24,7 +27,10 @@ function addStatement(program: Command, name: CommandName): void {
     .runs(async (given: string[], flags: RemoteFlags) => {
       const { runWords } = await import("./run-statement.js");
       const short = name === "read" ? given.findIndex((word) => word === "-o" || word === "--") : -1;
-      return runWords([name, ...(given[short] === "-o" ? given.with(short, "--output") : given)], flags, command);
+      if (name === "start" && given.length === 0) throw new Problem(NO_TRANSACTION);
+      // Only the alias `delete` can begin a line of SQL.
+      const typed = program.args[0] === "delete" ? "delete" : name;
+      return runWords([typed, ...(given[short] === "-o" ? given.with(short, "--output") : given)], flags, command);
     });
 }
 

@@ -1,6 +1,7 @@
 /** The error for a first word that is no command of `ayes`: a statement of the prompt, a habit from elsewhere, or a typo. */
 
-import { COMMAND_WORDS, type CommandName, commandNamed, describe, hintFor } from "../statements/parsing/grammar.js";
+import { COMMAND_WORDS, type CommandName, commandNamed, describe } from "../statements/parsing/grammar.js";
+import { hintFor } from "../statements/parsing/habits.js";
 import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { flagsOf, optionHint, typoHint, typosOf } from "../terminal/suggestions.js";
@@ -19,12 +20,15 @@ const INSTEAD: Partial<Record<CommandName, string>> = {
 
 const START = "To start a cluster, run `ayes up`";
 const STOP = "To stop a running cluster, press Ctrl-C in its terminal or send its process SIGTERM";
+const CONNECT = "For a prompt on a running cluster, use `ayes repl URL`";
+const VERSION = "To see the version, run `ayes --version`";
 
 /** Commands that other servers have. */
 const HABITS: ReadonlyMap<string, string> = new Map([
   ...["init", "serve", "server"].map((word) => [word, START] as const),
   ...["stop", "down", "shutdown"].map((word) => [word, STOP] as const),
-  ["version", "To see the version, run `ayes --version`"],
+  ...["connect", "cli", "shell"].map((word) => [word, CONNECT] as const),
+  ["version", VERSION],
 ]);
 
 /** Prints the error for `words[0]` and ends the command with exit code 2. */
@@ -41,7 +45,8 @@ function unknownOption(program: Command, words: readonly string[]): string {
   const isItsOwn = command && (flagsOf(command).includes(flag) || command.options.some(({ short }) => short === flag));
   if (isItsOwn) return `${unknown}. Put it after the name of the command: \`ayes ${command.name()} ${flag} ...\``;
   if (command) return `${unknown}${optionHint(command, flag, words)}`;
-  if (flag === "--url" || flag === "-u") return `${unknown}. For a prompt on a running cluster, use \`ayes repl URL\``;
+  if (flag === "--url" || flag === "-u") return `${unknown}. ${CONNECT}`;
+  if (flag === "-v") return `${unknown}. ${VERSION}`;
   return `${unknown}${optionHint(program, flag, words)}`;
 }
 

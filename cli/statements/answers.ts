@@ -16,9 +16,10 @@ import type { Summary } from "./tally.js";
 /** A line of five fields: client, place of the statement, outcome, transaction, and the value or reason. */
 export function answerText(view: View, { client, file, line, reply }: Answer): string {
   const { outcome, txn = "-", says } = fieldsOf(reply);
+  const plain = (field: string): string => harmless(field).replaceAll(/[\t\n]/g, " ");
   const shown = paint(view, STYLES[outcome] ?? "dim", outcome);
-  const fields = [`client ${client}`, `${file}:${line}`, shown, txn, ...(says === undefined ? [] : [says])];
-  return fields.map((field) => harmless(field).replaceAll(/[\t\n]/g, " ")).join(view.terminal ? "  " : "\t");
+  const fields = [`client ${client}`, plain(`${file}:${line}`), shown, plain(txn)];
+  return [...fields, ...(says === undefined ? [] : [plain(says)])].join(view.terminal ? "  " : "\t");
 }
 
 /** The same as an object. */

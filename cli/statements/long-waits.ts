@@ -6,12 +6,16 @@ import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { listed } from "../../runtime/support/text.js";
 
 /** A statement that takes longer than this gets an explanation. */
-export const LONG_WAIT_MS = 1000;
+const LONG_WAIT_MS = 1000;
 /** The nodes time a transaction by their own clocks. */
 const SLACK_MS = 250;
 
 /** Yields each cause once, until `ended` is aborted. The cause can change, for example when a slow node begins to ask a person. */
-export async function* causesOfWrite(cluster: () => Promise<Cluster>, ended: AbortSignal): AsyncGenerator<string> {
+export async function* causesOfWait(
+  kind: "read" | "write",
+  cluster: () => Promise<Cluster>,
+  ended: AbortSignal,
+): AsyncGenerator<string> {
   const startedAt = performance.now();
   const reported = new Set<string>();
   for (;;) {
@@ -19,7 +23,7 @@ export async function* causesOfWrite(cluster: () => Promise<Cluster>, ended: Abo
     if (ended.aborted) return;
     // The statement itself reports a cluster that is unreachable, and a database has no nodes to ask.
     const cause = await cluster()
-      .then((found) => causeIn(found, startedAt))
+      .then((found) => (kind === "read" ? causeOfRead(found) : causeOfWrite(found, startedAt)))
       .catch(() => undefined);
     if (cause === undefined || ended.aborted || reported.has(cause)) continue;
     reported.add(cause);
@@ -27,7 +31,16 @@ export async function* causesOfWrite(cluster: () => Promise<Cluster>, ended: Abo
   }
 }
 
-async function causeIn(cluster: Cluster, startedAt: number): Promise<string | undefined> {
+async function causeOfRead(cluster: Cluster): Promise<string | undefined> {
+  const { inDoubt, nodes } = await cluster.status();
+  if (inDoubt.some(({ ageMs }) => ageMs >= LONG_WAIT_MS / 2))
+    return "an undecided transaction may have locked the key. `status` lists in-doubt transactions";
+  const missing = nodes.filter(({ state }) => state !== "up").map(({ id }) => id);
+  if (missing.length === 0) return undefined;
+  return `${listed(missing)} cannot be reached, and the read may need ${missing.length > 1 ? "them" : "it"}`;
+}
+
+async function causeOfWrite(cluster: Cluster, startedAt: number): Promise<string | undefined> {
   const { inDoubt, nodes } = await cluster.status();
   const waitedMs = performance.now() - startedAt;
   // The oldest transaction that began after the statement is most likely the statement's own.

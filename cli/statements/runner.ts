@@ -11,7 +11,7 @@ import { harmless } from "../terminal/view.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
 import { wildcardHint } from "./families/wildcards.js";
-import { causesOfWrite, LONG_WAIT_MS } from "./long-waits.js";
+import { causesOfWait } from "./long-waits.js";
 import type { OpenTransaction } from "./open-transaction.js";
 import { parse } from "./parsing/parse.js";
 import type { Printer } from "./printer.js";
@@ -31,7 +31,6 @@ const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind
 const WRITES: readonly string[] = ["step", "steps", "tx", "race", "commit"] satisfies Request["kind"][];
 /** A write answers Ctrl-C by itself, with its transaction id. The prompt waits this long for that answer. */
 const GRACE_MS = 500;
-const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
 const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
 /** Finds the statements that open or end a transaction in a text that cannot be parsed, also the spelling of SQL. */
 const TRANSACTION_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(?:(begin|start\s+transaction)|commit|rollback|abort)\b/gi;
@@ -182,14 +181,11 @@ export class Runner {
   }
 
   async #explainWait(kind: Request["kind"], ended: AbortSignal): Promise<void> {
-    if (READS.includes(kind)) {
-      await sleepUnlessAborted(LONG_WAIT_MS, ended);
-      if (!ended.aborted) this.#printer.say(WAITS);
-    } else if (WRITES.includes(kind) && this.#isInteractive) {
-      const advice = this.#atPrompt ? ". Ctrl-C ends the wait" : "";
-      for await (const cause of causesOfWrite(() => this.session.cluster(), ended))
-        this.#printer.say(harmless(`(still waiting: ${cause}${advice})`));
-    }
+    const isRead = READS.includes(kind);
+    if (!isRead && !(WRITES.includes(kind) && this.#isInteractive)) return;
+    const advice = this.#atPrompt ? ". Ctrl-C ends the wait" : "";
+    for await (const cause of causesOfWait(isRead ? "read" : "write", () => this.session.cluster(), ended))
+      this.#printer.say(harmless(`(still waiting: ${cause}${advice})`));
   }
 
   async #runUntilInterrupted(statement: Request, ended: AbortSignal): Promise<Reply> {

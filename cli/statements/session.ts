@@ -16,7 +16,7 @@ import { type Postponed, STEPPING } from "./families/stepping.js";
 import type { Ending, TxnOptions } from "./families/transaction.js";
 import type { Link } from "./link.js";
 import { lastWriterOf, OpenTransaction, type Size, sizeText } from "./open-transaction.js";
-import { type CommandName, helpText } from "./parsing/grammar.js";
+import { helpText } from "./parsing/grammar.js";
 import type { Reply } from "./reply.js";
 import { HANDLERS, type Statement, type Step } from "./statement.js";
 import {
@@ -87,7 +87,7 @@ export class Session {
   }
 
   help(topic: string | undefined): string {
-    return helpText(topic as CommandName | "all" | undefined);
+    return helpText(topic);
   }
 
   /** Runs one statement. Never rejects: a failure is a reply. */

@@ -40,8 +40,8 @@ export type Language = {
   /** An operation of a `tx`. `all` are the words of the `tx`. */
   step(tokens: readonly Token[], all: Arguments): Step;
   isStep(token: Token): boolean;
-  /** The name of the command that a word stands for. */
-  command(token: Token): string;
+  /** The command or the topic of `help` that these words name. */
+  subject(tokens: readonly Token[]): string;
 };
 
 /** Output of a reply: text, JSON lines, and the exit code if it is not always 0. */

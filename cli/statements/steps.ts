@@ -6,7 +6,7 @@ import type { Check, Operation } from "../../runtime/api/operations.js";
 import { type Sent, send } from "../../runtime/encoding/file-sources.js";
 import { compact } from "../../runtime/support/defined-properties.js";
 import { isStaged } from "../../runtime/transactions/files/files.js";
-import { isPipe, openInput } from "../terminal/input.js";
+import { claimInput, isPipe, openInput } from "../terminal/input.js";
 import { Problem } from "../terminal/problem.js";
 import { type FileReader, load } from "../terminal/values.js";
 import { contentTypeOf } from "./families/files/content-type.js";
@@ -49,6 +49,7 @@ export class Bodies {
 
   async send(traffic: FileTraffic, body: Body): Promise<Sent> {
     if ("text" in body) return send(traffic, body.text, {});
+    claimInput(body.file, this.#stdin);
     if (body.file === "-") {
       if (this.#stdin) return send(traffic, this.#stdin, {});
       throw new Problem("cannot read content from - because standard input holds the statements");

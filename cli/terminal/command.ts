@@ -8,6 +8,7 @@ import {
   Option,
   Command as PlainCommand,
 } from "commander";
+import { expandHome } from "./home-path.js";
 import { optionHint } from "./suggestions.js";
 import { wrapped } from "./width.js";
 
@@ -28,6 +29,11 @@ export class Command extends PlainCommand {
 
   override createCommand(name?: string): Command {
     return new Command(name, this.#finish);
+  }
+
+  override createOption(flags: string, description?: string): Option {
+    const option = super.createOption(flags, description);
+    return /<(file|folder)>/.test(flags) ? option.argParser(expandHome) : option;
   }
 
   /** Help opens with the summary, and keeps the columns of a list when it wraps a line. */

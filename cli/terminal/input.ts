@@ -21,6 +21,18 @@ export function openInput(file: string): Readable {
   return file === "-" ? process.stdin : createReadStream(file);
 }
 
+const claimed = new WeakSet<object>();
+
+/** Throws if `file` names standard input for the second time, because that reader would take the input for empty. */
+export function claimInput(file: string, stdin: object | undefined): void {
+  if (!stdin || !/^(-|\/dev\/(stdin|fd\/0))$/.test(file) || !isPipe(file)) return;
+  if (claimed.has(stdin))
+    throw new Problem(
+      "standard input can be read only once, so this statement wrote nothing. Save the input in a file",
+    );
+  claimed.add(stdin);
+}
+
 /** Reads the small file that an option names. */
 export function readOptionFile(file: string): Buffer {
   const bytes = drained.get(file) ?? (file === "-" ? readStandardInput() : readFileSync(file));

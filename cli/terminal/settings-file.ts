@@ -5,6 +5,7 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { LINE_END } from "../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
+import { expandHome } from "./home-path.js";
 import { Problem } from "./problem.js";
 import { readTextFile, textOf } from "./text-file.js";
 
@@ -40,7 +41,8 @@ export function linesFor(name: string, files: readonly Setting[][]): Setting[] {
 export function clientSetting(name: "data" | "url" | "schema" | "token" | "ca" | "cert"): Setting | undefined {
   const place = variableFor(name);
   const value = process.env[place];
-  return value ? { name, value, place } : linesFor(name, readSettings()).at(-1);
+  const setting = value ? { name, value, place } : linesFor(name, readSettings()).at(-1);
+  return setting && /^(data|ca|cert)$/.test(name) ? { ...setting, value: expandHome(setting.value) } : setting;
 }
 
 /** The environment variable of a setting: `AYES_TLS_CERT` for `tls-cert`. */

@@ -44,6 +44,7 @@ export function flagsOf(command: Command): string[] {
 export function misplacedOption(command: Command, flag: string, words: readonly string[]): string | undefined {
   const own = flagsOf(command);
   if (own.includes(flag)) return undefined;
+  if (flag === "--nodes" && own.includes("--replicas")) return "Did you mean --replicas?";
   const advice = placeAdvice(command, flag, words) ?? completionOf(flag, own);
   if (advice !== undefined || typosOf(flag, own).length > 0) return advice;
   const owners = ownersOf(rootOf(command), flag);

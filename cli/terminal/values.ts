@@ -6,6 +6,7 @@ import type { Value } from "../../runtime/api/operations.js";
 import { decode, isUtf16 } from "../../runtime/encoding/text/decoding.js";
 import { beginsAsJson, NotJson, parseJson } from "../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
+import { claimInput } from "./input.js";
 import { Problem } from "./problem.js";
 
 /**
@@ -71,6 +72,7 @@ function copyOf(bytes: Uint8Array): Uint8Array {
 /** Reads files of this computer; `-` is the standard input when that is not where the statements come from. */
 export function fileReader(stdin: NodeJS.ReadableStream | undefined): FileReader {
   return async (name) => {
+    claimInput(name, stdin);
     if (name === "-") return readStream(stdin);
     try {
       const { size } = await stat(name);

@@ -124,3 +124,18 @@ t.test("`ayes tour` is `ayes lab`", async (t) => {
   t.match(tour, { code: 0, out: /^blocking\t/m });
   t.same(tour, await runAyes(folder, ["lab"]));
 });
+
+t.test("habits from other servers get the name of our command", async (t) => {
+  const hints = {
+    start: "`ayes up`",
+    dashboard: "A cluster serves its own dashboard, at http://127.0.0.1:",
+    "-v": "`ayes --version`",
+    connect: "`ayes repl URL`",
+    "--nodes 5": "--replicas",
+    "delete from stock": "does not run SQL",
+    "start transaction": "`begin` works only at the prompt",
+  };
+  for (const [line, hint] of Object.entries(hints)) t.match(await errorOf(line), contains(hint), line);
+  t.match(await runAyes(folder, ["help", "inject", "faults"]), { code: 0, out: /^Inject faults:\n {2}crash / });
+  t.match(await runAyes(folder, ["help", "2pc"]), { code: 0, out: /In two-phase commit/ });
+});

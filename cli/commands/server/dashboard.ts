@@ -53,8 +53,8 @@ async function dashboard(flags: DashboardFlags): Promise<number> {
   const { readOnly = false, json = false } = flags;
   const url = placeOf(flags.url);
   if (!isStoreUrl(url)) {
-    const own = `A cluster serves its own dashboard, at ${new URL(url).origin}`;
-    throw new Problem(`--url must be the URL of a database or of etcd, such as postgres://localhost/shop. ${own}`);
+    const own = `A cluster serves its own dashboard, at ${new URL(url).origin}. Open that address in a browser`;
+    throw new Problem(`\`ayes dashboard\` is for a database or etcd, as in --url postgres://localhost/shop. ${own}`);
   }
   const tokenFile = flags.tokenFile === undefined ? undefined : await checkTokenFile(flags.tokenFile);
   const [{ checkPlaceWith }, { serveDashboard }, { openEngine, requireTables }, { EngineStore }] = await Promise.all([

@@ -27,15 +27,13 @@ export const HELP = {
       },
     },
     help: {
-      usage: "help [COMMAND|all]",
+      usage: "help [COMMAND|TOPIC|all]",
       says: "list the commands, or explain one",
-      examples: ["help", "help put", "help all"],
+      examples: ["help", "help put", "help transactions", "help 2pc", "help all"],
       aliases: ["\\?", "?"],
+      readsOptions: true,
       promptOnly: true,
-      parse: (input, language) => {
-        const token = input.takeAny();
-        return { kind: "help", topic: token?.text === "all" ? "all" : token && language.command(token) };
-      },
+      parse: (input, language) => ({ kind: "help", topic: input.hasMore ? language.subject(input.rest()) : undefined }),
     },
     quit: {
       usage: "quit",

@@ -7,6 +7,7 @@ import { EXIT } from "../../terminal/exit.js";
 import { paint, type Shown, type View } from "../../terminal/view.js";
 import { padded, widthOf, wrapped } from "../../terminal/width.js";
 import { jsonLine, valueFacts } from "../json.js";
+import { keyText } from "../key-words.js";
 import { type Arguments, integerOf, keyOf } from "../parsing/arguments.js";
 import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
 import type { Family } from "../statement-family.js";
@@ -38,7 +39,7 @@ const READ_HELP = [
 export const KEY_HELP = [
   'A key is a string, or an array of strings, numbers and booleans: ["accounts",5].',
   "Array keys sort element by element, before all string keys.",
-  `Quote a string key that looks like an array: '["a"]'. In a shell, which removes quotes, use \`ayes exec\` for that.`,
+  `Quote a string key that looks like an array: '["a"]'. In a shell, pass the key as \`ayes keys\` prints it.`,
 ];
 
 export const READS = {
@@ -179,12 +180,6 @@ function keysText(view: View, keys: readonly Key[], more: boolean): Shown {
   const result = keys.map((key) => keyText(view, key)).join("\n");
   if (keys.length === 0) return { remark: "no keys" };
   return { result, ...(more && { remark: "(more keys exist: raise --limit or use a longer prefix)" }) };
-}
-
-/** A key as it can be typed again. On a pipe a text has no quotes, unless it has tabs or line ends. */
-function keyText(view: View, key: Key): string {
-  if (typeof key !== "string") return jsonLine(key);
-  return (view.terminal ? !/^[\w./:@-]+$/.test(key) : /[\t\n\r]/.test(key)) ? jsonLine(key) : key;
 }
 
 /** One line for each key and value. Values are JSON also on a pipe, because they may have tabs and line ends. */

@@ -1,6 +1,7 @@
 /** `trace`: a picture of one transaction, or a list of the latest ones. */
 
 import type { Trace, TraceQuery, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { diagramOf } from "../../diagram/diagram.js";
 import { textOf } from "../../diagram/text.js";
 import { harmlessTable } from "../../terminal/table.js";
@@ -19,6 +20,7 @@ const LISTED = 20;
 /** Width on a pipe, which has none of its own. */
 const COLUMNS = 120;
 const KEYS_SHOWN = 3;
+const KEYS_WIDTH_LEAST = 6;
 
 export const TRACE = {
   commands: {
@@ -78,5 +80,15 @@ function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = fa
     "keys",
   ];
   // A person sees the end of a list first.
-  return { result: harmlessTable(view, header, view.terminal ? rows.reverse() : rows) };
+  return { result: view.terminal ? fittedTable(view, header, rows.reverse()) : harmlessTable(view, header, rows) };
+}
+
+/** Cuts the keys in the last column until each row fits on one line. If no cut achieves that, the keys stay whole. */
+function fittedTable(view: View, header: readonly string[], rows: readonly string[][]): string {
+  for (let most = view.columns ?? 0; most >= KEYS_WIDTH_LEAST; most -= 1) {
+    const cut = rows.map((row) => row.with(-1, shortened(row.at(-1) ?? "", most)));
+    const text = harmlessTable(view, header, cut);
+    if (!text.includes("\n ")) return text;
+  }
+  return harmlessTable(view, header, rows);
 }

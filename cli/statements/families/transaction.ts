@@ -69,7 +69,7 @@ export const TRANSACTION = {
       examples: ["begin", "get a", "put a 1", "add b -1", "commit"],
       options: TXN_OPTIONS,
       promptOnly: true,
-      parse: (input) => ({ kind: "begin", options: optionsIn(input) }),
+      parse: (input) => withSqlNoise(input, { kind: "begin", options: optionsIn(input) }),
     },
     commit: {
       usage: "commit",
@@ -81,7 +81,7 @@ export const TRANSACTION = {
       ],
       examples: ["commit"],
       promptOnly: true,
-      parse: () => ({ kind: "commit" }),
+      parse: (input) => withSqlNoise(input, { kind: "commit" }),
     },
     rollback: {
       usage: "rollback",
@@ -89,7 +89,7 @@ export const TRANSACTION = {
       examples: ["rollback"],
       aliases: ["abort"],
       promptOnly: true,
-      parse: () => ({ kind: "rollback" }),
+      parse: (input) => withSqlNoise(input, { kind: "rollback" }),
     },
     tx: {
       usage: "tx [--id ID] [--protocol 2pc|3pc] [--deadline MS] OPERATION, OPERATION, ...",
@@ -192,8 +192,15 @@ function optionsIn(input: Arguments): TxnOptions {
   };
 }
 
+/** SQL allows the word TRANSACTION or WORK after BEGIN, COMMIT and ROLLBACK. */
+function withSqlNoise(input: Arguments, statement: TransactionStatement): TransactionStatement {
+  if (!input.takeKeyword("transaction")) input.takeKeyword("work");
+  return statement;
+}
+
 function startIn(input: Arguments, language: Language): TransactionStatement {
   const id = input.text("the transaction id");
+  if (id.toLowerCase() === "transaction" && !input.hasMore) return { kind: "begin", options: deadline(input) };
   const protocol = input.choice("the protocol", PROTOCOLS);
   const options = { id, protocol, ...deadline(input) };
   return { kind: "tx", options, steps: stepsIn(input, language, (list) => isWhole(list, input, language)) };

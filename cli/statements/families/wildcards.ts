@@ -8,6 +8,9 @@ const DELETE = "del --prefix";
 
 /** `prefix` stands before the commands in hints. A `watch` has no reply. */
 export function wildcardHint(statement: Statement, reply: Reply | undefined, prefix: string): string | undefined {
+  const isEmptyScan = statement.kind === "scan" && reply?.kind === "scan" && reply.page.entries.length === 0;
+  if (isEmptyScan && statement.query.prefix === "0")
+    return `(0 is a prefix here, not a cursor. To read from the first key, type: ${prefix}scan)`;
   const [instead, ...names] = suspectsIn(statement, reply);
   const start = names
     .find((name) => typeof name === "string" && name.includes("*"))

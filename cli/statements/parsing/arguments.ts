@@ -8,6 +8,7 @@ import { shortened } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import type { ValueSource } from "../../terminal/values.js";
+import { textKeyIn } from "../key-words.js";
 import type { Token } from "./tokens.js";
 
 const OPTION = /^--[a-z]/i;
@@ -158,7 +159,7 @@ export function textOf(token: Token, what: string): string {
 /** A word as a key: text, or the parts of a composite key in brackets. */
 export function keyOf(token: Token, what: string): Key {
   const isArray = token.kind === "json" || (token.kind === "word" && token.bare && token.text.startsWith("["));
-  if (!isArray || isPlainText(token)) return textOf(token, what);
+  if (!isArray || isPlainText(token)) return token.bare ? textKeyIn(textOf(token, what)) : textOf(token, what);
   const parts: unknown = parseBrackets(token);
   if (Array.isArray(parts) && parts.every(isKeyPart)) return parts;
   throw new Problem(

@@ -28,23 +28,6 @@ export const COMMAND_WORDS: readonly string[] = WORDS.map(([word]) => word).filt
 /** The names and aliases that `help` lists and Tab completes. */
 export const TYPED_WORDS: readonly string[] = COMMAND_WORDS.filter((word) => /^[a-z]+$/i.test(word));
 
-/** Hints for commands that other programs and textbooks have. */
-const ELSEWHERE: Readonly<Record<string, string>> = {
-  participant: "`ayes up` starts the participants and their coordinator",
-  coordinator: "`ayes up` starts the participants and their coordinator",
-  prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
-  kill: "`crash NODE` kills a node. To kill its process from a shell, find the pid with `status`",
-  dashboard:
-    "the dashboard is at the address of the server. At the prompt that `ayes` opens, `status` shows the address, which you open in a browser",
-  cat: "`read` shows a file",
-  select: "`scan` and `get` read keys",
-  insert: "`put` sets a key",
-  update: "`put` sets a key",
-  exists: "`check KEY exists` tests a key",
-  clear: "in a terminal, Ctrl-L clears the screen. `del PREFIX --prefix` deletes a range of keys",
-  flushall: '`del "" --prefix` deletes all keys',
-};
-
 /** The commands of `ayes` that are not statements. A test compares this list with the program. */
 export const SHELL_COMMANDS: readonly string[] = [
   "up repl exec run config folder jobs top record replay debug doctor migrate token cert verify compact",
@@ -61,12 +44,6 @@ export function aliasesOf(name: CommandName): string[] {
   return (describe(name).aliases ?? []).filter((word) => /^[a-z]+$/i.test(word));
 }
 
-/** The hint for a word that is no command here; empty without one. */
-export function hintFor(word: string): string {
-  const lower = word.toLowerCase();
-  return Object.hasOwn(ELSEWHERE, lower) ? `: ${ELSEWHERE[lower]}` : "";
-}
-
 /** `help` names the commands in these groups. */
 const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   Keys: ["put", "get", "scan", "keys", "del", "add", "check", "constraint", "watch"],
@@ -79,10 +56,46 @@ const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   "This prompt": ["help", "timing", "quit"],
 };
 
-/** The text of `help`: the names of all commands, what each of them does, or one in full. */
-export function helpText(name?: CommandName | "all"): string {
-  if (name === undefined) return overview();
-  if (name === "all") return rowsText(COMMAND_NAMES.map((one) => [one, describe(one).says]));
+/** What `help` says about each of its headings, and about the protocols. */
+const TOPICS: Readonly<Record<string, string>> = {
+  Keys: "A key holds a JSON value or bytes. Every replica stores every key.",
+  Files: "Files have paths, and commit in the same transactions as keys.",
+  Transactions:
+    "Each write is its own transaction. `tx` and `begin` combine several writes, which commit together or not at all. See also `help 2pc` and `help 3pc`.",
+  Inspection: "These commands show the nodes, their locks and their logs, and the messages of a transaction.",
+  "Manual voting": "A rule or a person can decide how a replica votes.",
+  Recovery: "These commands resolve in-doubt transactions, and repair or replace nodes.",
+  "With --chaos": "These commands inject faults. They need a cluster that was started with --chaos.",
+  "This prompt": "These commands control the prompt, and do not reach the cluster.",
+  "Other names": "Each of these names means the same as the command next to it.",
+  "2pc":
+    "In two-phase commit, the coordinator asks every replica to prepare, and commits only if all vote yes. If the coordinator crashes, a prepared replica keeps its locks until it learns the decision. Try `tx --protocol 2pc put a 1`, then `trace ID`.",
+  "3pc":
+    "Three-phase commit adds a pre-commit round, so that the replicas can finish without a crashed coordinator. It is safe only if no running node is mistaken for a crashed one. Try `tx --protocol 3pc put a 1`, then `trace ID`.",
+};
+
+/** Finds a topic by its heading, or by the last word of the heading. */
+export function topicNamed(words: string): string | undefined {
+  const typed = words.toLowerCase().replaceAll("--", "");
+  return Object.keys(TOPICS).find((topic) => ` ${topic.toLowerCase().replace("--", "")}`.endsWith(` ${typed}`));
+}
+
+function topicText(topic: string): string {
+  const aliases = COMMAND_NAMES.flatMap((name) => aliasesOf(name).map((alias) => [alias, name] as const));
+  const rows = topic === "Other names" ? aliases : GROUPS[topic]?.map((name) => [name, describe(name).says] as const);
+  return `${topic}\n  ${TOPICS[topic]}${rows ? `\n\n${rowsText(rows)}` : ""}`;
+}
+
+/** The text of `help`: the names of all commands, what each of them does, one command in full, or a topic. */
+export function helpText(subject?: string): string {
+  if (subject === undefined) return overview();
+  if (subject === "all") return rowsText(COMMAND_NAMES.map((one) => [one, describe(one).says]));
+  // `keys` is both a command and a heading.
+  const [name, topic] = [commandNamed(subject), topicNamed(subject)];
+  return [name && commandText(name), topic && topicText(topic)].filter(Boolean).join("\n\n");
+}
+
+function commandText(name: CommandName): string {
   const { usage, says, details = [], examples } = describe(name);
   const more = details.length > 0 ? ["", ...details.map((line) => line && `  ${line}`)] : [];
   return [usageText(name, usage), `  ${says}`, ...more, "", "Examples", ...examples.map((line) => `  ${line}`)].join(
@@ -108,7 +121,7 @@ function overview(): string {
     ]),
     "",
     rowsText([
-      ["help put", "explain one command, with examples"],
+      ["help put", "explain one command with examples, or one of the headings above"],
       ["help all", "describe every command in one line"],
     ]),
     "",

@@ -8,7 +8,16 @@ import type { Statement, Step } from "../statement.js";
 import type { Language } from "../statement-family.js";
 import { Arguments, quote } from "./arguments.js";
 import { parseCall, quotedCall, splitCalls } from "./file-calls.js";
-import { COMMAND_WORDS, commandNamed, describe, hintFor, SHELL_COMMANDS, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
+import {
+  COMMAND_WORDS,
+  commandNamed,
+  describe,
+  SHELL_COMMANDS,
+  STEP_NAMES,
+  STEP_OPTIONS,
+  topicNamed,
+} from "./grammar.js";
+import { habitIn, hintFor, possibleSqlIn, refuseSqlDelete } from "./habits.js";
 import { ambiguityIn, bothReadings, missingSeparator } from "./separators.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
@@ -41,14 +50,16 @@ export function parseWords(words: readonly string[], options: readonly string[] 
 /** Parses a whole statement, and reports a missing separator as such. Only a shell passes `shellOptions`. */
 function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]): Statement {
   const inShell = shellOptions !== undefined;
+  const typed = withoutPrompt(tokens);
+  refuseSqlDelete(typed);
   try {
     const statement = parseTokens(tokens, shellOptions);
-    const ambiguity = ambiguityIn(withoutPrompt(tokens), isValid, inShell) ?? lostBackslashesIn(tokens);
+    const ambiguity = possibleSqlIn(typed) ?? ambiguityIn(typed, isValid, inShell) ?? lostBackslashesIn(tokens);
     return ambiguity === undefined ? statement : { ...statement, ambiguity };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     const words = inShell ? tokens.flatMap(splitComma) : tokens;
-    throw missingSeparator(withoutPrompt(words), isValid, inShell) ?? error;
+    throw habitIn(typed) ?? missingSeparator(withoutPrompt(words), isValid, inShell) ?? error;
   }
 }
 
@@ -104,10 +115,15 @@ const LANGUAGE: Language = {
   statement: (tokens) => parseTokens(tokens),
   step: parseStep,
   isStep: ({ text }) => STEP_NAMES.some((name) => name === commandNamed(text)),
-  command: (token) => {
-    const name = commandNamed(token.text);
-    if (name === undefined) throw unknownCommand(token);
-    return name;
+  subject: (tokens) => {
+    const words = tokens.map(({ text }) => text).join(" ");
+    const subject = words === "all" ? words : (commandNamed(words) ?? topicNamed(words));
+    if (subject !== undefined) return subject;
+    const [first, second] = tokens;
+    // `help node remove` asks about `node`.
+    const name = second && commandNamed(first?.text ?? "");
+    if (name) return name;
+    throw unknownCommand(first);
   },
 };
 
@@ -165,13 +181,15 @@ function wholeCall<T>(call: T, [more]: readonly Token[], advice: string): T {
 
 function unknownCommand(command: Token | undefined): Problem {
   const text = command?.text ?? "";
-  if (SHELL_COMMANDS.includes(text)) {
+  if (SHELL_COMMANDS.includes(text) && !hintFor(text)) {
     return new Problem(
       `${quote(text)} is not a statement of this prompt. Run \`npx ayes ${text}\` in a shell`,
       command?.start,
     );
   }
-  const hint = hintFor(text) || didYouMean(text, COMMAND_WORDS) || ". Type `help` for a list of commands";
+  // Any word of one or two letters is one edit away from `mv`, `tx` or `ls`.
+  const candidates = COMMAND_WORDS.filter((word) => text.length > 2 || word.length > 2);
+  const hint = hintFor(text) || didYouMean(text, candidates) || ". Type `help` for a list of commands";
   return new Problem(`unknown command ${quote(text)}${hint}`, command?.start);
 }
 

@@ -37,7 +37,7 @@ const FAILING = {
   "a refused read": [BEGIN, "put a 1", "get a --replica n1"],
   "a second begin": [BEGIN, "put a 1", BEGIN, "put b 1"],
   "a mistake in the line of begin": ["begin; put a 1; add b 5O", "put c 1"],
-  "the begin of SQL": ["START TRANSACTION", "put a 1"],
+  "the begin of SQL": ["START TRANSACTION READ ONLY", "put a 1"],
   "a mistake in begin itself": ["begin --protocol 4pc", "put a 1"],
 };
 

@@ -2,6 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { firstCrash } from "../../../cli/commands/repl.js";
 import { wildcardHint } from "../../../cli/statements/families/wildcards.js";
 import { poll } from "../../../cli/terminal/polling.js";
 import { readSettings } from "../../../cli/terminal/settings-file.js";
@@ -38,6 +39,12 @@ t.test("an id that has run before", async (t) => {
   await run("restart c1");
   t.match(await run("tx --deadline 60000 add stock -1"), /^committed/m);
   t.equal((await cluster.get("stock")).value, -2);
+});
+
+t.test("the banner suggests a first crash only with --chaos", async (t) => {
+  const status = await cluster.status();
+  t.match(firstCrash(status), [/`crash c1 at after-decision stay`.*`restart c1`/]);
+  t.same(firstCrash({ ...status, chaos: false }), []);
 });
 
 t.test("a race without a loser", async (t) => {

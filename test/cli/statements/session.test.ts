@@ -371,21 +371,3 @@ t.test("a connection is made when needed, again after it was lost, and says so",
   clearTimeout(alive);
   await link.close();
 });
-
-t.test("a person hears why a read takes long", async (t) => {
-  const [out, err] = [new PassThrough(), new PassThrough()];
-  const view = { json: false, quiet: false, terminal: true, colour: false, prefix: "" };
-  let said = "";
-  err.on("data", (piece) => {
-    said += piece;
-  });
-  class Slow extends Session {
-    override async run(statement: Request): Promise<Reply> {
-      await until("it is told", async () => said !== "");
-      return super.run(statement);
-    }
-  }
-  const session = new Slow(embedded(cluster), fileReader(undefined));
-  await new Runner(session, new Printer(view, out, err)).run({ text: "get slow" });
-  t.match(said, /^\(still waiting: an undecided transaction may have locked the key/);
-});

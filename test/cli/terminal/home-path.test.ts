@@ -1,0 +1,29 @@
+/** A path that begins with `~` means the home folder, wherever it was written. */
+
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryFolder } from "../../storage/folder.js";
+import { contains, t } from "../../tap.js";
+import { runAyes } from "../ayes.js";
+
+const [HOME, project] = [temporaryFolder(t), temporaryFolder(t)];
+const inHome = { code: 0, out: contains(`"value":${JSON.stringify(join(HOME, "shop"))}`) };
+const config = (words: string[], variables = {}) =>
+  runAyes(project, ["--json", ...words, "config"], { HOME, ...variables });
+
+t.test("in an option, a variable and a settings file", async (t) => {
+  t.match(await config(["--data=~/shop"]), inHome);
+  t.match(await config([], { AYES_DATA: "$HOME/shop" }), inHome);
+  writeFileSync(join(HOME, ".ayesrc"), "data = ~/shop\nreplicas = 1\n");
+  t.match(await runAyes(project, ["--execute", "status"], { HOME }), { code: 0 });
+  t.same([existsSync(join(HOME, "shop")), existsSync(join(project, "~"))], [true, false]);
+});
+
+t.test("the home of another user is refused", async (t) => {
+  t.match(await config(["--data=~ann/shop"]), { code: 2, err: /does not expand ~ann/ });
+});
+
+t.test("a folder that an earlier release has created under the literal name stays in use", async (t) => {
+  mkdirSync(join(project, "~", "shop"), { recursive: true });
+  t.match(await config([]), { code: 0, out: contains('"value":"~/shop"'), err: /^warning: ~\/shop means / });
+});
