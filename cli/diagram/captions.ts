@@ -103,15 +103,15 @@ function foldCaption(fold: Fold, diagram: Diagram): Caption {
   const { senders, body, often } = fold;
   const subject = listed(senders.map((lane) => (lane === CLIENT ? "The client" : lane)));
   return {
-    says: `${subject} ${senders.length > 1 ? "send" : "sends"} ${messageName(body)} ${often}, and nothing changes.`,
+    says: `${subject} ${senders.length > 1 ? "send" : "sends"} ${messageName(body, fold.target)} ${often}, and nothing changes.`,
     means: meaningOf({ is: "fold", of: fold }, diagram),
   };
 }
 
 function lossCaption(dropped: readonly Arrow[]): Caption {
   const sentences = dropped.map(({ body, source, target }) => {
-    const label = messageLabel(body);
-    const copies = dropped.filter((other) => messageLabel(other.body) === label);
+    const label = messageLabel(body, target);
+    const copies = dropped.filter((other) => messageLabel(other.body, other.target) === label);
     const ends = (end: "source" | "target", of: readonly Arrow[]) => [...new Set(of.map((one) => one[end]))].sort();
     if (ends("target", copies).length === 1)
       return `The network loses ${label} from ${listed(ends("source", copies))} to ${target}.`;
@@ -197,7 +197,7 @@ function recordText(label: string): string {
 function messageTexts(arrows: readonly Arrow[], end: "source" | "target"): string[] {
   const peers = new Map<string, Set<string>>();
   for (const arrow of arrows) {
-    const name = messageName(arrow.body);
+    const name = messageName(arrow.body, arrow.target);
     const known = peers.get(name) ?? new Set<string>();
     if (!ALL_TO_ALL.has(arrow.body.kind)) known.add(arrow[end] === CLIENT ? clientName(arrow.body) : arrow[end]);
     peers.set(name, known);
@@ -214,8 +214,8 @@ function clientName({ kind }: Message): string {
   return kind === "consider" || kind === "verdict" ? "the voter" : "the client";
 }
 
-function messageName(body: Message): string {
-  const label = messageLabel(body);
+function messageName(body: Message, target: string | undefined): string {
+  const label = messageLabel(body, target);
   if (body.kind === "begin") return "the transaction";
   // The quotation marks keep a question mark from ending the sentence.
   return label.endsWith("?") || label !== label.toUpperCase() ? `“${label}”` : label;

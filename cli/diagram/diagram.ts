@@ -58,6 +58,8 @@ export type Fold = {
   says: string;
   senders: string[];
   body: Message;
+  /** One of the receivers of `body`. */
+  target: string;
   often: string;
 };
 

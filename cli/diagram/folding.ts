@@ -96,20 +96,21 @@ function repetitionOf(run: readonly RowNumber[], diagram: Diagram): Omit<Fold, "
   const within = new Set(run);
   const byLabel = new Map<string, Arrow[]>();
   for (const arrow of arrows.filter(({ row }) => within.has(row))) {
-    const label = messageLabel(arrow.body);
+    const label = messageLabel(arrow.body, arrow.target);
     byLabel.set(label, [...(byLabel.get(label) ?? []), arrow]);
   }
   // Answers follow from questions.
   const weightOf = (copies: readonly Arrow[]) => (copies[0]?.body.kind === "undecided" ? 0 : copies.length);
   const [copies = []] = [...byLabel.values()].sort((one, other) => weightOf(other) - weightOf(one));
-  const [body, count] = [copies[0]?.body, copies.length];
-  if (!body) return undefined;
+  const [first, count] = [copies[0], copies.length];
+  if (!first) return undefined;
+  const { body, target } = first;
   const ms = msOf(run, diagram);
   // Steps are left out of the long wait, not of the moments around it.
   const isCut = trace.omitted !== undefined && ms > LONG_MS;
   const often = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"} in ${spanText(ms)}`;
-  const says = body.kind === "inquire" ? `asked ${often}` : `${messageLabel(body)} sent ${often}`;
-  return { says, senders: [...new Set(copies.map(({ source }) => source))].sort(), body, often };
+  const says = body.kind === "inquire" ? `asked ${often}` : `${messageLabel(body, target)} sent ${often}`;
+  return { says, senders: [...new Set(copies.map(({ source }) => source))].sort(), body, target, often };
 }
 
 function moved(diagram: Diagram, left: ReadonlySet<RowNumber>, place: (row: RowNumber) => RowNumber): Diagram {

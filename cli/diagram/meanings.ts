@@ -143,7 +143,7 @@ function messageMeaning(arrow: Arrow, diagram: Diagram): string {
 
 function claimMeaning({ source, target }: Arrow, { coordinator }: Diagram): string {
   if (target !== REGISTER)
-    return "The coordinator asks for an abort. A replica that has already prepared or decided says so instead.";
+    return "The coordinator asks each replica whether it is prepared. A prepared replica repeats its YES, and any other replica reports its outcome or aborts.";
   const rule = "In the external decision log, the first write decides, and every node obeys it.";
   if (source === coordinator) return rule;
   return `${source} has no decision from the coordinator. After a timeout or a crash of the coordinator, it proposes an abort. ${rule}`;

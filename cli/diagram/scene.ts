@@ -1,6 +1,7 @@
 /** The state of every node after a frame of a film: whether it is up, its phase, its locks and its write-ahead log. */
 
 import type { Message } from "../../actors/message.js";
+import type { Key } from "../../runtime/api/operations.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import { type PhaseName, phaseAfter } from "./bars.js";
 import { CLIENT } from "./causality.js";
@@ -29,7 +30,11 @@ export type Member = {
   says: string;
   /** What the node waits for, and when it times out. */
   wait?: string | undefined;
+  stored?: Stored | undefined;
 };
+
+/** A key with its committed value at one replica. */
+export type Stored = { key: Key; text: string };
 
 /** `number` is how many moments are over. */
 export type Scene = {

@@ -25,6 +25,8 @@ export type Seating = {
   links?: readonly Pair[];
   /** Replaces the usual height or least width of a card. */
   card?: { high?: number; least?: number };
+  /** Replaces the height of the cards above the voters. */
+  aboveHigh?: number;
   /** Replaces the usual space above the voters. */
   sky?: number;
 };
@@ -72,9 +74,16 @@ const FRONT = { high: 76, gap: 40 };
 /** Below the voters, for the links between them. */
 const CELLAR = 74;
 const HANDLE = 24;
+const VALUE_LINE = 20;
 export const LABEL = { high: 22, size: 12, most: 140, narrowMost: 110 };
 
 type Seated = Pick<Diagram, "lanes" | "coordinator"> & Partial<Pick<Diagram, "costs">>;
+
+/** Makes room on the voters' cards for the line with the value. */
+export function withValueLine(seating: Seating, width: number): Seating {
+  const high = seating.card?.high ?? (width < NARROW ? NARROW_CARD : CARD).high;
+  return { ...seating, aboveHigh: high, card: { ...seating.card, high: high + VALUE_LINE } };
+}
 
 export function stageOf(diagram: Seated, width: number): Stage {
   return stageFor(seatingOf(diagram), width);
@@ -92,7 +101,7 @@ export function seatingOf({ lanes, coordinator, costs }: Seated): Seating {
 }
 
 export function stageFor(
-  { front = [], above, below, ways, links, card: own, sky = SKY }: Seating,
+  { front = [], above, below, ways, links, card: own, aboveHigh, sky = SKY }: Seating,
   width: number,
 ): Stage {
   const isNarrow = width < NARROW;
@@ -100,19 +109,20 @@ export function stageFor(
   const boxes = new Map<string, Box>();
   const line = { width, high: card.high, most: CARD.most, isWhole: false };
   const inRow = Math.max(1, Math.floor((width + GAP) / (card.least + GAP)));
-  const fill = (ids: readonly string[], top: number) => {
+  const upper = aboveHigh ?? card.high;
+  const fill = (ids: readonly string[], top: number, high = card.high) => {
     const rows = Math.max(1, Math.ceil(ids.length / inRow));
     const each = Math.ceil(ids.length / rows);
     for (let row = 0; row < rows; row += 1) {
-      spread(ids.slice(row * each, (row + 1) * each), { ...line, y: top + row * (card.high + GAP) }, boxes);
+      spread(ids.slice(row * each, (row + 1) * each), { ...line, high, y: top + row * (high + GAP) }, boxes);
     }
-    return top + rows * (card.high + GAP) - GAP;
+    return top + rows * (high + GAP) - GAP;
   };
-  let bottom = card.high;
-  if (front.length === 0) placeSideBySide(above, { ...line, y: 0, most: card.most }, boxes);
+  let bottom = upper;
+  if (front.length === 0) placeSideBySide(above, { ...line, y: 0, high: upper, most: card.most }, boxes);
   else {
     spread(front, { ...line, y: 0, high: FRONT.high }, boxes);
-    bottom = above.length === 0 ? FRONT.high : fill(above, FRONT.high + FRONT.gap);
+    bottom = above.length === 0 ? FRONT.high : fill(above, FRONT.high + FRONT.gap, upper);
   }
   const votersY = bottom + ((links?.length ?? 0) > 2 * below.length ? CROWDED_SKY : sky);
   const end = below.length === 0 ? bottom : fill(below, votersY);
@@ -253,7 +263,7 @@ function parcelIdOf({ arrow: { source, target, body }, leaves, arrives, owner }:
 }
 
 function labelOf(flights: readonly Flight[], { isNarrow }: Stage): string {
-  const notes = [...new Set(flights.map(({ arrow }) => messageLabel(arrow.body)))];
+  const notes = [...new Set(flights.map(({ arrow }) => messageLabel(arrow.body, arrow.target)))];
   const links = new Set(flights.map(({ arrow }) => `${arrow.source} ${arrow.target}`)).size;
   if (links > 1) return `${notes[0]} ×${links}`;
   const [{ owner, arrow } = {}] = flights;

@@ -32,14 +32,15 @@ const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
 };
 
 /** Messages between nodes are in capitals. Messages to and from the client are not. */
-export function messageLabel(body: Message): string {
+export function messageLabel(body: Message, target = REGISTER): string {
   switch (body.kind) {
     case "vote":
       return VOTES[body.vote];
     case "decide":
       return DECISIONS[body.outcome].toUpperCase();
     case "claim":
-      return `${DECISIONS[body.outcome].toUpperCase()}?`;
+      // A prepared replica answers with its vote, and YES must not read as consent to an abort.
+      return target === REGISTER ? `${DECISIONS[body.outcome].toUpperCase()}?` : "PREPARED?";
     case "state-report":
       return body.precommitted ? "PRE-COMMITTED" : "IN DOUBT";
     case "outcome":
@@ -121,7 +122,7 @@ export function reasonText(why: Why): string {
 export function inTextbookTerms(diagram: Diagram): Diagram {
   return {
     ...diagram,
-    arrows: diagram.arrows.map((arrow) => ({ ...arrow, note: messageLabel(arrow.body) })),
+    arrows: diagram.arrows.map((arrow) => ({ ...arrow, note: messageLabel(arrow.body, arrow.target) })),
     marks: diagram.marks.map((mark) => ({ ...mark, note: recordLabel(mark.record) })),
   };
 }

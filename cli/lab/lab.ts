@@ -19,7 +19,7 @@ export type LabStep = {
 };
 
 /** `race` starts the playground with two clients. */
-export type Experiment = { says: string; protocol: "2pc" | "3pc"; race?: true };
+export type Experiment = { says: string; protocol: "2pc" | "3pc"; race?: true; timeoutMeansDead?: true };
 
 export type Lab = {
   name: string;

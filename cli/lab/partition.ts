@@ -28,8 +28,9 @@ export const PARTITION: Lab = {
     "The protocol must know which nodes have failed. If a network partition looks like a crash, the two sides can decide differently.",
   nodes: ["n1", "n2"],
   experiment: {
-    says: "Cut the coordinator's links after the votes, and see two-phase commit block instead of split",
-    protocol: "2pc",
+    says: "With “A timeout means dead”, cut the links of one replica and split the transaction yourself",
+    protocol: "3pc",
+    timeoutMeansDead: true,
   },
   steps: [
     {

@@ -34,6 +34,7 @@ async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> 
   await stage.run("put stock 8");
   await visit.see(`${showing("present")} .caption`, "The last write was put stock = 8");
   for (const words of [/sends PREPARE/, /vote.? YES/, /sends COMMIT/]) await stepTo(visit, words);
+  await visit.see(`${showing("frame")} [data-member=n1] .stored`, "stock old value");
   await visit.press("Now", ".living");
   await visit.see(`${showing("present")} [data-member=n1] .log-end`, /prepare.*commit/);
   t.same(await visit.page.evaluate(CUT_OFF), []);

@@ -95,11 +95,11 @@ export async function writesCollide(t: Test, visit: Visit): Promise<void> {
   await page.emulateMedia({ reducedMotion: "reduce" });
   await visit.open("cluster");
   await page.getByRole("link", { name: "Race two writes" }).click();
-  await choose(visit, "participant n1", "Deliver Alice's request");
+  await choose(visit, "replica n1", "Deliver Alice's request");
   await visit.see("[data-member=n1] .holds", "seat: Alice");
-  await choose(visit, "participant n2", "Deliver Bob's request");
+  await choose(visit, "replica n2", "Deliver Bob's request");
   await visit.see("[data-member=n2] .holds", "seat: Bob");
-  await choose(visit, "participant n1", "Deliver Bob's request");
+  await choose(visit, "replica n1", "Deliver Bob's request");
   await visit.see("[data-member=n1]", "Bob: voted no");
   for (const look of LOOKS) {
     await visit.wear(look);

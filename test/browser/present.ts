@@ -9,9 +9,13 @@ import type { Status } from "../../runtime/api/cluster/status.js";
 import type { Test } from "../tap.js";
 import { Visit } from "./browser.js";
 import { PICTURES } from "./pictures.js";
+import { CUT_OFF } from "./playground-view.js";
 import type { Stage } from "./stage.js";
 
 export const LAPTOP = { width: 1366, height: 768 };
+const PHONE = { width: 390, height: 750 };
+const RECOVERED =
+  /^Recovered: c1 restarted and read its log\. c1 sent COMMIT\. n1, n2 and n3 committed, and their locks opened\./;
 const KEYSTROKE_MS = 60;
 const REPLAY = ".living[data-showing=frame]";
 const PRESENT = ".living[data-showing=present]";
@@ -28,6 +32,7 @@ const SAMPLE = `window.contradictions = new Set();
       isDown !== (text("[data-node=c1] .mark") === "down") ||
       (isDown ? /All is well/ : /c1(, which)? is down/).test(headline) ||
       (headline.startsWith("Blocked") && !text(".living .is-blocked .holds").includes("stock"));
+    if (/All is well/.test(headline) && /c1 is down/.test(text(".living .caption"))) contradictions.add(text("main"));
     if (isWrong) contradictions.add(headline + " " + text(".living"));
   }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true })`;
 
@@ -63,13 +68,40 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
     await visit.see(`${PRESENT} [data-member=c1].is-down .log-end`, /end.*commit sale/);
     await visit.see(`${PRESENT} .caption`, /^Blocked/);
     await visit.see("[data-tone=blocked]");
+    await seeStock(visit, 10);
     await page.locator("main h1").click();
     const clip = { x: 0, y: 0, width: LAPTOP.width, height: (await fitsLaptop(t, visit)) + 10 };
     await page.screenshot({ path: join(PICTURES, "first-page.png"), clip });
+    await replicasFitPhone(t, visit, "crash");
   }
   await visit.see(`${PRESENT} [data-member=c1][data-state=up]`);
   await visit.see(`${PRESENT} [data-member=n3] .holds`, "unlocked");
+  await visit.see(`${PRESENT} .caption`, RECOVERED);
+  await seeStock(visit, 9);
+  await page.screenshot({ path: join(PICTURES, "recovery.png") });
+  await replicasFitPhone(t, visit, "recovery");
   t.same(await page.evaluate("[...contradictions]"), []);
+  await stage.run("put tea 1");
+  await visit.see(`${PRESENT} .caption`, /^Committed.*The last write was put tea = 1/);
+}
+
+async function seeStock(visit: Visit, value: number): Promise<void> {
+  for (const node of ["n1", "n2", "n3"])
+    await visit.see(`${PRESENT} [data-member=${node}] .stored`, new RegExp(`^stock ${value}$`));
+}
+
+async function replicasFitPhone(t: Test, visit: Visit, name: string): Promise<void> {
+  const { page } = visit;
+  await page.setViewportSize(PHONE);
+  await visit.see(".living .is-narrow");
+  const measure = (): Promise<number> =>
+    page.evaluate('scrollTo(0, 0); document.querySelector("[data-member=n3] .holds").getBoundingClientRect().bottom');
+  const bottom = await poll(measure, (pixels) => pixels <= PHONE.height);
+  t.ok(bottom <= PHONE.height, `the values and the locks end at ${bottom} pixels`);
+  t.same(await page.evaluate(CUT_OFF), []);
+  await page.screenshot({ path: join(PICTURES, `${name}-phone.png`) });
+  await page.setViewportSize(LAPTOP);
+  await visit.see(".living .stage:not(.is-narrow)");
 }
 
 export async function hangInterrupts(t: Test, visit: Visit, stage: Stage): Promise<void> {
@@ -85,7 +117,10 @@ export async function hangInterrupts(t: Test, visit: Visit, stage: Stage): Promi
       return /n2 has not answered for \d\.\d s/.test(`${await visit.texts(".living .delay")}`);
     });
     await visit.see(`${PRESENT} [data-member=n2].is-silent`);
-    await visit.see(".state code", `kill -9 ${pid}`);
+    await visit.see(".state.is-outage code", `kill -9 ${pid}`);
+    await visit.see(".state.is-outage", /has not answered for at least ([3-9]|\d\d+) s/);
+    await visit.see(".state.is-outage button", "Remove n2");
+    await visit.page.screenshot({ path: join(PICTURES, "outage.png") });
     await visit.see("[data-node=n2] code", `kill -9 ${pid}`);
     await fitsLaptop(t, visit);
   } finally {
@@ -139,6 +174,7 @@ export async function replayIsBrief(browser: Browser, stage: Stage): Promise<voi
     }
     return false;
   });
+  await visit.miss(`${REPLAY} .caption :text("Committed")`);
   await page.clock.runFor(5000);
   await visit.miss(REPLAY);
   await page.close();

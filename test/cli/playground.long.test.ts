@@ -243,6 +243,8 @@ t.test("3pc: a partition splits the replicas only if a timeout means dead", asyn
     }
     const show = new PlaygroundShow(playground.state);
     t.same(errorsInShow(show, playground.state), []);
+    const values = new Set(show.sceneAt(show.length).members.flatMap(({ stored }) => stored?.text ?? []));
+    if (show.splitTextAt(show.length)) t.same([...values].sort(), ["8", "not set"], "the cards show the split");
     return show.splitTextAt(show.length);
   };
   for (const line of ["step", "step", "cut c1 n3", "cut n1 n3", "cut n2 n3"])

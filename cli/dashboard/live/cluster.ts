@@ -6,6 +6,7 @@ import type { EngineStatus } from "../../../runtime/engines/calls/features.js";
 import { ask, isStranger } from "./ask.js";
 import { sample } from "./samples.js";
 import { loadSession, may, reloadSession } from "./session.js";
+import { withSilence } from "./states.js";
 
 /** The last status; undefined before the first answer. */
 export const cluster = signal<Status | undefined>(undefined);
@@ -73,7 +74,10 @@ async function look(): Promise<void> {
     await loadSession();
     const found = await ask<Status | EngineStatus>("v1/status", { quick: "true" });
     // Faults are offered only to those who may cause them.
-    const status = "engine" in found ? undefined : { ...found, chaos: found.chaos && may("crash") };
+    const status =
+      "engine" in found
+        ? undefined
+        : { ...found, nodes: found.nodes.map(withSilence), chaos: found.chaos && may("crash") };
     if (status) sample(status);
     batch(() => {
       cluster.value = status;

@@ -50,6 +50,14 @@ export function delayText(nodes: readonly NodeStatus[]): string | undefined {
   return `${listed(late.map(({ id }) => id))} ${late.length === 1 ? "has" : "have"} not answered for ${seconds} s.`;
 }
 
+/** The status names the limit after which a node counts as silent. A page that polls knows how long the silence has lasted. */
+export function withSilence(node: NodeStatus): NodeStatus {
+  const { reason, unansweredMs = 0 } = node;
+  const text = (_: string, limit: string): string =>
+    `answered for at least ${Math.max(Number(limit), Math.floor(unansweredMs / 1000))} s`;
+  return reason === undefined ? node : { ...node, reason: reason.replace(/answered within (\d+) s/, text) };
+}
+
 /** Finds the nodes that a transaction waits for and that do not serve. */
 export function missingFor({ waitingFor }: Pick<InDoubtStatus, "waitingFor">, nodes: readonly NodeStatus[]): string[] {
   return waitingFor.filter((name) => nodes.find(({ id }) => id === name)?.state !== "up");

@@ -1,13 +1,16 @@
 /** The card of a node or a client in the picture, with its locks and its log. */
 
 import type { ComponentChildren } from "preact";
-import type { Member } from "../../diagram/scene.js";
+import { shortened } from "../../../runtime/support/text.js";
+import type { Member, Stored } from "../../diagram/scene.js";
 import type { Stage } from "../../diagram/stage.js";
 import { recordLabel } from "../../diagram/terms.js";
+import { keyText } from "../parts/key.js";
 import { visible } from "../parts/text.js";
 import { type Clicks, Target } from "./menu.js";
 
 const SQUARES_MOST = 4;
+const TITLE_MOST = 200;
 
 export type Face = Pick<Member, "lane" | "state" | "phase" | "says"> & { role: string };
 
@@ -57,6 +60,7 @@ export function Holdings({ member }: { member: Member }) {
   const { locked, otherLocks, log } = member;
   return (
     <>
+      <Value stored={member.stored} />
       {log.some(({ record }) => record.kind === "prepared") && <Locks text={locked.join(", ")} />}
       {otherLocks.length > 0 && (
         <span class="holds by-other">
@@ -66,6 +70,17 @@ export function Holdings({ member }: { member: Member }) {
       )}
       <Log member={member} />
     </>
+  );
+}
+
+/** A long key or value is cut, and the title has more of it. */
+export function Value({ stored }: { stored: Stored | undefined }) {
+  if (!stored) return null;
+  const [key, text] = [keyText(stored.key), stored.text].map((part) => visible(shortened(part, TITLE_MOST)));
+  return (
+    <span class="stored" title={`${key}: ${text}`}>
+      <span>{key}</span> <b>{text}</b>
+    </span>
   );
 }
 

@@ -39,7 +39,7 @@ export function usePlayground(): RemotePlayground {
   useEffect(() => {
     const { query } = route.value;
     const protocol = (["3pc", "counted"] as const).find((name) => name === query.get("protocol")) ?? "2pc";
-    const linked: Setup = { protocol, race: query.has("race") };
+    const linked: Setup = { protocol, race: query.has("race"), timeoutMeansDead: query.get("timeout") === "dead" };
     // A link that names a setup invites a new experiment.
     run(query.has("protocol") ? replace(latest, linked) : resume(query.get("id") ?? latest, linked));
   }, []);

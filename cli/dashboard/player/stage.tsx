@@ -29,7 +29,11 @@ export function StageView({ show, at, width, interaction }: StageProps) {
       {members.map((member) => (
         <Card
           key={member.lane}
-          face={{ ...member, says: clicks?.badge(member) ?? member.says }}
+          face={{
+            ...member,
+            role: roleText(member, show.films[0].diagram.trace.nodes),
+            says: clicks?.badge(member) ?? member.says,
+          }}
           stage={stage}
           isWriting={motion.isWriting && member.fresh > 0}
           clicks={clicks}
@@ -59,7 +63,13 @@ export function IdleStage({ nodes }: { nodes: readonly string[] }) {
           {lanes.map(({ id }) => (
             <Card
               key={id}
-              face={{ lane: id, role: roleOf(id, diagram), state: "up", phase: undefined, says: "idle" }}
+              face={{
+                lane: id,
+                role: roleText({ lane: id, role: roleOf(id, diagram) }, nodes),
+                state: "up",
+                phase: undefined,
+                says: "idle",
+              }}
               stage={stage}
               isWriting={false}
               clicks={undefined}
@@ -69,6 +79,11 @@ export function IdleStage({ nodes }: { nodes: readonly string[] }) {
       )}
     </div>
   );
+}
+
+/** A participant that is a node has the same name as on the first page. A database remains a participant. */
+function roleText({ lane, role }: { lane: string; role: string }, nodes: readonly string[]): string {
+  return role === "participant" && nodes.includes(lane) ? "replica" : role;
 }
 
 const CUT_WIDTH = 220;

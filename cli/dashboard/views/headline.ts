@@ -4,19 +4,10 @@ import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js"
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import { shortened, withAdvice } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
-import {
-  awayText,
-  blockersOf,
-  delayText,
-  isReplica,
-  missingFor,
-  needsRestart,
-  type Tone,
-  votedYes,
-  whoIs,
-} from "../live/states.js";
+import { awayText, blockersOf, delayText, isReplica, missingFor, type Tone, votedYes, whoIs } from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { keyText } from "../parts/key.js";
+import { type Remedy, remediesFor } from "./remedies.js";
 
 export type Headline = {
   tone: Tone | "blocked" | "unknown";
@@ -27,8 +18,10 @@ export type Headline = {
   advice?: string;
   /** A transaction to look at. */
   txn?: string;
-  /** A node that a restart brings back. */
-  restart?: string;
+  /** The commands that the status advises. */
+  remedies?: Remedy[];
+  /** Whether the problem stops all writes. */
+  isOutage?: boolean;
   /** A queue to pause or resume. */
   pausing?: { queue: string; isPaused: boolean };
   link?: { href: string; label: string };
@@ -47,15 +40,10 @@ export function silentFor(ms: number): Headline {
 export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headline[] {
   const blocking = blocked(status);
   // The headline of a blocked transaction already names the node that it waits for, but not why that node has failed.
-  const nodes = status.nodes.filter(({ id, state, next }) => id !== blocking?.restart || (next && state !== "held"));
-  const ofNodes = [
-    blocking,
-    lateVote(status),
-    wrong(status),
-    away({ ...status, nodes }),
-    failing(status),
-    cutLinks(status),
-  ];
+  const isNamed = ({ id }: NodeStatus): boolean => blocking?.remedies?.some(({ node }) => node === id) === true;
+  const failures = [away({ ...status, nodes: status.nodes.filter((node) => !isNamed(node)) }), failing(status)];
+  const [outages, others] = [true, false].map((is) => failures.filter((one) => Boolean(one?.isOutage) === is));
+  const ofNodes = [blocking, ...(outages ?? []), lateVote(status), wrong(status), ...(others ?? []), cutLinks(status)];
   return problemsOr([...ofNodes, ...ofJobs], well(status));
 }
 
@@ -80,7 +68,8 @@ function blocked({ inDoubt, nodes }: Status): Headline | undefined {
     says: `Blocked: ${what} for ${whoIs(missing, nodes)}.`,
     so: `${votedYes(first, nodes)} and may not decide without ${missing}. Locked for ${spanText(first.ageMs)}: ${name}.`,
     txn: first.txn,
-    ...(needsRestart(missing, nodes) && { restart: missing }),
+    // A node with other advice gets a headline of its own.
+    remedies: nodes.filter(({ id, state, next }) => id === missing && (state === "held" || !next)).flatMap(remediesFor),
   };
 }
 
@@ -114,7 +103,7 @@ function wrong({ forced = [] }: Status): Headline | undefined {
 
 function away({ nodes, membership, protocol }: Status): Headline | undefined {
   const missing = nodes.filter(({ state }) => state !== "up");
-  const [first] = missing;
+  const first = missing.find(({ state }) => state !== "starting" && state !== "catching-up") ?? missing[0];
   if (!first) return undefined;
   const { id, state } = first;
   if (state === "starting" || state === "catching-up") {
@@ -132,16 +121,19 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
   // A node that was crashed or paused on request has its button.
   const failed = missing.filter((node) => node.next && node.state !== "held" && awayText(node.id, nodes) !== "paused");
   const advice = failed.map(diagnosisOf).join(" ");
-  return { tone: "bad", says, so: effect, advice, ...(state !== "silent" && { restart: id }) };
+  // The supervisor restarts a node that was merely killed within a moment.
+  const isOutage = !isSpare && missing.some((node) => node.state === "silent" || node.next !== undefined);
+  return { tone: "bad", says, so: effect, advice, remedies: missing.flatMap(remediesFor), isOutage };
 }
 
 /** A node that is up can still fail writes, for example with a full disk. */
-function failing({ nodes }: Status): Headline | undefined {
+function failing({ nodes, membership }: Status): Headline | undefined {
   const found = nodes.filter(({ state, next }) => state === "up" && next !== undefined);
   const [first] = found;
   if (!first) return undefined;
   const says = `${found.map(({ id }) => id).join(", ")} ${found.length === 1 ? "needs" : "need"} attention.`;
-  return { tone: "bad", says, so: "", advice: diagnosisOf(first) };
+  const isOutage = membership === "all" && found.some(({ reason }) => reason === "its disk is full");
+  return { tone: "bad", says, so: "", advice: diagnosisOf(first), remedies: remediesFor(first), isOutage };
 }
 
 function diagnosisOf({ id, reason = "it is not up", next }: NodeStatus): string {

@@ -54,7 +54,7 @@ export function LabView() {
       {running ? (
         <Running running={running} busy={busy || isBusy} next={() => go("next")} />
       ) : (
-        <TourList labs={answer} />
+        <TourList labs={answer} Heading="h2" />
       )}
     </section>
   );
@@ -131,11 +131,11 @@ function Next({ running: { taken, steps, next: say, failed, experiment }, busy, 
   );
 }
 
-function Invitation({ experiment: { says, protocol, race } }: { experiment: Experiment }) {
+function Invitation({ experiment: { says, protocol, race, timeoutMeansDead } }: { experiment: Experiment }) {
+  const query = { protocol, ...(race && { race: "1" }), ...(timeoutMeansDead && { timeout: "dead" }) };
   return (
     <>
-      {says}:{" "}
-      <a href={hrefOf("playground", undefined, { protocol, ...(race && { race: "1" }) })}>try it in the playground</a>.
+      {says}: <a href={hrefOf("playground", undefined, query)}>try it in the playground</a>.
     </>
   );
 }

@@ -1,4 +1,4 @@
-/** Actions on a node, with chaos: crash it, now or at a point of the protocol, pause it, restart it. */
+/** Actions on a node: repair or remove it, and with chaos crash, pause or restart it. */
 
 import { useState } from "preact/hooks";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
@@ -6,9 +6,11 @@ import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js"
 import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import { part, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
+import { may } from "../live/session.js";
 import { conditionOf } from "../live/states.js";
 import { confirm } from "../parts/confirm.js";
 import { Text } from "../parts/text.js";
+import type { Remedy } from "./remedies.js";
 
 export function NodeActions({ node, status }: { node: NodeStatus; status: Status }) {
   const { nodes } = status;
@@ -105,6 +107,44 @@ export function askToRestart(id: string): void {
     body: <p>It reads its write-ahead log, takes its locks again, and resolves its in-doubt transactions.</p>,
     yes: "Restart",
     act: () => actOnNode(id, "restart"),
+  });
+}
+
+const REMEDIES = {
+  restart: { label: "Restart", ask: askToRestart },
+  resume: { label: "Resume", ask: askToResume },
+  repair: { label: "Repair", ask: askToRepair },
+  remove: { label: "Remove", ask: askToRemove },
+} as const;
+
+export function mayApply({ action }: Remedy, chaos: boolean): boolean {
+  return action === "repair" ? may("repair") : action === "remove" ? may("removeNode") : chaos;
+}
+
+export function RemedyButton({ action, node, force }: Remedy) {
+  const { label, ask } = REMEDIES[action];
+  return (
+    <button type="button" onClick={() => ask(node, force)}>
+      {label} {node}
+    </button>
+  );
+}
+
+function askToRepair(id: string, force: boolean): void {
+  confirm({
+    title: `Repair ${id}?`,
+    body: <p>Its data is rebuilt from the healthy nodes, and writes wait meanwhile. Its old data folder is kept.</p>,
+    yes: "Repair",
+    act: () => tell(`v1/nodes/${part(id)}/repair`, "repair", { force }).finally(hurry),
+  });
+}
+
+function askToRemove(id: string): void {
+  confirm({
+    title: `Remove ${id}?`,
+    body: <p>The cluster continues with one copy fewer. The node cannot return, but its data folder is kept.</p>,
+    yes: "Remove",
+    act: () => tell(`v1/nodes/${part(id)}/remove`, "nodes").finally(hurry),
   });
 }
 

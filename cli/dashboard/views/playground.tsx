@@ -24,7 +24,7 @@ const CLIENTS = [
 ] as const;
 const HINT = "Click a node to kill or restart it, a message to drop or delay it, or a link to cut it.";
 const RACE_HINT =
-  "Click a participant to choose which request reaches it first. Play delivers the rest, Alice's before Bob's.";
+  "Click a replica to choose which request reaches it first. Play delivers the rest, Alice's before Bob's.";
 const COUNTED_HINT =
   "Applications commit this way. Click a PREPARE to deliver it, then kill the client or a replica, and press Play.";
 const SPLIT_HINT = "Step until PRE-COMMIT is in flight. Then cut all three links of n3, and press Play.";
@@ -56,7 +56,8 @@ export function PlaygroundView() {
         <h1>Playground</h1>
         <p class="faint">
           {setup.race ? "Alice and Bob each put the key " : ""}
-          <code>{setup.race ? "seat" : "put stock = 8"}</code> on a temporary cluster, not on your data
+          <code>{setup.race ? "seat" : "put stock = 8"}</code> on a temporary cluster, not on your data. The replicas
+          are the participants.
         </p>
         <p class="filters">
           <span class="segments">{CLIENTS.map(([race, label]) => choice(label, { race }, race === setup.race))}</span>

@@ -31,6 +31,12 @@ export async function readKeys(replicas: readonly string[], place: PageStart): P
   return { rows: sideBySide([listed(first, page.entries), ...(await Promise.all(rest))]), next: page.next };
 }
 
+/** The committed value of one key at one replica, as text. Undefined if the key does not exist there. */
+export async function readKey(replica: string, key: Key): Promise<string | undefined> {
+  const [entry] = (await scan(replica, { start: key }, 1)).entries;
+  return entry && json(entry.key) === json(key) ? valueText(entry) : undefined;
+}
+
 /** Compares a page of files. They are in the order of their paths. */
 export async function readFiles(replicas: readonly string[], { prefix, after }: PageStart): Promise<Compared> {
   const query = { prefix: typeof prefix === "string" ? prefix : undefined, after, read: "committed" };

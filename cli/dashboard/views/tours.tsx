@@ -15,7 +15,7 @@ export function Tours({ labs: all }: { labs: LabList }) {
       <p class="faint under-head">
         Each runs step by step, on a temporary cluster or in the model checker. Nothing happens to your data.
       </p>
-      <TourList labs={{ ...all, labs: all.labs.slice(0, FIRST) }}>
+      <TourList labs={{ ...all, labs: all.labs.slice(0, FIRST) }} Heading="h3">
         <article class="card tour">
           <h3>With other people: the room</h3>
           <p>
@@ -54,7 +54,9 @@ async function startTour(lab: string): Promise<void> {
   });
 }
 
-export function TourList({ labs: { labs, running }, children }: { labs: LabList; children?: ComponentChildren }) {
+type TourListProps = { labs: LabList; Heading: "h2" | "h3"; children?: ComponentChildren };
+
+export function TourList({ labs: { labs, running }, Heading, children }: TourListProps) {
   const [busy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string | undefined>(undefined);
   const start = async (lab: string) => {
@@ -68,7 +70,7 @@ export function TourList({ labs: { labs, running }, children }: { labs: LabList;
       <div class="tours">
         {labs.map(({ lab, title, about, steps }) => (
           <article key={lab} class="card tour" data-lab={lab}>
-            <h3>{title}</h3>
+            <Heading>{title}</Heading>
             <p>{about}</p>
             <p class="filters foot">
               {running?.lab === lab && !running.over ? (

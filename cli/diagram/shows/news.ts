@@ -14,9 +14,11 @@ export function newsBetween(before: Status, after: Status): News {
     const earlier = before.nodes.find(({ id }) => id === node.id);
     return newRecordsOf(earlier, node).flatMap(({ txn }) => txn ?? []);
   });
-  const lives = after.lives.filter((life) => !before.lives.some((one) => isSame(one, life)));
-  // A crash continues the story of an open transaction without adding a record.
-  const struck = lives.length > 0 ? after.inDoubt.slice(0, 1).map(({ txn }) => txn) : [];
+  // The first read of a trace adds the events of earlier runs to the status.
+  const since = before.lives[0]?.at ?? 0;
+  const lives = after.lives.filter((life) => life.at >= since && !before.lives.some((one) => isSame(one, life)));
+  // A crash or a restart continues the story of an open transaction, although no new record may show that.
+  const struck = lives.length > 0 ? [...after.inDoubt, ...before.inDoubt].slice(0, 1).map(({ txn }) => txn) : [];
   return { txns: [...new Set([...txns, ...struck])], lives };
 }
 
@@ -65,7 +67,7 @@ export function lifeCaption({
     case "catching-up":
       return { says: `${node} copies the commits that it has missed.`, means: why };
     case "silent":
-      return { says: `${node} does not answer.`, means: why };
+      return { says: `${node} does not answer.`, means: "The other nodes cannot tell whether it is slow or down." };
     case "stopped":
       return { says: `${node} stops.`, means: why };
     default:

@@ -7,11 +7,12 @@ import { diagramOf } from "../diagram.js";
 import { type Film, type Flight, filmOf } from "../film.js";
 import { LONG_MS } from "../folding.js";
 import { type Scene, sceneAt } from "../scene.js";
-import { type Pair, type Seating, seatingOf } from "../stage.js";
+import { type Pair, type Seating, seatingOf, withValueLine } from "../stage.js";
 import { inTextbookTerms } from "../terms.js";
 import { changeCaption, cutLossMeaning, cutsAfter, isAmong, type LinkChange, withBlocked } from "./links.js";
 import { raceCaption, raceFlight, raceMembers, raceSeating, type Told } from "./race.js";
 import type { Show } from "./show.js";
+import { NO_VALUE, withValues } from "./values.js";
 
 /** `rival` is the transaction of the second client in a race. */
 export type Recorded = {
@@ -56,7 +57,7 @@ export class PlaygroundShow implements Show {
       ...this.films.flatMap(({ diagram }) => below.map((voter): Pair => [diagram.coordinator ?? "", voter])),
       ...below.flatMap((one, index) => below.slice(index + 1).map((other): Pair => [one, other])),
     ];
-    return { ...seating, links, ways: seating.ways.filter((way) => !isAmong(links, ...way)) };
+    return { ...withValueLine(seating, width), links, ways: seating.ways.filter((way) => !isAmong(links, ...way)) };
   }
 
   sceneAt(number: number): Scene {
@@ -73,7 +74,9 @@ export class PlaygroundShow implements Show {
         flights: scene.underWay.map((one) => this.#flight(one, index)),
       };
     });
-    const members = this.#isRace ? raceMembers(parts) : parts.flatMap((part) => part.members);
+    const cards = this.#isRace ? raceMembers(parts) : parts.flatMap((part) => part.members);
+    // A playground starts on an empty cluster.
+    const members = withValues(cards, parts, NO_VALUE);
     const underWay = parts.flatMap(({ flights }) => flights).filter(({ arrives }) => number < arrives);
     return { number, atMs: 0, members, underWay, cuts };
   }

@@ -8,9 +8,10 @@ import { orderOf } from "../causality.js";
 import { type Break, type Diagram, diagramOf } from "../diagram.js";
 import { type Film, filmOf } from "../film.js";
 import { folded, withoutPolls } from "../folding.js";
-import { type Scene, sceneAt } from "../scene.js";
+import { type Member, type Scene, sceneAt } from "../scene.js";
 import { variantText } from "../terms.js";
 import { sharedCard } from "./race.js";
+import { withValues } from "./values.js";
 
 /** `film` is the index of the film that moves in a frame, and `numbers` says how many moments of each film are over after it. */
 type Frame = { film: number; numbers: readonly number[] };
@@ -118,11 +119,13 @@ export class Replay {
   sceneAt(number: number): Scene {
     const { film: moving, numbers } = this.frames[number] as Frame;
     const scenes = this.films.map((film, index) => sceneAt(film, numbers[index] ?? 0));
-    if (!this.#isRace) return scenes[0] as Scene;
     const contenders = this.films.map((film, index) => {
       const members = scenes[index]?.members.map((one) => ({ ...one, fresh: index === moving ? one.fresh : 0 })) ?? [];
       return { name: nameAt(index), film, members };
     });
+    const valued = (cards: readonly Member[]): Member[] => withValues(cards, contenders, "old value");
+    const [only] = scenes;
+    if (only && !this.#isRace) return { ...only, members: valued(only.members) };
     const members = new Map(scenes.flatMap((scene) => scene.members).map((member) => [member.lane, member]));
     const frameOf = (index: number, moment: number) => {
       const found = this.frames.findIndex((frame) => (frame.numbers[index] ?? 0) >= moment);
@@ -134,7 +137,7 @@ export class Replay {
       }),
     );
     const shared = [...members.values()].map((member) => ({ ...sharedCard(member, contenders), wait: undefined }));
-    return { number, atMs: 0, members: shared, underWay, cuts: [] };
+    return { number, atMs: 0, members: valued(shared), underWay, cuts: [] };
   }
 
   /** The steps of a node up to a frame, or all of them. */

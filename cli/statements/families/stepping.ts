@@ -166,7 +166,7 @@ function sourceOf({ terminal }: View, item: Held): string {
 /** Names a held message or flush as `trace` and the playground do. */
 function heldLabel(item: Held): string {
   if (item.kind === "message") {
-    const label = messageLabel(item.body as Message);
+    const label = messageLabel(item.body as Message, item.node);
     return `${label}${item.body.kind === "begin" ? "" : " for"} ${item.txn}`;
   }
   const flushed = item.records.filter(({ forced }) => forced || item.keys.length > 0);

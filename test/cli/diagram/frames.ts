@@ -53,6 +53,7 @@ const MESSAGES: Readonly<Record<string, (body: Message) => boolean>> = {
   "“outcome?”": isKind("ask"),
   "“vote?”": isKind("consider"),
   "“ABORT?”": (body) => body.kind === "claim" && body.outcome === "aborted",
+  "“PREPARED?”": (body) => body.kind === "claim" && body.outcome === "aborted",
   "“COMMIT?”": (body) => body.kind === "claim" && body.outcome === "committed",
   "“yes”": isKind("verdict"),
   "“no”": isKind("verdict"),

@@ -18,6 +18,7 @@ export function errorsInShow(show: PlaygroundShow, { links }: Recorded): string[
     if (how === "mended") cut.delete(linkOf([one, other]));
     const found = [
       ...(String(cuts.map(linkOf).sort()) === String([...cut].sort()) ? [] : ["other links are drawn as cut"]),
+      ...(/“ABORT\?” (to n|from c)/.test(says) ? ["a YES would read as consent to an abort"] : []),
       ...crossings(says)
         .filter((link) => cut.has(link))
         .map((link) => `a message crosses the cut link ${link}`),

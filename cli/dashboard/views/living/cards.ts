@@ -5,7 +5,7 @@ import { tailAfterCrash } from "../../../../runtime/nodes/instrumentation/log-ta
 import { listed } from "../../../../runtime/support/text.js";
 import { labelsOf } from "../../../diagram/bars.js";
 import { CLIENT } from "../../../diagram/causality.js";
-import { awaitedText, type Member, type Scene, STATES } from "../../../diagram/scene.js";
+import { awaitedText, type Member, type Scene, STATES, type Stored } from "../../../diagram/scene.js";
 import type { Replay } from "../../../diagram/shows/replay.js";
 import { spanText } from "../../../diagram/spans.js";
 import { NARROW, type Pair, type Seating, WIDE } from "../../../diagram/stage.js";
@@ -26,13 +26,16 @@ export type NodeCard = Face & {
   /** The node may have earlier records, so an empty `log` does not mean that it has none. */
   isLogPartial?: boolean;
   isFresh?: boolean;
+  stored?: Stored | undefined;
 };
 
 /** Below this width, a card puts each fact on a line of its own. */
 export const COMPACT_WIDTH = 200;
 
 /** The space between the rows shrinks for tall cards and for a third row, so that the page fits on a screen of 768 pixels. */
-const SKY = { usual: 88, tallCards: 72, thirdRow: 56 };
+const SKY = { usual: 88, tallCards: 72, thirdRow: 56, phone: 60 };
+/** The heights of a replica's card and of a coordinator's card, which has no value and no locks. */
+const HEIGHTS = { usual: [186, 146], compact: [224, 184], phone: [192, 146] } as const;
 
 const LATE = { state: "silent", says: "slow to answer" } as const;
 
@@ -56,11 +59,12 @@ export function seatingFor(status: Status, width: number, isCounted: boolean): S
     [CLIENT, ...below].filter((other) => other !== id).map((other): Pair => [id, other]),
   );
   const least = width < NARROW ? 100 : 118;
-  const card = { least, high: isCompact(status, width) ? 204 : 164 };
+  const [high, aboveHigh] = HEIGHTS[width < NARROW ? "phone" : isCompact(status, width) ? "compact" : "usual"];
   const forTwoRows = width >= WIDE && isCompact(status, width) ? SKY.tallCards : SKY.usual;
-  const sky = width >= WIDE && above.length > 1 ? SKY.thirdRow : forTwoRows;
-  if (above.length !== 1) return { front: [CLIENT, SUPERVISOR], above, below, ways, card, sky };
-  return { above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])], below, ways, card, sky };
+  const sky = width < NARROW ? SKY.phone : width >= WIDE && above.length > 1 ? SKY.thirdRow : forTwoRows;
+  const seating = { below, ways, card: { least, high }, aboveHigh, sky };
+  if (above.length !== 1) return { ...seating, front: [CLIENT, SUPERVISOR], above };
+  return { ...seating, above: [CLIENT, ...above, ...(width >= WIDE ? [SUPERVISOR] : [])] };
 }
 
 export function isCompact({ nodes }: Status, width: number): boolean {
@@ -172,7 +176,7 @@ function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Sce
     return { ...card, says: word, log: tailAfterCrash(log), isLogPartial: true };
   }
   if (!member) return { ...card, says: "takes no part" };
-  const { state, phase, says, wait, locked, fresh } = member;
+  const { state, phase, says, wait, locked, fresh, stored } = member;
   const held = locks?.map(({ txn, keys }) => [labelsOf(keys).join(", "), replay.nameOf(txn) ?? []].flat().join(": "));
   // A restart can bring back a lock whose release was not flushed.
   const hasCrashed = replay.breaksAt(id, number).length > 0;
@@ -181,7 +185,7 @@ function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Sce
   const isKnown = role !== "coordinator" && (held !== undefined || all.length > 0);
   return {
     ...{ ...card, state, phase, says: linesOf(says, wait), locks: isKnown ? all.join(", ") : undefined },
-    ...{ log: isLogOld ? tailAfterCrash(log) : log, isLogPartial: true, isFresh: fresh > 0 },
+    ...{ log: isLogOld ? tailAfterCrash(log) : log, isLogPartial: true, isFresh: fresh > 0, stored },
   };
 }
 

@@ -3,10 +3,13 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogTailEntry, NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../../runtime/api/cluster/tracing.js";
+import { stillPrepared } from "../../../diagram/account.js";
 import type { Caption } from "../../../diagram/captions.js";
 import { CLIENT } from "../../../diagram/causality.js";
 import { lifeCaption } from "../../../diagram/shows/news.js";
+import { recoveryOf } from "../../../diagram/shows/recovery.js";
 import type { Replay } from "../../../diagram/shows/replay.js";
+import { writtenKeyOf } from "../../../diagram/shows/values.js";
 import { stageFor } from "../../../diagram/stage.js";
 import { recordLabel } from "../../../diagram/terms.js";
 import type { Refusal } from "../../live/ask.js";
@@ -17,13 +20,14 @@ import { conditionOf, delayText } from "../../live/states.js";
 import { countText } from "../../parts/amounts.js";
 import { Alert, visible } from "../../parts/text.js";
 import { useWidth } from "../../parts/width.js";
-import { Card, Locks } from "../../player/card.js";
+import { Card, Locks, Value } from "../../player/card.js";
 import { type Choice, type Interaction, useMenu } from "../../player/menu.js";
 import { Messages, motionBetween, Ways } from "../../player/messages.js";
 import { actOnNode } from "../node-actions.js";
 import { isCompact, type NodeCard, presentCards, replayedCards, SUPERVISOR, seatingFor } from "./cards.js";
 import { SPEEDS } from "./pace.js";
 import { type Clip, Reel } from "./reel.js";
+import { useStored } from "./stored.js";
 import { busyWays, type Traffic, trafficOf } from "./traffic.js";
 
 const RECORDS_SHOWN = 2;
@@ -76,7 +80,7 @@ export function LivingCluster({ status }: { status: Status }) {
         )}
       </div>
       <div class="captions">
-        <p class="caption" role="status">
+        <p class={caption.isRecovery ? "caption is-recovery" : "caption"} role="status">
           <span>{caption.says.split("\n").map(visible).join("\n")}</span>
           <span class="faint">{visible(caption.means)}</span>
         </p>
@@ -153,6 +157,8 @@ function Picture({ status, clip: frame, latest, traffic, width, interaction }: P
     [frame?.replay, frame?.number],
   );
   const present = useMemo(() => presentCards(status, traffic, latest), [status, traffic, latest]);
+  const key = useMemo(() => (latest && !traffic ? writtenKeyOf(latest.films) : undefined), [latest, !traffic]);
+  const values = useStored(status, key);
   const motion = frame && scenes && motionBetween(...scenes, frame.share);
   const cards = frame && motion ? replayedCards(status, frame.replay, motion.shown) : present;
   const hasRoom = stage.boxes.get(CLIENT)?.height === stage.boxes.get(status.nodes[0]?.id ?? "")?.height;
@@ -170,6 +176,7 @@ function Picture({ status, clip: frame, latest, traffic, width, interaction }: P
           clicks={clicks}
           subtitle={<Host card={card} />}
         >
+          <Value stored={frame ? card.stored : card.state === "down" ? undefined : values.get(card.lane)} />
           {card.locks !== undefined && <Locks text={card.locks} />}
           {card.log && <LogEnd log={card.log} empty={card.isLogPartial ? "…" : "–"} />}
           {hasRoom && ABOUT[card.lane] && <span class="purpose">{ABOUT[card.lane]}</span>}
@@ -208,9 +215,12 @@ function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string })
   );
 }
 
-function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undefined, isReading: boolean): Caption {
+type Story = Caption & { isRecovery?: true };
+
+function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undefined, isReading: boolean): Story {
   if (clip && isReading) return clip.replay.captionAt(clip.number);
-  if (clip) return { says: clip.replay.ending, means: "Pause or step to read what each message means." };
+  if (clip)
+    return { says: "This is the last write in slow motion.", means: "Pause or step to read what each message means." };
   const hint = status.chaos ? "Click a node to kill or restart it." : "";
   if (traffic) {
     const why = traffic.isBusy
@@ -220,17 +230,33 @@ function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undef
   }
   const hung = status.nodes.find(({ state }) => state === "silent");
   if (hung) return lifeCaption({ ...hung, node: hung.id });
+  const story = latest && storyOf(latest, status, life, `The last write was ${latest.title}. ${hint}`);
+  if (story) return story;
   if (life) return lifeCaption(life);
-  // The film of an open transaction can be older than the status.
-  const isCurrent = latest?.films.every(({ diagram: { txn, end } }) => {
-    return status.inDoubt.some((doubt) => doubt.txn === txn) === (end.outcome === "undecided" || end.blocked);
-  });
-  if (latest && isCurrent) return { says: latest.ending, means: `The last write was ${latest.title}. ${hint}` };
   const invitation = status.traced && may("trace") ? "Write a key below or at the prompt, and watch it travel." : "";
   return {
     says: "Each node is an actor with its own mailbox, locks and write-ahead log.",
     means: `${invitation} ${hint}`,
   };
+}
+
+/** What has become of the last write. Undefined if the state of a node matters more, or if the films are outdated. */
+function storyOf({ films, ending }: Replay, status: Status, life: Life | undefined, means: string): Story | undefined {
+  const diagrams = films.map(({ diagram }) => diagram);
+  const stateOf = (id: string): string | undefined => status.nodes.find((node) => node.id === id)?.state;
+  const isRunning = (id: string): boolean => stateOf(id) === "up" || stateOf(id) === "starting";
+  if (life && !isRunning(life.node)) return undefined;
+  const [recovery] = diagrams.flatMap((diagram) => recoveryOf(diagram) ?? []);
+  if (recovery && status.nodes.every(({ state }) => state === "up")) return { says: recovery, means, isRecovery: true };
+  // The steps of a recovery are too quick to read, so one caption stands for all of them.
+  const [awaited] = diagrams.flatMap(({ waits, trace }) => (stillPrepared(trace.steps).length > 0 ? waits : []));
+  const isWhole = status.nodes.every(({ id }) => isRunning(id)) && !status.links?.some(({ cut }) => cut);
+  if (awaited && isWhole) return { says: `Recovering: ${awaited.missing} restarts and reads its log.`, means };
+  // The film of an open transaction can be older than the status.
+  const isCurrent = diagrams.every(({ txn, end }) => {
+    return status.inDoubt.some((doubt) => doubt.txn === txn) === (end.outcome === "undecided" || end.blocked);
+  });
+  return isCurrent && !life ? { says: ending, means } : undefined;
 }
 
 function interactionOf(status: Status, fail: (failure: Failure | undefined) => void): Interaction {

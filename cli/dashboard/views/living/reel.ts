@@ -5,7 +5,8 @@
 
 import { signal } from "@preact/signals";
 import type { Status } from "../../../../runtime/api/cluster/status.js";
-import type { Life, Trace } from "../../../../runtime/api/cluster/tracing.js";
+import type { Life, Trace, TraceSummary } from "../../../../runtime/api/cluster/tracing.js";
+import { stillPrepared } from "../../../diagram/account.js";
 import { framesToReplay, newsBetween } from "../../../diagram/shows/news.js";
 import { type Replay, replaysOf } from "../../../diagram/shows/replay.js";
 import { ask, part } from "../../live/ask.js";
@@ -44,6 +45,7 @@ export class Reel {
     const { txns, lives } = before ? newsBetween(before.status, status) : { txns: open, lives: [] };
     const hasChanged = !before || situationOf(before.status) !== situationOf(status);
     if (hasChanged) this.showPresent();
+    if (!before) void this.#readLast(status, mayReplay);
     if ((!mayReplay || delayText(status.nodes)) && !this.pace.isReading.value) this.#end();
     if (hasChanged || lives.length > 0) this.life.value = lives.at(-1);
     this.#note(txns, (before?.status ?? status).traced === true);
@@ -76,6 +78,22 @@ export class Reel {
   #note(txns: readonly string[], wasTraced: boolean): void {
     this.#txns = wasTraced ? [...new Set([...this.#txns, ...txns])].slice(-TXNS_MOST) : [];
     if (!wasTraced && txns.length > 0) this.latest.value = undefined;
+  }
+
+  /** A page that is opened after a write can still replay that write. */
+  async #readLast({ nodes, inDoubt }: Status, mayReplay: boolean): Promise<void> {
+    if (!mayReplay || inDoubt.length > 0 || !nodes.some(({ details }) => details?.logTail?.length)) return;
+    const query = { limit: "1", internal: "false" };
+    const { traces = [] } = await ask<{ traces?: TraceSummary[] }>("v1/traces", query).catch(() => ({ traces: [] }));
+    const replay = (
+      await replaysOf(
+        traces.map(({ txn }) => txn),
+        readTrace,
+      )
+    ).at(-1);
+    // The trace of a killed process can end before its transaction does.
+    const isFinished = replay?.films.every(({ diagram }) => stillPrepared(diagram.trace.steps).length === 0);
+    if (isFinished && this.#reads === 0) this.latest.value = replay;
   }
 
   async #read(txns: readonly string[], mayPlay: boolean): Promise<void> {

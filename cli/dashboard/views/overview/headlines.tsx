@@ -4,7 +4,7 @@ import { hrefOf } from "../../parts/route.js";
 import { Advice, Text } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
 import { PauseButton } from "../jobs/queue-actions.js";
-import { askToRestart } from "../node-actions.js";
+import { mayApply, RemedyButton } from "../node-actions.js";
 
 export function Headlines({ headlines, chaos = false }: { headlines: readonly Headline[]; chaos?: boolean }) {
   return (
@@ -19,10 +19,13 @@ export function Headlines({ headlines, chaos = false }: { headlines: readonly He
 type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2" };
 
 function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
-  const { tone, says, so, advice, txn, restart, pausing, link } = headline;
-  const hasButtons = Boolean(pausing || link || txn !== undefined || (chaos && restart !== undefined));
+  const { tone, says, so, advice, txn, pausing, link, isOutage } = headline;
+  const offered = (headline.remedies ?? []).filter((remedy) => mayApply(remedy, chaos));
+  // The advice for two nodes can name the same command.
+  const remedies = new Map(offered.map((remedy) => [JSON.stringify(remedy), remedy]));
+  const hasButtons = Boolean(pausing || link || txn !== undefined || remedies.size > 0);
   return (
-    <div class={`state ${tone}`} data-tone={tone} data-buttons={String(hasButtons)}>
+    <div class={`state ${tone} ${isOutage ? "is-outage" : ""}`} data-tone={tone} data-buttons={String(hasButtons)}>
       <Heading>
         <Text>{says}</Text>
       </Heading>
@@ -38,11 +41,9 @@ function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
               {link.label}
             </a>
           )}
-          {chaos && restart !== undefined && (
-            <button type="button" onClick={() => askToRestart(restart)}>
-              Restart {restart}
-            </button>
-          )}
+          {[...remedies].map(([key, remedy]) => (
+            <RemedyButton key={key} {...remedy} />
+          ))}
           {txn !== undefined && (
             <a class="button" href={hrefOf("transactions", txn)}>
               See what happened
