@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { Doubt } from "../../runtime/api/in-doubt.js";
+import { unplug } from "../runtime/engines/cluster/maintenance/damaged-cluster.js";
 import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PICTURES, takePicture } from "./pictures.js";
@@ -29,6 +30,10 @@ if (browser) {
     await stage.run("crash c1 at after-decision stay");
     void stage.tell("v1/transactions", { id: "t1", operations: [{ op: "put", key: "a", value: 1 }] }, "");
     const doubts = async () => (await stage.ask<{ doubts: Doubt[] }>("v1/doubt")).doubts;
+    await until("the log of c1 forbids an abort", async () =>
+      (await doubts()).some((one) => /log of c1/.test(one.objections.abort ?? "")),
+    );
+    const plugIn = unplug(stage.data, "c1");
     await until("it may be forced", async () => (await doubts()).some((one) => one.objections.abort === undefined));
     await visit.open("doubt");
     await page.getByRole("button", { name: "Force abort" }).click();
@@ -40,6 +45,7 @@ if (browser) {
     await force.click();
     await visit.see("[data-forced=t1]", /Forced; the real outcome is not known yet/);
     await visit.see("[data-forced=t1] li", HOSTILE);
+    plugIn();
     await stage.run("restart c1");
     await visit.see("[data-forced=t1]", /Heuristic mismatch.*It really is committed/s);
     await page.getByRole("button", { name: "I have seen to the data" }).click();

@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { NodeState, Status } from "../../runtime/api/cluster/status.js";
 import { Shell } from "../cli/shell.js";
@@ -12,18 +13,21 @@ const JSON_TYPE = { "content-type": "application/json" };
 
 export class Stage {
   readonly url: string;
+  readonly data: string;
   readonly #shell: Shell;
   #server: ChildProcess | undefined;
 
-  private constructor(url: string, shell: Shell) {
+  private constructor(url: string, folder: string, shell: Shell) {
     this.url = url;
+    this.data = join(folder, "served");
     this.#shell = shell;
   }
 
   static async begin(t: Test, flags = ["--hosts", "processes"]): Promise<Stage> {
-    const shell = new Shell(t, temporaryFolder(t));
+    const folder = temporaryFolder(t);
+    const shell = new Shell(t, folder);
     const [url, server] = await shell.serve(...flags, "--chaos");
-    const stage = new Stage(`${url}/`, shell);
+    const stage = new Stage(`${url}/`, folder, shell);
     stage.#server = server;
     return stage;
   }

@@ -38,7 +38,11 @@ t.test("a replica that differs is named, and gets a new store as advised", async
   t.same(differences, [{ key: "a", nodes: ["C"] }]);
   const advice = /stop C, delete its data folder and start it again\. Then run `ayes repair C`/;
   t.match(nodes.find(({ node }) => node === "C")?.next, advice);
-  t.match(nodeOf(await cluster.status(), "C"), { reason: /has data that differs/, next: advice });
+  await until("C says why it has stopped", async () =>
+    /differs/.test(nodeOf(await cluster.status(), "C").reason ?? ""),
+  );
+  t.match(nodeOf(await cluster.status(), "C"), { next: /`ayes repair C`/ });
+  await t.rejects(cluster.get("a", { replica: "C" }), { code: "unavailable" });
   t.match(
     told.find(({ event }) => event === "replica-differs"),
     { node: "C", says: advice },

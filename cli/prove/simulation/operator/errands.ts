@@ -9,8 +9,10 @@ export type Command = "add" | "remove" | "replace" | "repair" | "rebuild";
 /** One command of the operator. It waits for the command before it. */
 export type Errand = {
   command: Command;
-  /** The node, if it is a member by then. Otherwise the last replica takes its place. */
+  /** The node, if it is a member by then. Otherwise the last replica takes its place, which is the newest after an addition. */
   node: NodeId;
+  /** How long the operator waits before the command. */
+  afterMs?: Millis;
   /** The node's disk fails this long before the command. It is found again at the end, unless the node has new storage. */
   lostForMs?: Millis;
   /** The crash of a node or of the whole server, after this many steps that change something. */
@@ -43,8 +45,20 @@ export function drawErrands(random: Random, setting: Setting): Fault[] {
     };
     const sharing = random.chance(0.5) ? apart : random.some(nodes);
     const prelude = random.chance(0.4) ? drawFullDisks(random, at, [node, ...sharing]) : [];
-    return [...prelude, { at, kind: "errand", errand }];
+    const isRegretted = (command === "add" || command === "replace") && random.chance(0.3);
+    const errands = isRegretted ? drawRegret(random, { command, node, isRemote }, endMs) : [errand];
+    return [...prelude, ...errands.map((one): Fault => ({ at, kind: "errand", errand: one }))];
   });
+}
+
+/** New storage is ahead of the other replicas until the next commit, and watches follow it. It is removed at a quiet time (POS8). */
+function drawRegret(random: Random, errand: Errand, endMs: Millis): Errand[] {
+  const mishap = { afterSteps: random.whole(1, STEPS_MOST), victim: "server", downMs: random.skewed(20, 200) };
+  const node = errand.command === "add" ? "" : errand.node;
+  return [
+    { ...errand, afterMs: random.whole(0, endMs) },
+    { ...errand, command: "remove", node, afterMs: random.whole(0, 600), mishap },
+  ];
 }
 
 /** Nodes often share a disk, and a full disk often ends with a restart of the server. */

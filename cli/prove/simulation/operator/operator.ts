@@ -80,6 +80,7 @@ export class Operator {
 
   *#carryOut(errand: Errand): Waiting<void> {
     const { command, lostForMs, isRemote } = errand;
+    if (errand.afterMs !== undefined) yield errand.afterMs;
     const node = this.#nodeOf(errand);
     if (node === undefined) return;
     // A replica on another machine gets new storage only while it is down.

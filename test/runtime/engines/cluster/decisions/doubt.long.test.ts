@@ -12,10 +12,13 @@ import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.
 import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { defaultDeadlines, serve } from "../../../../fixture.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
+import { unplug } from "../maintenance/damaged-cluster.js";
 
 const MEANT = { "content-type": "application/json", "x-ayes": "doubt" };
-const cluster = await defaultDeadlines.open({ temporary: true, chaos: true });
+const data = temporaryFolder(t);
+const cluster = await defaultDeadlines.open({ data, chaos: true });
 t.teardown(() => cluster.close());
 const { doubt } = cluster;
 
@@ -25,7 +28,8 @@ async function block(txn: string, plan: CrashPlan): Promise<void> {
   void cluster.put("a", txn, { id: txn, deadlineMs: 60_000 }).then(({ outcome }) => outcome);
   const isDown = async () => (await cluster.status()).nodes.some(({ id, state }) => id === "c1" && state === "held");
   await until("c1 is down", isDown);
-  await until("they wait", async () => (await doubt.list()).some(({ objections }) => objections.abort === undefined));
+  const mayBeForced = ({ objections }: Doubt) => !objections.abort || !objections.commit;
+  await until("they wait", async () => (await doubt.list()).some(mayBeForced));
 }
 
 async function only(): Promise<Doubt> {
@@ -52,13 +56,13 @@ t.test("what blocks is listed, with what each log proves, and who waits", async 
     keys: ["a"],
     waitingFor: ["c1"],
     logs: [
-      { node: "c1", isUp: false, proves: /down/ },
+      { node: "c1", isUp: false, proves: /down, and its log.*commit/ },
       { node: "n1", ...voted },
       { node: "n2", ...voted },
       { node: "n3", ...voted },
     ],
     forced: [],
-    objections: {},
+    objections: { abort: /c1.*commit/ },
   });
   await cluster.restart("c1");
   t.match(await read, { value: "t1" }, "it was decided, and whoever waited reads on");
@@ -96,6 +100,7 @@ t.test("a commit that the coordinator confirms is over without a trace", async (
 
 t.test("a contradiction is told until somebody has seen it, also after crashes", async (t) => {
   await block("t3", { at: "after-decision" });
+  const plugIn = unplug(data, "c1");
   await doubt.resolve("t3", "abort", { reason: "c1 burnt down", nodes: ["n1"] });
   t.match(
     await only(),
@@ -111,6 +116,7 @@ t.test("a contradiction is told until somebody has seen it, also after crashes",
   await cluster.restart("n1");
   t.match((await only()).forced, [{ node: "n1", outcome: "aborted", reason: "c1 burnt down" }]);
   await t.rejects(doubt.forget("t3"), { code: "contradicted", message: /real outcome is not known yet/ });
+  plugIn();
   await cluster.restart("c1");
   await until("it is known", async () => (await only()).state === "mismatch");
   await cluster.crash("n1", { restart: false });
@@ -137,7 +143,9 @@ t.test("a contradiction is told until somebody has seen it, also after crashes",
 
 t.test("a commit that was never decided is a mismatch too", async (t) => {
   await block("t4", { at: "before-decision" });
+  const plugIn = unplug(data, "c1");
   await doubt.resolve("t4", "commit", { reason: "guessed" });
+  plugIn();
   await cluster.restart("c1");
   await until("all know", async () => (await only()).forced.every(({ real }) => real === "aborted"));
   t.match(await cluster.outcome("t4"), { outcome: "aborted" });
@@ -196,7 +204,9 @@ t.test("over a link, over HTTP, and at the prompt", async (t) => {
   const say = (text: string) => session.run(parse(text)[0] as Request);
   t.equal(exitCode(await say("doubt")), 0);
   await block("t/8", { at: "after-decision" });
-  t.match(await send("/v1/doubt"), { status: 200, body: { doubts: [{ txn: "t/8", objections: {} }] } });
+  const listed = { txn: "t/8", objections: { abort: /log of c1/ } };
+  t.match(await send("/v1/doubt"), { status: 200, body: { doubts: [listed] } });
+  const plugIn = unplug(data, "c1");
   const order = { order: "abort", reason: "no", nodes: ["n1"] };
   t.match(await send("/v1/doubt/t%2F8", order, { "content-type": "application/json" }), { status: 403 });
   t.match(await send("/v1/doubt/t%2F8", { ...order, reason: undefined }), { status: 400 });
@@ -210,6 +220,7 @@ t.test("over a link, over HTTP, and at the prompt", async (t) => {
     kind: "done",
     text: /forced n1, n2, n3 to abort/,
   });
+  plugIn();
   await cluster.restart("c1");
   await until("it is known", async () => (await only()).forced.every(({ real }) => real === "committed"));
   const shown = await say("doubt --older-than 1000");

@@ -1,6 +1,15 @@
 /** A closed cluster with known data, made once and copied for each test, and ways to harm one replica of it. */
 
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
@@ -89,6 +98,13 @@ export function diverge(cluster: string, nodes: string, node: string, key: strin
   Array.from(store.replay());
   store.commit({ records: [], writes: [{ key, value: '"other"', version: "nobody" }] });
   store.close();
+}
+
+/** Takes the folder of a node that is down away, so that its log cannot be read. Returns the function that puts it back. */
+export function unplug(data: string, node: string): () => void {
+  const folder = join(data, "nodes", node);
+  renameSync(folder, join(data, "unplugged"));
+  return () => renameSync(join(data, "unplugged"), folder);
 }
 
 /** The journal of a node that was killed: its latest commits are there. */

@@ -9,7 +9,7 @@ import { Load } from "../../../../crash/load.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
-import { copyOf, diverge, fileOf, flip, makeTemplate, QUICK, task } from "./damaged-cluster.js";
+import { copyOf, diverge, fileOf, flip, makeTemplate, QUICK, task, unplug } from "./damaged-cluster.js";
 
 const template = await makeTemplate(t);
 
@@ -36,6 +36,7 @@ t.test("a folder that is whole, with progress", async (t) => {
 t.test("replicas that differ, whose rows are all right", async (t) => {
   const data = copyOf(t, template);
   for (const key of ["key-003", "extra"]) diverge(readShape(data, {}).cluster, join(data, "nodes"), "n3", key);
+  const unverified = copyOf(t, data);
   const expected = {
     whole: false,
     nodes: [{ whole: true }, { whole: true }, { whole: true }, { node: "n3", whole: false, damages: [] }],
@@ -49,30 +50,34 @@ t.test("replicas that differ, whose rows are all right", async (t) => {
       { key: "key-003", nodes: ["n3"] },
     ],
   );
-  const cluster = await defaultDeadlines.open({ data, settings: QUICK });
+  const outvoted = { state: "gave-up", reason: /differs from the latest committed value/, next: /ayes repair n3/ };
+  {
+    await using cluster = await defaultDeadlines.open({ data, settings: QUICK });
+    t.match(nodeOf(await cluster.status(), "n3"), outvoted, "the verdict on the folder holds at its next start");
+  }
+  const cluster = await defaultDeadlines.open({ data: unverified, settings: QUICK });
   t.teardown(() => cluster.close());
   const running = await cluster.verify();
   t.match(running, expected, "the same of the running cluster");
   t.equal(running.differences.length, 2);
-  t.match(nodeOf(await cluster.status(), "n3"), {
-    state: "up",
-    reason: /has data that differs/,
-    next: /repair n3 force/,
-  });
-  await t.rejects(cluster.repair("n3"), { code: "invalid" }, "no row is damaged");
-  await cluster.repair("n3", { force: true });
+  t.match(nodeOf(await cluster.status(), "n3"), outvoted);
+  await t.rejects(cluster.get("key-003", { replica: "n3" }), { code: "unavailable" });
+  await cluster.repair("n3");
   t.equal(nodeOf(await cluster.status(), "n3").reason, undefined);
   t.match(await cluster.verify(), { whole: true, differences: [] });
 });
 
 t.test("what was committed last is right, also where most replicas hold something else", async (t) => {
-  const cluster = await defaultDeadlines.open({ data: copyOf(t, template), chaos: true, settings: QUICK });
+  const data = copyOf(t, template);
+  const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   await cluster.crash("c1", { at: "after-decision", txn: "the-one", restart: false });
   const answer = cluster.put("key-001", "newer", { id: "the-one", deadlineMs: 120_000 });
   await until("all have promised", async () => (await cluster.locks()).length === 3);
   await until("c1 is away", async () => nodeOf(await cluster.status(), "c1").state === "held");
+  const plugIn = unplug(data, "c1");
   await cluster.doubt.resolve("the-one", "abort", { reason: "guessed", nodes: ["n1", "n2"] });
+  plugIn();
   await cluster.restart("c1");
   t.match(await answer, { outcome: "committed" });
   await until("all know", async () => (await cluster.doubt.list())[0]?.state === "mismatch");

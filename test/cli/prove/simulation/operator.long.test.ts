@@ -1,0 +1,35 @@
+/** The simulator with restored disks, and with an operator who changes the members while disks fill up. */
+
+import { planOf } from "../../../../cli/prove/simulation/plan.js";
+import { simulate } from "../../../../cli/prove/simulation/run.js";
+import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
+
+const SEEDS = rounds(12, 60);
+const KINDS = [
+  ["2pc", {}],
+  ["3pc", {}],
+  ["3pc", { membership: "up-set" }],
+] as const;
+
+function runsOf(faults: { restore: true } | { operator: true }) {
+  return KINDS.flatMap(([protocol, variant]) =>
+    Array.from({ length: SEEDS }, (_, index) => {
+      const run = simulate(planOf(index + 1, protocol, { ...variant, ...faults }));
+      return { ...run, name: `${protocol} ${JSON.stringify(variant)}, seed ${index + 1}` };
+    }),
+  );
+}
+
+t.test("a restored disk is refused, is harmless, or falls under a stated limit", async (t) => {
+  const runs = runsOf({ restore: true });
+  for (const { violations, name } of runs) t.same(violations, [], name);
+  t.ok(runs.filter(({ restore }) => restore === "refused").length > SEEDS, "many restored nodes are refused");
+});
+
+t.test("an operator breaks no guarantee", async (t) => {
+  const runs = runsOf({ operator: true });
+  for (const { violations, name } of runs) t.same(violations, [], name);
+  const succeeded = new Set(runs.flatMap(({ changes = {} }) => Object.keys(changes)));
+  t.same([...succeeded].sort(), ["add", "rebuild", "remove", "repair", "replace"]);
+});

@@ -1,0 +1,75 @@
+/** One machine of several is put back from a snapshot. */
+
+import { cpSync, rmSync } from "node:fs";
+import { nodeOf } from "../../cli/prove/torture/nodes.js";
+import { until } from "../../cli/terminal/polling.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
+import { open } from "../fixture.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
+
+/** The participants B and C, and the coordinator A. `meanwhile` runs between the snapshot of a machine and its restore. */
+async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) => Promise<unknown>) {
+  const folder = temporaryFolder(t);
+  const running = new Map<string, RunningParticipant>();
+  const places: Record<string, string> = { B: "127.0.0.1:0", C: "127.0.0.1:0" };
+  const start = async (id: string) => {
+    const participant = await startParticipant({ id, listen: places[id] ?? "", data: `${folder}/${id}` });
+    places[id] = new URL(participant.url).host;
+    running.set(id, participant);
+  };
+  const startAll = () => Promise.all(["B", "C"].map(start));
+  const stopAll = () => Promise.all([...running.values()].map((participant) => participant.close()));
+  const opened = () => open({ data: `${folder}/A`, participants: places });
+  const session = async (work: (cluster: Cluster) => Promise<unknown>) => {
+    await startAll();
+    const cluster = await opened();
+    await work(cluster);
+    await cluster.close();
+    await stopAll();
+  };
+  await session((cluster) => cluster.put("balance", 100, { protocol: "2pc" }));
+  cpSync(`${folder}/${machine}`, `${folder}/snapshot`, { recursive: true });
+  await session(async (cluster) => {
+    await cluster.put("balance", 1000, { protocol: "2pc", id: "deposit" });
+    await meanwhile(cluster);
+  });
+  rmSync(`${folder}/${machine}`, { recursive: true });
+  cpSync(`${folder}/snapshot`, `${folder}/${machine}`, { recursive: true });
+  await startAll();
+  return { opened, stopAll };
+}
+
+t.test("a participant serves no old value, and a repair ends the failure", async (t) => {
+  const { opened, stopAll } = await restored(t, "C", (cluster) => cluster.verify());
+  const cluster = await opened();
+  t.teardown(() => cluster.close().then(stopAll));
+  await t.rejects(cluster.get("balance", { replica: "C", deadlineMs: 2000 }), { code: /unavailable|timeout/ });
+  await until("the status advises a repair", async () =>
+    /ayes repair C/.test(nodeOf(await cluster.status(), "C").next ?? ""),
+  );
+  t.match(await cluster.get("balance"), { value: 1000 });
+  await cluster.repair("C");
+  t.match(await cluster.get("balance", { replica: "C" }), { value: 1000 });
+  t.match(await cluster.put("balance", 1001), { outcome: "committed" });
+});
+
+t.test("a coordinator decides nothing at any start, until it is repaired", async (t) => {
+  const { opened, stopAll } = await restored(t, "A", (cluster) => cluster.verify());
+  await t.rejects(opened(), { code: "stale-store", message: /ayes repair \w+/ });
+  const cluster = await opened();
+  t.teardown(() => cluster.close().then(stopAll));
+  const [coordinator] = (await cluster.status()).nodes;
+  t.match(coordinator, { state: "gave-up", next: /ayes repair/ });
+  t.not((await cluster.put("balance", 0, { deadlineMs: 1000 })).outcome, "committed");
+  await cluster.repair(coordinator?.id ?? "");
+  t.match(await cluster.outcome("deposit"), { outcome: "committed" });
+  t.match(await cluster.put("balance", 1001), { outcome: "committed" });
+});
+
+t.test("a coordinator with an outdated list of members serves nothing", async (t) => {
+  const { opened, stopAll } = await restored(t, "A", (cluster) => cluster.nodes.remove("C"));
+  t.teardown(stopAll);
+  for (const start of ["first", "second"]) await t.rejects(opened(), { code: "stale-store" }, `the ${start} start`);
+});

@@ -1,0 +1,85 @@
+/** What must outlast a change of members: outcomes, positions and rules. Also the loss of one folder after a clean stop. */
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/terminal/polling.js";
+import type { LogEntry } from "../../../../../runtime/api/log.js";
+import { open } from "../../../../fixture.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
+
+t.test("the commit of an only replica is not reported as aborted after an addition and a restart", async (t) => {
+  const data = temporaryFolder(t);
+  const deposit = [{ op: "add", key: "paid", delta: 100 }] as const;
+  {
+    await using cluster = await open({ data, replicas: 1 });
+    t.match(await cluster.transact([...deposit], { id: "payment" }), { outcome: "committed" });
+    await cluster.nodes.add("n2");
+  }
+  await using cluster = await open({ data, chaos: true });
+  await cluster.crash("n2", { restart: false });
+  t.not((await cluster.transact([...deposit], { id: "payment", deadlineMs: 1000 })).outcome, "aborted");
+  await cluster.restart("n2");
+  t.match(await cluster.transact([...deposit], { id: "payment" }), { outcome: "committed" });
+  t.match(await cluster.get("paid"), { value: 100 });
+});
+
+t.test("a removal names the validator that it drops", async (t) => {
+  const log: LogEntry[] = [];
+  await using cluster = await open({ data: temporaryFolder(t), log: (entry) => log.push(entry) });
+  await cluster.validate("n2", { rule: "minimum", keys: "accounts/*", least: 0 });
+  t.match(await cluster.nodes.remove("n2"), { validator: { rule: "minimum" } });
+  t.match(
+    log.filter(({ event }) => event === "validator-dropped"),
+    [{ level: "warn", node: "n2", says: /minimum/ }],
+  );
+  t.equal((await cluster.nodes.remove("n3")).validator, undefined);
+});
+
+t.test("a heuristic decision does not contradict the log of a node that is down", async (t) => {
+  await using cluster = await open({ data: temporaryFolder(t), chaos: true });
+  await cluster.crash("c1", { at: "after-decision", txn: "sale", restart: false });
+  const answer = cluster.put("stock", 9, { id: "sale" });
+  await until("c1 is down", async () => nodeOf(await cluster.status(), "c1").state === "held");
+  await t.rejects(cluster.doubt.resolve("sale", "abort", { reason: "guessed" }), { message: /c1.*commit/ });
+  await cluster.doubt.resolve("sale", "commit", { reason: "the log says so" });
+  t.match(await cluster.get("stock"), { value: 9 });
+  await cluster.restart("c1");
+  t.match(await answer, { outcome: "committed" });
+});
+
+for (const lost of ["n1", "n2", "n3"]) {
+  t.test(`in-sync replicas that were stopped cleanly survive the loss of ${lost}`, async (t) => {
+    const data = temporaryFolder(t);
+    {
+      await using cluster = await open({ data, membership: "up-set", aborts: "throw" });
+      await cluster.put("a", 1);
+    }
+    rmSync(join(data, "nodes", lost), { recursive: true });
+    await using cluster = await open({ data });
+    t.match(await cluster.get("a"), { value: 1 });
+    t.match(await cluster.put("a", 2), { outcome: "committed" });
+    await cluster.repair(lost);
+    await until(`${lost} is in sync`, async () => nodeOf(await cluster.status(), lost).state === "up");
+    t.match(await cluster.get("a", { replica: lost }), { value: 2 });
+  });
+}
+
+t.test("in-sync replicas wait for the lost one that has failed last, until an operator gives it up", async (t) => {
+  const data = temporaryFolder(t);
+  {
+    await using cluster = await open({ data, membership: "up-set", chaos: true });
+    await cluster.put("a", 1);
+    for (const node of ["n2", "n3"]) {
+      await cluster.crash(node, { restart: false });
+      await until("n1 commits", async () => (await cluster.put("b", node)).outcome === "committed");
+    }
+  }
+  rmSync(join(data, "nodes", "n1"), { recursive: true });
+  await using cluster = await open({ data });
+  await t.rejects(cluster.get("b", { deadlineMs: 500 }), { code: /unavailable|timeout/ }, "only n1 had the last write");
+  await t.rejects(cluster.repair("n1"), { code: "unavailable" });
+  await cluster.repair("n1", { force: true });
+  t.match(await cluster.get("a"), { value: 1 });
+});
