@@ -35,20 +35,20 @@ export function drawErrands(random: Random, setting: Setting): Fault[] {
   return Array.from({ length: random.whole(1, 8) }).flatMap((): Fault[] => {
     const [at, command] = [random.whole(0, endMs), random.pick(commands)];
     const node = random.pick(command === "rebuild" ? apart : replicas);
-    const isLost = command === "rebuild" || (command !== "add" && random.chance(0.5));
-    const victim = random.chance(0.5) ? "server" : random.pick(nodes);
-    const mishap = { afterSteps: random.whole(1, STEPS_MOST), victim, downMs: random.skewed(20, 1000) };
-    const errand: Errand = {
-      ...{ command, node, isRemote },
-      ...(isLost && { lostForMs: random.skewed(1, 500) }),
-      ...(random.chance(0.5) && { mishap }),
-    };
+    const errand = withFailures(random, { command, node, isRemote }, nodes);
     const sharing = random.chance(0.5) ? apart : random.some(nodes);
     const prelude = random.chance(0.4) ? drawFullDisks(random, at, [node, ...sharing]) : [];
     const isRegretted = (command === "add" || command === "replace") && random.chance(0.3);
     const errands = isRegretted ? drawRegret(random, { command, node, isRemote }, endMs) : [errand];
     return [...prelude, ...errands.map((one): Fault => ({ at, kind: "errand", errand: one }))];
   });
+}
+
+function withFailures(random: Random, errand: Errand, nodes: readonly NodeId[]): Errand {
+  const isLost = errand.command === "rebuild" || (errand.command !== "add" && random.chance(0.5));
+  const victim = random.chance(0.5) ? "server" : random.pick(nodes);
+  const mishap = { afterSteps: random.whole(1, STEPS_MOST), victim, downMs: random.skewed(20, 1000) };
+  return { ...errand, ...(isLost && { lostForMs: random.skewed(1, 500) }), ...(random.chance(0.5) && { mishap }) };
 }
 
 /** New storage is ahead of the other replicas until the next commit, and watches follow it. It is removed at a quiet time (POS8). */
