@@ -2,10 +2,13 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { AyesError } from "../api/errors.js";
+import { observeDomain, observeRejections } from "./rejections.js";
 
 const inside = new AsyncLocalStorage<Scope>();
 const running = new Set<Scope>();
-const rejectionListeners = new Map<Scope | undefined, (error: unknown) => void>();
+/** The scopes that watch their unhandled rejections. They share one observation of the process. */
+const watching = new Set<Scope>();
+let stopObserving: (() => void) | undefined;
 
 /** The code of one run of a function. Timers and queues that it starts stay in its scope, and are free once that has ended. */
 export class Scope {
@@ -14,16 +17,31 @@ export class Scope {
   /** The id of the transaction if it can have several participants, and whether a job was inserted through the handle of one of them. */
   txn: string | undefined;
   hasInsertedJobs = false;
+  /** Is set when the function has returned with nothing pending. Code that it has deferred is then no longer nested in it. */
+  hasReturned = false;
+  /** The unhandled rejections of its code since `watchRejections`. */
+  readonly rejections: unknown[] = [];
+  #leaveDomain: (() => void) | undefined;
 
   run<T>(work: () => T): T {
     running.add(this);
     return inside.run(this, work);
   }
 
+  watchRejections(): void {
+    if (!running.has(this) || watching.has(this)) return;
+    watching.add(this);
+    stopObserving ??= observeRejections(noteRejection);
+    this.#leaveDomain = observeDomain(noteRejection);
+  }
+
   end(): void {
     running.delete(this);
-    if (rejectionListeners.delete(this) && rejectionListeners.size === 0)
-      process.off("unhandledRejection", reportRejection).off("uncaughtExceptionMonitor", reportRejection);
+    this.#leaveDomain?.();
+    if (watching.delete(this) && watching.size === 0) {
+      stopObserving?.();
+      stopObserving = undefined;
+    }
     // Turn off the hooks of Node 20 and 22, which make each promise of the whole program two to three times as slow.
     if (running.size === 0) inside.disable();
   }
@@ -34,25 +52,15 @@ export function currentScope(): Scope | undefined {
   return scope && running.has(scope) ? scope : undefined;
 }
 
-/** Reports the unhandled rejections of the current scope until it ends. The process treats them as it would without Ayes. */
-export function onUnhandledRejection(listener: (error: unknown) => void): void {
-  const scope = currentScope();
-  if (!scope) return;
-  if (rejectionListeners.size === 0) {
-    // A first listener for rejections would keep Node from raising them as exceptions.
-    if (process.listenerCount("unhandledRejection") > 0) process.on("unhandledRejection", reportRejection);
-    else process.on("uncaughtExceptionMonitor", reportRejection);
-  }
-  rejectionListeners.set(scope, listener);
-}
-
-/** Node emits both events in the context of the rejected promise. */
-function reportRejection(error: unknown): void {
-  rejectionListeners.get(currentScope())?.(error);
+/** If the observation ends, every watching scope gets the error, because its own rejections would go unnoticed. */
+function noteRejection(error: unknown, isLast = false): void {
+  const current = currentScope();
+  for (const scope of watching) if (isLast || scope === current) scope.rejections.push(error);
+  if (isLast) stopObserving = undefined;
 }
 
 export function isInside(): boolean {
-  return currentScope() !== undefined;
+  return currentScope()?.hasReturned === false;
 }
 
 export function requireOutside(): void {

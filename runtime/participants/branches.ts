@@ -167,6 +167,10 @@ export class Branches {
     return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? branch.pending : []));
   }
 
+  get uses(): number {
+    return [...this.#begun.values()].reduce((sum, one) => sum + (one instanceof AdapterBranch ? one.uses : 0), 0);
+  }
+
   get failedStatements(): NoticingPromise<unknown>[] {
     return [...this.#begun.values()].flatMap((one) => (one instanceof AdapterBranch ? one.failedStatements : []));
   }

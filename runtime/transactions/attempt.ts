@@ -384,6 +384,7 @@ export class Attempt implements Transaction {
 
   #requireOpen(): void {
     if (this.#isOver) throw isOver();
+    this.#calls.uses += 1;
   }
 }
 

@@ -5,7 +5,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
-import { onUnhandledRejection } from "../async/nesting.js";
+import { currentScope, Scope } from "../async/nesting.js";
 import { type NoticingPromise, noticing } from "../async/noticing-promise.js";
 import type { Branches } from "../participants/branches.js";
 
@@ -14,6 +14,8 @@ export class PendingCalls {
   readonly #pending = new Map<Promise<unknown>, string | undefined>();
   readonly #failedWrites: NoticingPromise<unknown>[] = [];
   #hasSettled = false;
+  /** How often the function has used `t`. */
+  uses = 0;
 
   /** Tracks a call, and marks its promise as handled. */
   readonly track = <T>(call: Promise<T>, name?: string): Promise<T> => {
@@ -42,21 +44,39 @@ export class PendingCalls {
 
   /** Waits for the calls and statements, and for those that their callbacks begin. Rejects with an error that nobody has handled. */
   async #wait(branches: Branches | undefined): Promise<void> {
+    const scope = currentScope() ?? new Scope();
     const pending = (): Promise<unknown>[] => [...this.#pending.keys(), ...(branches?.pending ?? [])];
-    const unhandled: unknown[] = [];
-    let calls = pending();
-    do {
-      if (calls.length > 0) {
-        onUnhandledRejection((error) => unhandled.push(error));
-        await Promise.allSettled(calls);
-      }
-      // Callbacks can pass through any number of promises, and Node reports their rejections after all of those.
-      await nextTurn();
-      calls = pending();
-    } while (calls.length > 0 && unhandled.length === 0);
-    if (unhandled.length > 0) throw unhandled[0];
+    const uses = (): number => this.uses + (branches?.uses ?? 0);
+    // A function that has awaited everything gives up no turn of the event loop, in which other requests would meet its locks.
+    if (pending().length === 0) {
+      const usesAtReturn = uses();
+      scope.hasReturned = true;
+      // A library passes a statement through promises before it sends it.
+      await afterMicrotasks();
+      scope.hasReturned = uses() === usesAtReturn && pending().length === 0;
+    }
+    if (!scope.hasReturned) {
+      scope.watchRejections();
+      do {
+        await Promise.allSettled(pending());
+        // Callbacks can pass through any number of promises, and Node reports their rejections after all of those.
+        await nextTurn();
+        if (scope.rejections.length > 0) throw scope.rejections[0];
+      } while (pending().length > 0);
+    }
     for (const write of [...this.#failedWrites, ...(branches?.failedStatements ?? [])]) if (!write.isHeard) await write;
   }
+}
+
+/** A tick that a microtask has queued runs when no microtask is left. The immediate is for fake timers, which can hold ticks back. */
+function afterMicrotasks(): Promise<void> {
+  return new Promise((resolve) => {
+    const immediate = setImmediate(resolve);
+    process.nextTick(() => {
+      clearImmediate(immediate);
+      resolve();
+    });
+  });
 }
 
 export function returnedBefore(call: string): AyesError {

@@ -27,7 +27,7 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   /** Restarts the database's timeout for an idle transaction. The next statement of the transaction reports a failure. */
   keepAlive(): void {
-    if (this.heartbeat && this.#gate.isQuiet) void this.#gate.note(this.heartbeat().catch(() => undefined));
+    if (this.heartbeat && this.#gate.isQuiet) this.#gate.noteHeartbeat(this.heartbeat().catch(() => undefined));
   }
 
   get wasCalledLate(): boolean {
@@ -40,6 +40,10 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   get pending(): Promise<unknown>[] {
     return this.#gate.pending;
+  }
+
+  get uses(): number {
+    return this.#gate.uses;
   }
 
   get failedStatements(): NoticingPromise<unknown>[] {

@@ -27,6 +27,9 @@ export class Gate {
   #failure: unknown;
   #loss: AyesError | undefined;
   #passed = 0;
+  #heartbeat: Promise<unknown> | undefined;
+  /** How often the function has used the connection. */
+  uses = 0;
   /** Lets an adapter replace a statement of the function. */
   replace: ((text: string) => string) | undefined;
 
@@ -50,7 +53,12 @@ export class Gate {
   }
 
   get pending(): Promise<unknown>[] {
-    return [...this.#underWay, ...this.#expected];
+    return [...this.#underWay, ...this.#expected].filter((answer) => answer !== this.#heartbeat);
+  }
+
+  /** A heartbeat occupies the connection, but it is no statement that the function has left pending. */
+  noteHeartbeat(answering: Promise<unknown>): void {
+    this.#heartbeat = this.note(answering);
   }
 
   /** Counts a statement as pending until the returned function is called. Unlike with `note`, a rollback does not wait for it. */
@@ -134,6 +142,7 @@ export class Gate {
   }
 
   requireOpen(): void {
+    this.uses += 1;
     if (!this.#isClosed) {
       if (this.#loss) throw this.#loss;
       return;
