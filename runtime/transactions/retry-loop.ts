@@ -120,9 +120,6 @@ class Run {
     const { replica: named } = shared.settings;
     const look = async (query: SnapshotQuery, replica: string | undefined) => {
       shared.turns.widen(query.keys ?? []);
-      // A function with an open database transaction reads there, and must not hold its connection idle.
-      const gathering = !enlisted.branches?.isUsed && shared.turns.gather(query.keys ?? [], shared.patienceMs());
-      if (gathering) await gathering;
       const found = named === undefined ? shared.turns.found(query) : undefined;
       if (found) this.#isUnproven = true;
       return found ?? this.#ask(query, replica);

@@ -1,6 +1,7 @@
 /**
  * Queues processes at a contended key, with an advisory lock of the database. The lock only saves retries: every commit still checks its
- * reads. It has a connection of its own, so that the function's transaction and its snapshot begin after the wait.
+ * reads. It has a connection of its own, so that the function's transaction and its snapshot begin after the wait. A waiter polls
+ * for the lock, because a session that waits in the database would occupy a server connection of a pooler.
  */
 
 import { type Backoff, backoffMs } from "../../async/backoff.js";
@@ -15,9 +16,11 @@ import { LOCKS_MOST } from "./writes.js";
 
 /** For this long, a lock passes from one function of the process to the next, which saves two round trips each time. */
 const SHARED_MS = 25;
-/** A branch waits for a lock for a quarter of its deadline. After the deadline, the database ends the session of a frozen process. */
+/** After this deadline, the database ends the session of a frozen process. */
 const BRANCH = { deadlineMs: 4 * TURN_MS, isolation: "read committed" } as const;
 const MAX_CONNECTIONS = 3;
+/** The mean time between two attempts to get a lock that another process holds. */
+const POLL_MS = 40;
 /** How long the pool may take to show that it has another connection for the function. */
 const PROBE_MS = 250;
 /** After a failure, functions run without locks for a while. Otherwise a small pool or a frozen rival would delay each of them. */
@@ -71,7 +74,7 @@ export class TurnLocks {
       sharedUntil: Number.POSITIVE_INFINITY,
     };
     this.#locks.set(name, lock);
-    const session = this.#hold(home, keys, lock)
+    const session = this.#poll(home, keys, lock)
       .catch((error: unknown) => this.#report(home, error))
       .then((hasWorked) => {
         if (!hasWorked) this.#backOff();
@@ -85,18 +88,31 @@ export class TurnLocks {
   }
 
   /** Resolves with whether the lock was granted and released in time. */
-  async #hold({ member, tables }: KeyHome, keys: readonly string[], lock: Lock): Promise<boolean> {
+  async #poll(home: KeyHome, keys: readonly string[], lock: Lock): Promise<boolean> {
+    const until = performance.now() + TURN_MS;
+    for (let metRival = false; performance.now() < until; metRival = true) {
+      const hasWorked = await this.#hold(home, keys, lock, metRival);
+      if (hasWorked !== undefined) return hasWorked;
+      const isDropped = (await within(POLL_MS * (0.5 + Math.random()), lock.released.promise)) !== TIMED_OUT;
+      if (isDropped) return true;
+    }
+    return false;
+  }
+
+  /** Like `#poll`, for one attempt. Resolves with undefined if another process holds the lock. */
+  async #hold(home: KeyHome, keys: readonly string[], lock: Lock, metRival: boolean): Promise<boolean | undefined> {
+    const { member, tables } = home;
     const { take = "", release } = tables.dialect.turnLocks?.(keys, await tables.make()) ?? {};
     const branch = await member.asDecider.begin(this.#coordinator.newTxn(), BRANCH);
     try {
-      const [[waits] = []] = await keyBranchOf(branch).ask([take]);
-      if (waits === null) return false;
+      const [[granted] = []] = await keyBranchOf(branch).ask([take]);
+      if (Number(granted) !== 1) return undefined;
       const count = this.#locks.size;
       if (count > this.#provenLocks && (await within(PROBE_MS, tables.ask(["select 1 as one"]))) === TIMED_OUT)
         return false;
       this.#provenLocks = Math.max(this.#provenLocks, count);
       lock.sharedUntil = performance.now() + SHARED_MS;
-      lock.granted.resolve(Number(waits) > 0);
+      lock.granted.resolve(metRival);
       return (await within(TURN_MS, lock.released.promise)) !== TIMED_OUT;
     } finally {
       await Promise.resolve(release && keyBranchOf(branch).ask([release])).finally(() => branch.end());
@@ -109,7 +125,7 @@ export class TurnLocks {
     lock.released.resolve();
   }
 
-  /** A lock timeout is no fault, and the function's own statements report an outage. */
+  /** The function's own statements report an outage. */
   #report({ member: { name } }: KeyHome, error: unknown): false {
     if (!this.#coordinator.explain(name, error)) this.#coordinator.noteTask(name, "queueing at a contended key", error);
     return false;

@@ -124,8 +124,8 @@ export type Dialect = {
   /** Takes locks until the transaction ends, also on keys that have no row. */
   lock(locks: Locks, place: string): readonly string[];
   /**
-   * The locks by which processes take turns at these keys. No commit waits for them. `take` selects how many of them it had to wait
-   * for. After a second, it fails or selects null. `release` is for locks that outlast the transaction.
+   * The locks by which processes take turns at these keys. No commit waits for them. `take` never waits, and selects 1 if it
+   * has got them all. `release` is for locks that outlast the transaction.
    */
   turnLocks?(keys: readonly Key[], place: string): { take: Statement; release?: Statement };
   /** Fails with `check-failed` if the key exists. It runs under the lock of a key that the commit goes on to write. */

@@ -52,9 +52,8 @@ export const DIALECT: Dialect = {
   },
   turnLocks: (keys, place) => {
     const names = keys.map((key) => `'ayes-turn-${new Hash().text(place + key).digest()}'`).sort();
-    const waits = names.map((name) => `case when get_lock(${name}, 0) then 0 when get_lock(${name}, 1) then 1 end`);
     return {
-      take: `select ${waits.join(" + ")} as waits`,
+      take: `select ${names.map((name) => `get_lock(${name}, 0)`).join(" and ")} as granted`,
       release: `select ${names.map((name) => `coalesce(release_lock(${name}), 0)`).join(" + ")} as released`,
     };
   },

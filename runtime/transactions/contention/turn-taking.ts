@@ -22,7 +22,7 @@ import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
-type OwnTurns = Pick<TurnService, "left" | "distrust" | "end" | "queueLength">;
+type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
 
 /** How a wait for a turn has failed. An older server gives no turns, and neither does one for a token that is limited to some keys. */
 type Failure = "no-turns" | "too-many" | undefined;
@@ -36,11 +36,6 @@ const localTurns = new WeakMap<Engine, Turns>();
  */
 const TURN_REQUESTS = 3072;
 const turnRequests = new WeakMap<Turns, Admission>();
-
-/** Behind this many functions, a first run can wait for `GATHER_MS` without missing its turn. */
-const LONG_QUEUE = 32;
-const GATHER_MS = 100;
-let gathering: Promise<void> | undefined;
 
 export class TurnTaking {
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
@@ -154,17 +149,6 @@ export class TurnTaking {
     const writesShared = this.#onlyRead(shares).length < shares.length;
     // It keeps the turn that it has: one came in between that takes none.
     if (!this.#hasTurn(wanted) || writesShared) await this.#waitFor(wanted, pause, patienceMs, read.length > 0);
-  }
-
-  /**
-   * Delays a read of a key that has a long queue, so that such reads share a statement. During an overload, they would otherwise take
-   * most of the database's time from the function that has the turn.
-   */
-  gather(keys: readonly Key[], patienceMs: number): Promise<void> | undefined {
-    if (!this.#lockTurn || this.#held || this.#hot.isEmpty || patienceMs < 5 * GATHER_MS) return undefined;
-    if (!keys.some((key) => (this.#turns?.queueLength?.(coreKey(key)) ?? 0) >= LONG_QUEUE)) return undefined;
-    gathering ??= sleep(GATHER_MS).then(() => (gathering = undefined));
-    return gathering;
   }
 
   /** Adds hot keys to its turn before the function reads them: else it would learn of them one by one, and run again for each. */
@@ -316,13 +300,8 @@ function requestsFor(turns: Turns): Admission {
 }
 
 /** Such turns do not pass on what a function has written, because another process may have overwritten it. */
-function withoutValues(service: TurnService): Turns & Partial<OwnTurns> {
-  return {
-    take: service.take.bind(service),
-    reserve: service.reserve.bind(service),
-    end: (id) => service.end(id),
-    queueLength: (key) => service.queueLength(key),
-  };
+function withoutValues(service: TurnService): Turns {
+  return { take: service.take.bind(service), reserve: service.reserve.bind(service), end: (id) => service.end(id) };
 }
 
 /** The key that was lost to another transaction, if it is known. */

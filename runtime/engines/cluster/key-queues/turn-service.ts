@@ -93,10 +93,6 @@ export class TurnService implements Turns {
     return this.#left.get(key);
   }
 
-  queueLength(key: string): number {
-    return this.#lines.get(key)?.length ?? 0;
-  }
-
   /** Forgets that, since it was wrong. */
   distrust(key: string): void {
     this.#left.delete(key);

@@ -40,11 +40,9 @@ export function locking(locks: readonly string[]): string {
 
 /** See `turnLocks` of `Dialect`. */
 export function takeTurn(keys: readonly string[], place: string): string {
-  const waits = numbersOf(keys.map((key) => place + key)).map((number) => {
-    const lock = `advisory_xact_lock(${TURN_LOCKS}, ${number})`;
-    return `case when pg_try_${lock} then 0 when pg_${lock} is not null then 1 end`;
-  });
-  return `select (${waits.join(" + ")})::text as waits`;
+  const numbers = numbersOf(keys.map((key) => place + key));
+  const tries = numbers.map((number) => `pg_try_advisory_xact_lock(${TURN_LOCKS}, ${number})`);
+  return `select (${tries.join(" and ")})::int::text as granted`;
 }
 
 /** The locks of these keys, in the order in which all transactions take them. */
