@@ -1,6 +1,6 @@
 /** Writes what `require("ayes")` finds in a loader that does not know the export condition `module-sync`. */
 
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Plugin } from "rolldown";
 
@@ -16,8 +16,11 @@ module.exports = isSandbox(module) ? load(module, "./runtime-client.cjs") : requ
 
 export function writeCommonjsEntry(folder: string): void {
   writeFileSync(join(folder, "require.cjs"), ENTRY);
-  // Turbopack traces this file, and refuses the syntax of an ES module in it.
-  writeFileSync(join(folder, "require.d.cts"), 'import ayes = require("../runtime/client.js");\nexport = ayes;\n');
+  // TypeScript reads a declaration as CommonJS if its package has no type. Turbopack would refuse this syntax in a `.d.cts` file.
+  const types = join(folder, "require");
+  mkdirSync(types);
+  writeFileSync(join(types, "package.json"), "{}\n");
+  writeFileSync(join(types, "index.d.ts"), 'export * from "../../runtime/client.js";\n');
 }
 
 /** Jest cannot run `import()` without an option, so the library requires the packages that it loads on demand. */

@@ -19,7 +19,7 @@ import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
 import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
-import { requireKnownDriver, runDrizzle } from "./drizzle.js";
+import { requireOtherDriver, runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 import { runPrisma } from "./prisma-extensions.js";
 import {
@@ -177,7 +177,7 @@ function inDrizzle(tx: object, end: End): AskAs {
 }
 
 function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
-  requireKnownDriver(tx);
+  requireOtherDriver(tx);
   if ("totalCount" in client) throw notATransaction("Drizzle");
   observe(client, end);
   return async (statements) => {

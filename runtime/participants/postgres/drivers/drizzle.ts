@@ -9,16 +9,26 @@ type Client = { release(isLost?: boolean): void };
 /** The sessions over a driver with the interface of `pg`, postgres.js or PGlite. */
 const KNOWN_SESSIONS = /^(?:NodePg|Neon|VercelPg|NetlifyDb(?:Ws)?|PostgresJs|BunSQL|Pglite)Session$/;
 
-/** Drizzle's own driver has the shape of `pg`, but sends savepoints and bulk writes past `query`. A wrapper may hide the session. */
-export function requireKnownDriver(db: object): void {
-  // A proxy that binds methods also binds `constructor`, which then shows the kind of its base class.
-  const prototype = Reflect.getPrototypeOf(objectAt(primaryOf(db), "session"));
-  const kind: unknown = Reflect.get(objectAt(prototype, "constructor"), Symbol.for("drizzle:entityKind"));
-  if (kind === undefined || KNOWN_SESSIONS.test(String(kind))) return;
-  const driver = kind === "PostgresSession" ? "drizzle-orm/postgres" : String(kind).replace(/Session$/, "");
-  throw new AyesError("invalid", `Ayes does not support Drizzle's driver ${driver}. Nothing was written through it`, {
-    next: "import drizzle from drizzle-orm/node-postgres or drizzle-orm/postgres-js",
+/** Whether the savepoints of nested transactions pass the driver's `query`. Drizzle's own driver sends them by itself. */
+export function showsSavepoints(tx: object): boolean {
+  const kind = sessionKindOf(tx);
+  return kind === undefined || KNOWN_SESSIONS.test(String(kind));
+}
+
+/** Drizzle's own driver has the shape of `pg`, but cannot send our statements in one message with the check for an open transaction. */
+export function requireOtherDriver(tx: object): void {
+  if (sessionKindOf(tx) !== "PostgresSession") return;
+  const detail = "the option `transaction` does not work with Drizzle's driver drizzle-orm/postgres. Nothing was written";
+  throw new AyesError("invalid", detail, {
+    next: "use a transaction function of Ayes, or import drizzle from drizzle-orm/node-postgres",
   });
+}
+
+/** Is undefined if a wrapper hides the session. */
+function sessionKindOf(tx: object): unknown {
+  // A proxy that binds methods also binds `constructor`, which then shows the kind of its base class.
+  const prototype = Reflect.getPrototypeOf(objectAt(tx, "session"));
+  return Reflect.get(objectAt(prototype, "constructor"), Symbol.for("drizzle:entityKind"));
 }
 
 /** Drizzle does not release a connection of `pg` whose BEGIN has failed. Each failover would take connections from the pool for good. */

@@ -8,7 +8,7 @@ import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
 import type { Library } from "./callback-transaction.js";
-import { beginDrizzle, poolOfDrizzle, requireKnownDriver, runDrizzle } from "./drizzle.js";
+import { beginDrizzle, poolOfDrizzle, runDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
@@ -109,7 +109,6 @@ function isOneConnection(client: object): boolean {
 /** Finds how the library works that has made this object; undefined when it is none of those. `pool` is the option of `postgres`. */
 export function libraryOf<Tx extends object>(db: object, pool?: object): Library<Tx> | undefined {
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
-  if (way === WAYS.drizzle) requireKnownDriver(db);
   if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
   if (way === WAYS.prisma) watchPrisma(db);
   const describesFirst =

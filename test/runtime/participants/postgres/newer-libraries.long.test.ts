@@ -156,17 +156,41 @@ t.test("PostgreSQL", { skip }, async (t) => {
     t.same(await takeOrders(), [TEA], "the other query may run in the transaction");
   });
 
-  await t.test("Drizzle's own driver is refused by name", async (t) => {
-    const { app } = await appOf(t, admin);
+  await t.test("Drizzle's own driver commits, and a savepoint's rollback undoes its jobs", async (t) => {
     const db = load<Untyped>("drizzle-orm-1/postgres").drizzle({
       connection: { ...server.options, host: "localhost", path: `${server.folder}/.s.PGSQL.5432` },
     });
+    const { app } = await appOf(t, db);
     t.teardown(() => db.$client.end());
-    const refusal = { code: "invalid", message: /driver drizzle-orm\/postgres\./ };
-    t.throws(() => postgres(db), refusal);
+    const { pgTable, text } = load<Untyped>("drizzle-orm-1/pg-core");
+    const orders = pgTable("orders", { id: text(), item: text() });
+    const queue = app.queue("own-driver");
+    let leaked: Untyped;
+    await app.transaction(async (t) => {
+      const tx: Untyped = await t.join("db");
+      const nested = (inner: Untyped, row: object) => inner.bulkInsert(orders, [row]).then(() => t.send(queue, row));
+      await tx.transaction(async (inner: Untyped) => {
+        leaked = inner;
+        t.put("price", (await t.get<number>("price")).value ?? 3);
+        await nested(inner, TEA);
+        const undone = inner.transaction((deeper: Untyped) =>
+          nested(deeper, { id: "2", item: "milk" }).then(() => Promise.reject(UNDO)),
+        );
+        await undone.catch(() => undefined);
+      });
+    });
+    t.match(await queue.counts(), { ready: 1 });
+    await t.rejects(leaked.bulkInsert(orders, [{ id: "3", item: "late" }]), { code: "invalid" });
+    t.same(await takeOrders(), [TEA]);
+    await app.transaction(async (t) => {
+      const tx: Untyped = await t.join("db");
+      void tx.bulkInsert(orders, [TEA]).then(() => t.send(queue, TEA));
+    });
+    t.same(await takeOrders(), [TEA]);
+    t.match(await queue.counts(), { ready: 2 }, "the commit waits for a bulk write");
     await t.rejects(
       db.transaction((transaction: object) => app.send("mails", 0, { transaction })),
-      refusal,
+      { code: "invalid", message: /driver drizzle-orm\/postgres\./ },
     );
   });
 
