@@ -3,7 +3,7 @@
  * only if the event has no listener, and Vitest ignores the rejection if the event has two.
  */
 
-import { errorMonitor, type EventEmitter } from "node:events";
+import { type EventEmitter, errorMonitor } from "node:events";
 import { runInThisContext } from "node:vm";
 
 /** Is called in the asynchronous context of the rejected promise. `isLast` says that later rejections will not be reported. */

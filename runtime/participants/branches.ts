@@ -129,7 +129,7 @@ export class Branches {
 
   /** Calls `undo` if a database is rolled back to a savepoint that exists now. `isAlone` is false if the function has joined another database. */
   onRollback(undo: (isAlone: boolean) => void): void {
-    const databases = [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch] : []));
+    const databases = this.#databases;
     for (const branch of databases) branch.onRollback(() => undo(databases.length === 1));
   }
 
@@ -161,18 +161,21 @@ export class Branches {
     this.#stopKeepingAlive?.();
   }
 
+  get #databases(): AdapterBranch<unknown>[] {
+    return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch] : []));
+  }
+
   /** The statements that have no answer yet. */
   get pending(): Promise<unknown>[] {
-    if (this.#isOver) return [];
-    return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? branch.pending : []));
+    return this.#isOver ? [] : this.#databases.flatMap((branch) => branch.pending);
   }
 
   get uses(): number {
-    return [...this.#begun.values()].reduce((sum, one) => sum + (one instanceof AdapterBranch ? one.uses : 0), 0);
+    return this.#databases.reduce((sum, branch) => sum + branch.uses, 0);
   }
 
   get failedStatements(): NoticingPromise<unknown>[] {
-    return [...this.#begun.values()].flatMap((one) => (one instanceof AdapterBranch ? one.failedStatements : []));
+    return this.#databases.flatMap((branch) => branch.failedStatements);
   }
 
   requireBegun(): void {
@@ -185,6 +188,7 @@ export class Branches {
     this.close();
     if (this.#closedStore !== undefined) throw errors.poolClosed(this.coordinator.labelOf(this.#closedStore));
     this.requireBegun();
+    for (const branch of this.#databases) branch.endStreamsAfter(this.#leftMs());
     return afterStatements(this.#deciding?.branch, this.#leftMs());
   }
 
@@ -229,6 +233,7 @@ export class Branches {
 
   async #rollBack(): Promise<void> {
     this.#isEnded = true;
+    for (const branch of this.#databases) branch.endStreamsAfter(0);
     const [haveEnded] = await Promise.all([endAll(this.#votersWith(undefined), "aborted"), this.#deciding?.end()]);
     this.coordinator.ended(this.txn, haveEnded ? "aborted" : "unknown");
   }

@@ -50,6 +50,10 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
     return this.#gate.failedStatements;
   }
 
+  endStreamsAfter(ms: number): void {
+    this.#gate.streams.endAfter(ms);
+  }
+
   lastAnswers(): Promise<void> | undefined {
     return this.#gate.lastAnswers();
   }

@@ -7,6 +7,7 @@ import { AyesError, asAyesError } from "../../api/errors.js";
 import { deferred } from "../../async/deferred.js";
 import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { causesOf } from "../error-causes.js";
+import { OpenStreams } from "./open-streams.js";
 import { Savepoints } from "./savepoints.js";
 import { UndoLog } from "./undo-log.js";
 
@@ -15,6 +16,7 @@ const AWAIT = "await every statement inside the transaction function";
 
 export class Gate {
   readonly undoLog: UndoLog;
+  readonly streams: OpenStreams = new OpenStreams();
   /** Is filled for a database whose transaction can still commit after a statement has failed. */
   readonly failedStatements: NoticingPromise<unknown>[] = [];
   readonly #savepoints: Savepoints;

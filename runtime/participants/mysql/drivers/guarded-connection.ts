@@ -3,6 +3,7 @@
  * others in a branch.
  */
 
+import { errorMonitor } from "node:events";
 import { Readable } from "node:stream";
 import { reasonOf } from "../../../api/errors.js";
 import { noticing } from "../../../async/noticing-promise.js";
@@ -37,12 +38,15 @@ type Writes = "nothing" | "counted" | "something";
 export class GuardedConnection {
   readonly gate = new Gate(TOKENS);
   readonly handle: object;
+  readonly #cutOff: () => boolean;
   #writes: Writes = "nothing";
   #note: (() => Promise<unknown>) | undefined;
   #examine: ((text: string) => void) | undefined;
   #until = 0;
 
-  constructor(connection: object) {
+  /** `cutOff` closes the connection, unless it is back in its pool. It then returns false. */
+  constructor(connection: object, cutOff: () => boolean) {
+    this.#cutOff = cutOff;
     const ways = { ignored: IGNORED, forms: FORMS, statements: STATEMENTS, call: this.#call, refuse };
     this.handle = lend(connection, { gate: this.gate, ...ways });
   }
@@ -87,10 +91,29 @@ export class GuardedConnection {
     const passed = isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given;
     const send = (all: readonly unknown[]): unknown => Reflect.apply(driver, form, all);
     const answer = isQuery || SENDS.includes(method) ? this.gate.expectCallback(passed, send) : send(passed);
-    if (!(answer instanceof Promise)) return answer;
+    if (!(answer instanceof Promise)) return this.#withStreams(method, answer);
     this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
     return noticing(answer, this.gate.failedStatements);
   };
+
+  /** mariadb answers with a stream, and mysql2 with a query that can become one. */
+  #withStreams(method: PropertyKey, answer: unknown): unknown {
+    if (!SENDS.includes(method)) return answer;
+    const note = (rows: Readable): Readable => {
+      const ended = this.gate.streams.add((error) => {
+        if (!this.#cutOff()) return;
+        for (const emitter of [rows, answer as Readable]) emitter.on("error", () => undefined);
+        rows.destroy(error);
+      });
+      // A stream that its reader has destroyed can still occupy the connection, so only the end of the rows counts.
+      (answer as Readable).once("end", ended).once(errorMonitor, ended);
+      return rows;
+    };
+    if (answer instanceof Readable) return note(answer);
+    const { stream } = Object(answer) as { stream?: (...given: unknown[]) => Readable };
+    if (stream) Reflect.set(Object(answer), "stream", (...given: unknown[]) => note(stream.apply(answer, given)));
+    return answer;
+  }
 
   readonly #noteTime = (error: unknown): void => {
     if (error && performance.now() < this.#until) noteBeforeDeadline(error);

@@ -50,7 +50,8 @@ export class MysqlWatchdog {
   }
 
   /** After `destroy`, the connection sends nothing more, and it closes when the server no longer works for it. */
-  watch(driven: object, send: Ask): Watched {
+  watch(driven: object, send: Ask): Watched & { cutOff(): boolean } {
+    let isReleased = false;
     const pending = new Set<Promise<unknown>>();
     let isDestroyed = false;
     const ask: Ask = (text) => {
@@ -75,8 +76,20 @@ export class MysqlWatchdog {
       return abandoned;
     };
     // A late answer must not return a destroyed connection to the pool. mariadb rejects if the server is unreachable.
-    const release = (): void => void (isDestroyed || Promise.resolve(call(driven, "release")).catch(ignore));
-    return { ask, release, destroy };
+    const release = (): void => {
+      isReleased = true;
+      if (!isDestroyed) Promise.resolve(call(driven, "release")).catch(ignore);
+    };
+    // The server rolls back when it can no longer send the rows of a stream.
+    const cutOff = (): boolean => {
+      if (isReleased) return false;
+      const core = coreOf(driven);
+      const socket = socketOf(core);
+      call(core, "on", "error", ignore);
+      if (isOpenSocket(socket)) cut(socket);
+      return true;
+    };
+    return { ask, release, destroy, cutOff };
   }
 }
 

@@ -169,11 +169,8 @@ function lent(connection: DriverConnection): Spare {
 
 function ofMysql2(driven: Driven, hasCallbacks: boolean, watchdog: MysqlWatchdog): DriverConnection {
   const own = (hasCallbacks ? driven.connection : driven) ?? driven;
-  return {
-    owner: ownerOf(driven.connection ?? driven),
-    guarded: new GuardedConnection(own),
-    ...watchdog.watch(driven, (sql) => askMysql2(driven, sql)),
-  };
+  const { cutOff, ...watched } = watchdog.watch(driven, (sql) => askMysql2(driven, sql));
+  return { owner: ownerOf(driven.connection ?? driven), guarded: new GuardedConnection(own, cutOff), ...watched };
 }
 
 async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
@@ -181,11 +178,8 @@ async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
 }
 
 function ofMariadb(driven: Driven, watchdog: MysqlWatchdog): DriverConnection {
-  return {
-    owner: ownerOf(driven.info ?? driven),
-    guarded: new GuardedConnection(driven),
-    ...watchdog.watch(driven, async (sql) => rowsIn(await driven.query({ ...FORM, sql }))),
-  };
+  const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => rowsIn(await driven.query({ ...FORM, sql })));
+  return { owner: ownerOf(driven.info ?? driven), guarded: new GuardedConnection(driven, cutOff), ...watched };
 }
 
 const owners = new WeakMap<object, string>();

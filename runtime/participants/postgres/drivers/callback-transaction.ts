@@ -202,6 +202,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   /** Settled when the library has ended the transaction, and has its connection back. */
   readonly #ended: Promise<unknown>;
   #isAborted = false;
+  /** Settles when the library has answered the latest statement of our own. */
+  #lastRun: Promise<unknown> | undefined;
   #restore: Statement | undefined;
   #releasing: Promise<void> | undefined;
 
@@ -219,7 +221,9 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     const run: Run = async (...given) => {
       // After a late answer, the next statement would follow the rollback and commit by itself.
       if (this.#isAborted) throw ROLLED_BACK;
-      return gate.admit(given[0], () => library.run(tx, ...given));
+      const running = gate.admit(given[0], () => library.run(tx, ...given));
+      this.#lastRun = running;
+      return running;
     };
     this.#run = (statement) => send(statement, run);
     this.#alert = () => library.spares?.().watchdog?.alert();
@@ -270,6 +274,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   /** An operation of the function may consist of several statements: none of them may come later. */
   async run(statement: Statement): Promise<Answer> {
     await this.gate.idle();
+    // A PREPARE that waited behind a stream would run when that is cut off, after the transaction was given up.
+    if (this.gate.isClosed && this.gate.streams.ending) await this.gate.streams.ending;
     if (this.gate.loss) throw this.gate.loss;
     return this.#run(statement);
   }
@@ -338,6 +344,10 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     this.#isAborted = true;
     this.gate.close();
     this.#share(undefined);
-    this.#leave(ROLLED_BACK);
+    const leave = (): void => this.#leave(ROLLED_BACK);
+    // Kysely holds our statements back behind a stream, but not its rollback. Sent after the rollback, they would commit by themselves.
+    const ending = this.gate.streams.ending;
+    if (ending) void ending.then(() => this.#lastRun).then(leave, leave);
+    else leave();
   }
 }

@@ -81,6 +81,13 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
     call(nested, "once", "query-error", answered);
     return nested;
   };
-  const [_query, _stream] = [Reflect.get(client, "_query"), Reflect.get(client, "_stream")].map(guardedBy);
+  const [_query, sendStream] = [guardedBy(Reflect.get(client, "_query")), guardedBy(Reflect.get(client, "_stream"))];
+  const _stream: Send = (connection, query, rows, ...more) => {
+    // Knex passes errors on to `rows`. That of a stream which Ayes cuts off must not end the process for lack of a listener.
+    call(Object(rows), "on", "error", (error: unknown) => {
+      if (!gate.streams.error && call(Object(rows), "listenerCount", "error") === 1) throw error;
+    });
+    return sendStream(connection, query, rows, ...more);
+  };
   Object.assign(client, { _query, _stream, transaction });
 }

@@ -4,11 +4,13 @@
  */
 
 import { readFile } from "node:fs/promises";
+import { deferred } from "../../../async/deferred.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { call, propertyAt } from "../../database/library-objects.js";
 import { KYSELY_EXECUTOR, requireMembers } from "../../database/private-members.js";
 import { type Gate, refused, refusing } from "../../database/statement-gate.js";
-import { requireKnownDriver } from "./drizzle.js";
+import { showsSavepoints } from "./drizzle.js";
+import { guardCursor, guardKyselyStream } from "./library-streams.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
 export type Guard = (tx: object, gate: Gate) => object;
@@ -25,14 +27,21 @@ export function passPieces<Pieces extends readonly string[]>(pieces: Pieces, gat
 
 /** Drizzle has a session over the object of a driver. In version 1, the constructor takes the relations instead of the schema. */
 export const guardDrizzle: Guard = (tx, gate) => {
-  requireKnownDriver(tx);
   requireMembers("Drizzle transaction", tx);
   const { session, dialect, schema, nestedIndex } = tx as Record<string, object> & { session: object };
   const client = guardDriver(Reflect.get(session, "client"), gate);
   const guarded = Object.assign(Object.create(Reflect.getPrototypeOf(session)), session, { client });
   const relations = propertyAt(tx, "_", "relations");
   const models = [...(relations ? [relations] : []), ...(relations && !("schema" in tx) ? [] : [schema])];
-  return Reflect.construct(tx.constructor, [dialect, guarded, ...models, nestedIndex]);
+  const handle: object = Reflect.construct(tx.constructor, [dialect, guarded, ...models, nestedIndex]);
+  if (showsSavepoints(tx)) return handle;
+  const begin: (work: unknown, ...more: unknown[]) => unknown = Reflect.get(handle, "transaction");
+  const transaction = (work: (inner: object) => unknown, ...more: unknown[]): Promise<unknown> =>
+    gate.undoLog.nest(
+      (nested) => begin.call(handle, nested, ...more),
+      (inner) => work(guardDrizzle(inner, gate)),
+    );
+  return Object.assign(handle, { transaction });
 };
 
 function guardDriver(client: object, gate: Gate): object {
@@ -67,9 +76,11 @@ export const guardKysely: Guard = (tx, gate) => {
   const guarded = call(tx, "withPlugin", NO_PLUGIN) as object;
   const executor = call(guarded, "getExecutor") as object;
   const provideConnection = (use: (connection: object) => unknown) =>
-    call(call(tx, "getExecutor") as object, "provideConnection", (connection: object) =>
-      use(lendKysely(connection, gate)),
-    );
+    call(call(tx, "getExecutor") as object, "provideConnection", (connection: object) => {
+      // A stream holds the connection until its reader goes on, unless it is cut off.
+      const cutOff = deferred();
+      return Promise.race([use(lendKysely(connection, gate, cutOff.resolve)), cutOff.promise]);
+    });
   const gated = call(executor, "withConnectionProvider", { provideConnection }) as object;
   for (const name of KYSELY_EXECUTOR) {
     Object.assign(executor, { [name]: (...given: unknown[]) => call(gated, name, ...given) });
@@ -77,13 +88,19 @@ export const guardKysely: Guard = (tx, gate) => {
   return guarded;
 };
 
-function lendKysely(connection: object, gate: Gate): object {
+function lendKysely(connection: object, gate: Gate, onCutOff: () => void): object {
   const send = sending(gate, (query) => {
     const { sql } = query as { sql: string };
     return { ...(query as object), sql: gate.pass(sql) };
   });
   const refuse: Refuse = (error, { method }) => (method === "streamQuery" ? failing(error) : refused(error));
-  return lend(connection, { gate, ignored: [], call: send, refuse });
+  const sendOrStream: Call = (form, method, given) => {
+    const answer = send(form, method, given);
+    return method === "streamQuery"
+      ? guardKyselyStream(answer as AsyncIterableIterator<unknown>, gate, onCutOff)
+      : answer;
+  };
+  return lend(connection, { gate, ignored: [], call: sendOrStream, refuse });
 }
 
 /** Calls a method with what its first value has become, and notes how that ends. */
@@ -177,7 +194,7 @@ function guardQuery(made: unknown, gate: Gate): unknown {
     if (Reflect.get(sent, "cursorRows") === undefined) {
       const answered = gate.expectAnswer();
       Promise.prototype.then.call(sent, answered, answered);
-    }
+    } else guardCursor(sent, gate);
     return handler(sent);
   };
   return Object.assign(query, { handler: Object.assign(send, handler) });

@@ -4,6 +4,7 @@ import type { Statement } from "../../database/fragment.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { type Gate, refused } from "../../database/statement-gate.js";
 import { sendFirst } from "./pg-first-query.js";
+import { endClient } from "./pg-watchdog.js";
 
 const IGNORED = ["release", "end", "connect", Symbol.asyncDispose, Symbol.dispose];
 const WRITES = new Set(["INSERT", "UPDATE", "DELETE", "MERGE"]);
@@ -16,6 +17,7 @@ type Submitted = {
   submit: unknown;
   handleError(error: unknown, connection: unknown): void;
   on?(event: "error", listener: () => void): unknown;
+  emit?(event: "error", error: unknown): unknown;
 };
 
 /** What begins the transaction before this text, if nothing has yet, and what to do when that fails. */
@@ -40,7 +42,11 @@ export class GuardedClient<Handle extends object> {
 
   readonly #call: Call = (client, method, given) => {
     const send = Reflect.get(client, method, client);
-    if (method !== "query") return Reflect.apply(send, client, given);
+    if (method !== "query") {
+      // Drizzle's own driver has further methods that send statements, such as `bulkInsert`.
+      const answer: unknown = Reflect.apply(send, client, given);
+      return answer instanceof Promise ? answer.finally(this.#gate.expectAnswer()) : answer;
+    }
     const [asked, ...more] = given;
     const passed = [this.#passed(asked), ...more.map(this.#noting)];
     const opening = this.#opening;
@@ -49,9 +55,27 @@ export class GuardedClient<Handle extends object> {
       opening && begin ? sendFirst(client, begin, all, opening.fail) : Reflect.apply(send, client, all);
     // A cursor never calls back.
     const answer = isSubmitted(asked) ? query(passed) : this.#gate.expectCallback(passed, query);
+    if (isSubmitted(asked)) this.#noteStream(client, asked);
     if (answer instanceof Promise) this.#gate.note(answer).then(this.#look, () => undefined);
     return answer;
   };
+
+  /** Closing the connection is the only way to end every kind of stream, in every state. The server then rolls back. */
+  #noteStream(client: object, stream: Submitted): void {
+    const ended = this.#gate.streams.add((error) => {
+      // pg-query-stream would never tell its reader about the closed connection.
+      stream.on?.("error", () => undefined);
+      stream.emit?.("error", error);
+      endClient(client);
+    });
+    for (const name of ["handleReadyForQuery", "handleError"]) {
+      const handle: (...given: unknown[]) => unknown = Reflect.get(stream, name);
+      Reflect.set(stream, name, (...given: unknown[]) => {
+        ended();
+        return handle.apply(stream, given);
+      });
+    }
+  }
 
   #passed(asked: unknown): unknown {
     if (typeof asked === "string") return this.#gate.pass(asked);

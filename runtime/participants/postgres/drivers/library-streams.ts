@@ -1,0 +1,38 @@
+/** Lets a rollback end the streams of the libraries that hide their connection. */
+
+import type { Gate } from "../../database/statement-gate.js";
+
+type TakeRows = (rows: unknown) => unknown;
+
+/** Kysely closes its cursor when its generator returns. */
+export async function* guardKyselyStream(
+  rows: AsyncIterableIterator<unknown>,
+  gate: Gate,
+  onCutOff: () => void,
+): AsyncIterableIterator<unknown> {
+  let failure: unknown;
+  const ended = gate.streams.add(async (error) => {
+    failure = error;
+    try {
+      await rows.return?.();
+    } finally {
+      onCutOff();
+    }
+  });
+  try {
+    yield* rows;
+  } finally {
+    ended();
+  }
+  if (failure) throw failure;
+}
+
+/** postgres.js waits for `cursorFn` after each batch of rows, and closes the cursor if that fails. An iterator replaces it for each batch. */
+export function guardCursor(query: object, gate: Gate): void {
+  let take: TakeRows | undefined = Reflect.get(query, "cursorFn");
+  const guarded: TakeRows = (rows) =>
+    new Promise((resolve, reject) => {
+      Promise.resolve(take?.(rows)).finally(gate.streams.add(reject)).then(resolve, reject);
+    });
+  Object.defineProperty(query, "cursorFn", { get: () => take && guarded, set: (next: TakeRows) => (take = next) });
+}

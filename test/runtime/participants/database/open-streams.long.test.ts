@@ -1,0 +1,188 @@
+/** A transaction that fails while one of its streams is open frees its locks, and leaves its pool usable. The server is the judge. */
+
+import { createRequire } from "node:module";
+import { createPool as createMariadbPool } from "mariadb";
+import { createPool as createMysql2Pool } from "mysql2";
+import { until } from "../../../../cli/terminal/polling.js";
+import { mysql, postgres, type Transaction } from "../../../../runtime/client.js";
+import { HAS_LIBRARIES, load, storeOf } from "../../../combinations/client.js";
+import { join } from "../../../fixture.js";
+import { NO_LIBRARIES, PACKAGE } from "../../../oldest/libraries.js";
+import { skipWithout } from "../../../requirements.js";
+import { sample } from "../../../sample.js";
+import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { type Test, t } from "../../../tap.js";
+
+/** The compiler must not need the libraries, so their objects have this type. */
+type Untyped = ReturnType<typeof JSON.parse>;
+type Library = {
+  db: object;
+  run(tx: Untyped, text: string): unknown;
+  stream(tx: Untyped, text: string): AsyncIterable<unknown> | Promise<AsyncIterable<unknown>>;
+  close(): unknown;
+};
+
+const skip = NO_LIBRARIES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
+// pg warns about a query that waits behind another one.
+process.removeAllListeners("warning");
+const oldest = createRequire(PACKAGE);
+const ignore = () => undefined;
+const query: Library["run"] = (tx, text) => tx.query(text);
+const make = (name: string, ...given: unknown[]): Untyped => new (load<Untyped>(name))(...given);
+
+function overPg(url: string, stream: Library["stream"]): Library {
+  const db = new (load<Untyped>("pg").Pool)({ connectionString: url, max: 2 });
+  return { db, run: query, stream, close: () => db.end() };
+}
+
+function kysely(url: string, { Kysely, PostgresDialect, sql }: Untyped): Library {
+  const pool = new (load<Untyped>("pg").Pool)({ connectionString: url, max: 2 });
+  const db = new Kysely({ dialect: new PostgresDialect({ pool, cursor: load("pg-cursor") }) });
+  return {
+    db,
+    run: (tx, text) => sql.raw(text).execute(tx),
+    stream: (tx, text) =>
+      tx
+        .withSchema("public")
+        .selectFrom(sql.raw(`(${text})`).as("rows"))
+        .selectAll()
+        .stream(10),
+    close: () => db.destroy(),
+  };
+}
+
+function postgresJs(url: string, connect: Untyped): Library {
+  const { pathname, searchParams, username: user } = new URL(url);
+  const db = connect({ host: searchParams.get("host"), database: pathname.slice(1), user, max: 2, onnotice: ignore });
+  return {
+    db,
+    run: (tx, text) => tx.unsafe(text),
+    stream: (tx, text) => tx.unsafe(text).cursor(10),
+    close: () => db.end({ timeout: 1 }),
+  };
+}
+
+const ON_POSTGRES: Record<string, (url: string) => Library | Promise<Library>> = {
+  "pg-query-stream": (url) => overPg(url, (tx, text) => tx.query(make("pg-query-stream", text))),
+  "pg-cursor": (url) =>
+    overPg(url, async function* (tx, text) {
+      const cursor = tx.query(make("pg-cursor", text));
+      for (let rows = await cursor.read(10); rows.length > 0; rows = await cursor.read(10)) yield rows;
+    }),
+  Kysely: (url) => kysely(url, load("kysely")),
+  "the oldest Kysely": (url) => kysely(url, oldest("kysely")),
+  "postgres.js": (url) => postgresJs(url, load<Untyped>("postgres").default),
+  "the oldest postgres.js": (url) => postgresJs(url, oldest("postgres")),
+  Knex(url) {
+    const log = { warn: ignore };
+    const db = load<Untyped>("knex")({
+      client: "pg",
+      connection: { connectionString: url },
+      pool: { min: 0, max: 2 },
+      log,
+    });
+    return {
+      db,
+      run: (tx, text) => tx.raw(text),
+      stream: (tx, text) => tx.raw(text).stream(),
+      close: () => db.destroy(),
+    };
+  },
+  async TypeORM(url) {
+    const options = { type: "postgres", extra: { connectionString: url }, poolSize: 2 };
+    const db = await new (load<Untyped>("typeorm").DataSource)(options).initialize();
+    return { db, run: query, stream: (tx, text) => tx.queryRunner.stream(text), close: () => db.destroy() };
+  },
+};
+
+function addressOf(url: string) {
+  const { pathname, searchParams, username: user } = new URL(url);
+  return { socketPath: searchParams.get("socketPath") ?? "", database: pathname.slice(1), user, connectionLimit: 3 };
+}
+
+const ON_MARIADB: typeof ON_POSTGRES = {
+  mysql2(url) {
+    const db = createMysql2Pool(addressOf(url)).promise();
+    return { db, run: query, stream: (tx, text) => tx.connection.query(text).stream(), close: () => db.end() };
+  },
+  mariadb(url) {
+    const db = createMariadbPool(addressOf(url));
+    return { db, run: query, stream: (tx, text) => tx.queryStream(text), close: () => db.end() };
+  },
+};
+
+/** What the function does after it has read the first rows. */
+const ENDINGS: Record<string, (t: Transaction) => unknown> = {
+  "waits for ever": (t) => t.get("price").then(() => new Promise(ignore)),
+  returns: (t) => t.put("price", 1),
+  throws: () => Promise.reject(new Error("the export has failed")),
+};
+
+const SERVERS = [
+  ["PostgreSQL", postgres, ON_POSTGRES, "select generate_series(1, 5000) as id"],
+  ["MariaDB", mysql, ON_MARIADB, "select repeat('x', 1000) from seq_1_to_20000"],
+] as const;
+
+async function readRest(rows: AsyncIterator<unknown>) {
+  while (!(await rows.next()).done);
+}
+
+/** Resolves with how the transaction has ended, and with its stream. A stall can use up the deadline early, so it tries again then. */
+async function abandon(app: Untyped, library: Library, text: string, ending: (t: Transaction) => unknown) {
+  let [rows, answer]: [AsyncIterator<unknown> | undefined, string] = [undefined, ""];
+  await until("a function has opened its stream in time", async () => {
+    const work = async (t: Transaction) => {
+      const tx = await t.join("db" as never);
+      await library.run(tx, "update exports set runs = runs + 1");
+      const opened = (await library.stream(tx, text))[Symbol.asyncIterator]();
+      await opened.next();
+      rows = opened;
+      await ending(t);
+    };
+    answer = await app.transaction(work, { deadlineMs: 1500, maxAttempts: 1 }).then(
+      () => "committed",
+      (error: Untyped) => error.outcome ?? error.code ?? error.message,
+    );
+    return rows !== undefined;
+  });
+  return { answer, rows: rows as unknown as AsyncIterator<unknown> };
+}
+
+for (const [kind, adapter, libraries, text] of SERVERS) {
+  t.test(kind, { skip: SKIP[kind] || skip }, async (t: Test) => {
+    const server = await startSqlServer(t, kind);
+    const check = async ([name, open]: [string, (typeof libraries)[string]], decides: boolean) => {
+      const database = await server.database();
+      await database.query("create table exports (runs int); insert into exports values (0)");
+      const library = await open(database.url);
+      const stores = {
+        ...(!decides && { log: (await server.database()).store({}, true) }),
+        db: storeOf(adapter, library.db, decides),
+      };
+      const app = await join(stores, { aborts: "throw", log: ignore });
+      await app.put("price", 3);
+      for (const [how, ending] of Object.entries(ENDINGS)) {
+        const { answer, rows } = await abandon(app, library, text, ending);
+        const lock = () => database.query("select runs from exports for update nowait");
+        await until(`the row is free after ${name} ${how}`, () => lock().then(Boolean, () => false));
+        t.match(
+          answer,
+          how === "throws" ? /^(the export has failed|aborted)$/ : /^(aborted|unknown)$/,
+          `${name} ${how}`,
+        );
+        t.same(await lock(), [{ runs: 0 }], "nothing is written");
+        // That version ends the iteration after any error.
+        if (answer === "the export has failed" && name !== "the oldest postgres.js")
+          await t.rejects(readRest(rows), /closed|terminated/, "the reader gets no short result");
+        // The pool has no stuck connection.
+        await app.transaction(async (t) => void (await library.run(await t.join("db"), "update exports set runs = 0")));
+      }
+      await app.close();
+      await library.close();
+    };
+    const checks = Object.entries(libraries).flatMap((library, first) =>
+      sample([true, false], { first }).map((decides) => check(library, decides)),
+    );
+    await Promise.all(checks);
+  });
+}
