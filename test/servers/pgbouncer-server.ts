@@ -15,10 +15,13 @@ export class PgBouncerServer extends ServerProcess {
     super("pgbouncer", "postgres");
   }
 
-  /** In `session` mode a client has a connection for as long as it lives, in `transaction` mode for each transaction. */
-  static async start(server: PostgresServer, mode: "session" | "transaction"): Promise<PgBouncerServer> {
+  /**
+   * In `session` mode a client has a connection for as long as it lives, in `transaction` mode for each transaction. The
+   * default size has room for two default pools and their reserved connections.
+   */
+  static async start(server: PostgresServer, mode: "session" | "transaction", size = 22): Promise<PgBouncerServer> {
     const pooler = new PgBouncerServer();
-    const { host, user, database } = server.options;
+    const { host, user } = server.options;
     writeFileSync(join(pooler.folder, "users"), `"${user}" ""\n`);
     const settings = {
       listen_addr: "",
@@ -26,12 +29,11 @@ export class PgBouncerServer extends ServerProcess {
       auth_type: "trust",
       auth_file: join(pooler.folder, "users"),
       pool_mode: mode,
-      // Two default pools and their reserved connections.
-      default_pool_size: 22,
+      default_pool_size: size,
     };
     const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}`);
     const file = join(pooler.folder, "settings.ini");
-    writeFileSync(file, ["[databases]", `${database} = host=${host}`, "[pgbouncer]", ...lines, ""].join("\n"));
+    writeFileSync(file, ["[databases]", `* = host=${host}`, "[pgbouncer]", ...lines, ""].join("\n"));
     await pooler.startWith({ program: PROGRAM, words: [file], ready: /process up/, stillThere: /already running/ });
     return pooler;
   }
