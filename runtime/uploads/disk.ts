@@ -7,9 +7,9 @@ import { dirname, join, resolve } from "node:path";
 import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile } from "../../storage/system.js";
 import { AyesError } from "../api/errors.js";
 import type { UploadStorage } from "../api/uploads.js";
-import { messageOf, propertyOf, tryOr } from "../support/thrown-values.js";
+import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
-import { idsOf, MARK, markFolder } from "./folder-mark.js";
+import { FolderMark, MARK } from "./folder-mark.js";
 import { type Content, checkPortableKey, Storage } from "./storage.js";
 
 /** Stores uploads in a folder, which it creates if necessary. The key of a file is its path within that folder. */
@@ -34,29 +34,35 @@ type Place = { file: string; partial: string; folders: string[] };
 
 class DiskStorage extends Storage {
   readonly label: string;
-  id: string | undefined;
   readonly #root: string;
+  /** A volume can come or go during an operation, so a check of the mark both precedes and follows each one. */
+  readonly #mark: FolderMark;
 
   constructor(root: string) {
     super();
     this.#root = root;
     this.label = `folder ${root}`;
-    // A process may start with a folder that it can only read. Its first write reports that.
-    this.id = tryOr(undefined, () => markFolder(root));
+    this.#mark = new FolderMark(root);
+  }
+
+  get id(): string | undefined {
+    return this.#mark.id;
   }
 
   override answersTo(id: string): boolean {
-    return id === this.id || tryOr(false, () => idsOf(this.#root).includes(id));
+    return id === this.id || this.#mark.lists(id);
   }
 
-  /** A call of `disk` while the volume is not mounted has marked the empty mount point. */
-  override followedBy(): Storage {
+  /** The results of earlier calls of `uploads` keep this object, and must follow a folder that was created again. */
+  override followedBy(next: Storage): Storage {
+    if (next instanceof DiskStorage) this.#mark.follow(next.#mark);
     return this;
   }
 
   override async prepare(key: string): Promise<void> {
-    this.#requireMark();
-    await mkdir(dirname(this.#placeOf(key).file), { recursive: true });
+    const { file, folders } = this.#placeOf(key);
+    this.#mark.requireVolume(folders);
+    await mkdir(dirname(file), { recursive: true });
   }
 
   checkKey(given: unknown): string {
@@ -76,49 +82,40 @@ class DiskStorage extends Storage {
     replaceFile(partial, file);
     // Another write may have created one of the folders, and not have flushed it yet.
     await Promise.all(folders.map(folderFlushed));
-    this.#requireMark();
+    this.#mark.requireVolume(folders);
   }
 
   async confirm(key: string): Promise<number | undefined> {
     const { file, folders } = this.#placeOf(key);
-    const size = this.#sizeOf(file);
+    const size = this.#sizeOf(file, folders);
     if (size !== undefined) await Promise.all([existingFlushed(file), ...folders.map(folderFlushed)]);
     return size;
   }
 
   override confirmNow(key: string): number | undefined {
     const { file, folders } = this.#placeOf(key);
-    const size = this.#sizeOf(file);
+    const size = this.#sizeOf(file, folders);
     if (size === undefined) return undefined;
     flushExisting(file);
     for (const folder of folders) flushFolder(folder);
     return size;
   }
 
-  #sizeOf(file: string): number | undefined {
-    this.#requireMark();
+  #sizeOf(file: string, folders: readonly string[]): number | undefined {
+    this.#mark.requireVolume(folders);
     const entry = entryAt(file);
-    this.#requireMark();
+    this.#mark.requireVolume(folders);
     return entry?.isFile() ? entry.size : undefined;
-  }
-
-  /** A volume can come or go during an operation, so this check both precedes and follows each one. */
-  #requireMark(): void {
-    this.id ??= markFolder(this.#root);
-    if (entryAt(join(this.#root, MARK)) && idsOf(this.#root).includes(this.id ?? "")) return;
-    throw new Error(
-      `its file ${MARK} is missing or has changed. Mount its volume, or restart the application if the folder was replaced`,
-    );
   }
 
   /** The partial file goes first, because a write could still rename it. */
   async delete(key: string): Promise<void> {
-    const { file, partial } = this.#placeOf(key);
-    this.#requireMark();
+    const { file, partial, folders } = this.#placeOf(key);
+    this.#mark.requireVolume(folders);
     await unlink(partial).catch(unlessMissing);
     await unlink(file).catch(unlessMissing);
     await folderFlushed(dirname(file)).catch(unlessMissing);
-    this.#requireMark();
+    this.#mark.requireVolume(folders);
   }
 
   /** A symbolic link on the way could lead out of the root. */

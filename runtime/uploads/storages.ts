@@ -29,6 +29,7 @@ export class Storages {
   meantBy(id: string | undefined): Storage | undefined {
     const meansFirst = id === undefined || (id === this.first.label && new Set(this.#byId.values()).size === 1);
     if (meansFirst) return this.#byId.get(this.first.id) ?? this.first;
-    return this.#byId.get(id) ?? [...this.#byId.values(), this.first].find((storage) => storage.answersTo(id));
+    // A folder that was created again has a new id.
+    return [this.#byId.get(id), ...this.#byId.values(), this.first].find((storage) => storage?.answersTo(id));
   }
 }

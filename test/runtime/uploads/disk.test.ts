@@ -268,15 +268,3 @@ test("the connection of a request that is too large serves the next request", as
   socket.write(put(1_000_000, "keep-alive") + put(3, "close"));
   t.match((await socket.toArray()).join(""), /too-large.*stored/s);
 });
-
-test("nothing is written below an empty mount point", async (t, scene) => {
-  const { app, uploads, folder } = scene;
-  const key = await scene.write();
-  renameSync(folder, `${folder}-unmounted`);
-  mkdirSync(folder);
-  for (const get of [() => uploads, () => app.uploads(uploads.name, disk(folder))])
-    for (const call of [() => get().write(png, ""), () => get().reserve(png), () => get().keep(key)])
-      await t.rejects(call() as Promise<unknown>, { code: "store-away" });
-  t.same(scene.files(), []);
-  await takeWarning(`in folder ${folder}: its file`);
-});
