@@ -219,7 +219,9 @@ function readerOf(stream: Stream, drainsRequest: boolean): Reader {
     };
   }
   const isRequest = typeof Object(stream).method === "string";
-  const drained = drainsRequest && isRequest && stream instanceof Readable ? stream : undefined;
+  // The form parser of busboy and multer stops for good if the stream of one of its files is destroyed.
+  const isFormFile = typeof Object(stream).truncated === "boolean";
+  const drained = (isFormFile || (drainsRequest && isRequest)) && stream instanceof Readable ? stream : undefined;
   const chunks = (async function* () {
     yield* drained?.iterator({ destroyOnReturn: false }) ?? stream;
   })();
@@ -227,7 +229,7 @@ function readerOf(stream: Stream, drainsRequest: boolean): Reader {
     next: () => chunks.next(),
     cancel(isWaiting) {
       // `return` waits for the pending chunk. Destroying the request of an HTTP server would also close the socket for its response.
-      if (isWaiting && isNodeStream(stream) && !isRequest) stream.destroy?.();
+      if (isWaiting && isNodeStream(stream) && !isRequest && !drained) stream.destroy?.();
       // Without a listener for data, Node pauses the stream again when it notices that the iterator has ended.
       return chunks.return().then(() => drained?.on("data", ignore).resume());
     },

@@ -150,7 +150,9 @@ class S3Storage extends Storage {
 
   /** Since 3.729, the SDK adds CRC32 to each part by default. Some servers refuse a checksum that the upload has not declared. */
   async #checksumOfParts(): Promise<Sdk.ChecksumAlgorithm | undefined> {
-    const addsChecksums = (await this.#client.config?.requestChecksumCalculation?.()) === "WHEN_SUPPORTED";
+    // An SDK that does not know this option keeps the application's string, and ignores it.
+    const option = this.#client.config?.requestChecksumCalculation;
+    const addsChecksums = typeof option === "function" && (await option()) === "WHEN_SUPPORTED";
     return addsChecksums ? "CRC32" : undefined;
   }
 

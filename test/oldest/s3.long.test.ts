@@ -22,7 +22,11 @@ t.test("in MinIO", { skip: NO_LIBRARIES || NO_S3 || NO_SQLITE }, async (t) => {
   const { join, s3, sqlite }: typeof library = await import(pathToFileURL(outfile).href);
   await using app = await generous(join)({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
   const bucket = await server.bucket();
-  const uploads = app.uploads("pictures", s3(new (load(sdk).S3Client)(configOf(server.endpoint)), { bucket }));
+  const uploadsWith = (options: object) =>
+    app.uploads("pictures", s3(new (load(sdk).S3Client)({ ...configOf(server.endpoint), ...options }), { bucket }));
+  // The guide sets this option, which the old SDK does not know.
+  await uploadsWith({ requestChecksumCalculation: "WHEN_REQUIRED" }).write((id) => id, Buffer.alloc(9 * 2 ** 20));
+  const uploads = uploadsWith({});
   const { key } = await uploads.write((id) => id, Buffer.alloc(9 * 2 ** 20));
   await uploads.write((id) => id, "not kept");
   await uploads.keep(key);
