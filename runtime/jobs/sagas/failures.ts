@@ -22,7 +22,6 @@ type Rules = Pick<Head, "repair" | "strict">;
 export type SeenFailures = {
   /** The steps whose stored failures have ended the handler, in the order of their arrival. */
   thrown: readonly string[];
-  strict: boolean;
   reached: ReadonlySet<string>;
   /** For each failure that the handler was given: whether it has awaited that step, and has then begun a step that is not clean-up. */
   wentOn: ReadonlyMap<string, boolean>;

@@ -31,7 +31,7 @@ export type Head = {
   lingerMs?: number | undefined;
   /** Is set when the job is dead-lettered or parked. */
   repair?: Repair | undefined;
-  /** The option of the worker that has last run the saga. An earlier release leaves it out, and sets no `followedBy`. */
+  /** The option of the worker that has begun the saga. An earlier release leaves it out, and sets no `followedBy`. */
   strict?: boolean | undefined;
   /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
   parked?: "cancelled" | "resent" | undefined;
@@ -121,7 +121,7 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   retryAt?: number | undefined;
   /** The final failure, which every replay throws. */
   thrown?: StoredError | undefined;
-  /** The first step that has begun after the handler had received a failure of this step. It stays when this step runs again. */
+  /** The first step that has begun, or was awaited with `strict`, after the handler had received a failure of this step. It stays. */
   followedBy?: string | undefined;
   /** Set if the step has succeeded after the handler had seen it fail. */
   hasRecovered?: true | undefined;

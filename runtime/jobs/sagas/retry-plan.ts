@@ -82,7 +82,7 @@ export async function followedInParents(keys: KeyAccess, jobs: readonly JobName[
 
 export function refusedRetry(job: JobName, { cause, steps }: NonNullable<RetryPlan["refusal"]>): AyesError {
   const owner = cause.id === job.id ? "" : ` in its child "${steps[0]}"`;
-  const detail = `${nameOf(job)} was not retried, because step "${cause.step}"${owner} has failed, and step "${cause.followedBy}" has begun after that. The failure is final unless the option reopen names "${steps[0]}"`;
+  const detail = `${nameOf(job)} was not retried, because step "${cause.step}"${owner} has failed, and step "${cause.followedBy}" has followed it. The failure is final unless the option reopen names "${steps[0]}"`;
   const next = `check what the later step has done. If it is safe to run the failed step again, retry with reopen: ${JSON.stringify(steps.slice(0, 20))} (--reopen on the command line). Otherwise cancel the job`;
   return new AyesError("invalid", detail, { next });
 }

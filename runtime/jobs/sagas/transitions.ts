@@ -77,7 +77,7 @@ export class SagaTransitions {
     const head = await this.read(job);
     if (head?.state !== "open") return;
     const steps = await readSteps(this.#keys, head.run);
-    const strict = seen?.reached.size ? seen.strict : head.strict;
+    const strict = seen?.reached.size ? head.strict === true : head.strict;
     const repair = repairOf(steps, { ...head, strict }, seen);
     const blamed = steps.find(({ name }) => name === seen?.thrown.at(-1));
     const hasBegunUndo = steps.some(

@@ -69,7 +69,7 @@ export class Actions {
 
   /** With `strict`, the failure can become final. So the first run gets the same kind of error as the replays, and takes the same path. */
   #plainFailure(row: StepRow, error: unknown): Outcome {
-    if (!this.#host.strict) return { row, error };
+    if (!this.#journal.strict) return { row, error };
     const stack = isInstance(error, Error) && { stack: error.stack };
     return { row, error: Object.assign(restoredError(storedError(error)), stack), original: error };
   }

@@ -38,13 +38,15 @@ import type { SettlementOrder } from "./settlement-order.js";
 
 const MARKS_PER_COMMIT = 50;
 
-type Followed = { row: StepRow; error: unknown; followedBy: string };
+type Followed = { row: StepRow; error: unknown; followedBy: string | undefined };
 export type Parts = { value?: Encoded | undefined; undo?: CheckedUndo | undefined };
 
 export class Journal {
   /** It changes while the steps are loaded if the job continues a parked saga. */
   run: string;
   readonly order: SettlementOrder;
+  /** A saga keeps the mode of its first step, because its handler gets other errors and takes other paths in the other mode. */
+  strict: boolean;
   lingerMs = 0;
   /** See `Suspended`. */
   awaitsTeardown = false;
@@ -68,6 +70,7 @@ export class Journal {
   constructor(host: StepHost, order: SettlementOrder) {
     this.#host = host;
     this.order = order;
+    this.strict = host.strict;
     this.run = runOf(host.job);
   }
 
@@ -107,16 +110,16 @@ export class Journal {
   }
 
   /** Stores that steps have begun after these failures. `reach` waits for that, so no crash can leave a fallback without its mark. */
-  markFollowed(failures: readonly Followed[], areFinal: boolean = this.#host.strict): void {
+  markFollowed(failures: readonly Followed[]): Promise<void> | undefined {
     const marks = failures.flatMap(({ row: { name }, error, followedBy }) => {
       const row = this.#rows.get(name) as StepRow;
-      const thrown = areFinal && !row.thrown && { thrown: storedError(error) };
-      if (row.followedBy && !thrown) return [];
+      const thrown = this.strict && !row.thrown && { thrown: storedError(error) };
+      if (!thrown && (row.followedBy || !followedBy)) return [];
       const fields = { followedBy: row.followedBy ?? followedBy, ...thrown };
       this.#rows.set(name, { ...row, ...fields });
       return { key: stepKey({ run: this.run, order: row.order }), fields };
     });
-    if (marks.length === 0) return;
+    if (marks.length === 0) return this.#marking;
     // The rows are read again, because a child writes its own row.
     const write = async (t: StoreTransaction, some: readonly (typeof marks)[number][]): Promise<void> => {
       const stored = await t.read(some.map(({ key }) => key));
@@ -131,6 +134,7 @@ export class Journal {
         .then(writeAll)
         .catch((error: unknown) => this.interrupt(error)),
     );
+    return this.#marking;
   }
 
   /** Whether a retry of the job has to let the child of this row run again. */
@@ -159,13 +163,13 @@ export class Journal {
     this.#count = rows.length;
     this.#nextOrder = (rows.at(-1)?.order ?? 0) + 1;
     this.order.load(rows);
-    if (!head || head.strict === this.#host.strict) return;
-    // The saga has begun in an earlier release or in the other mode. A retry that was accepted under those rules keeps its effect.
+    if (!head || head.strict !== undefined) return;
+    // The saga has begun in an earlier release, which has not marked its failures.
     const followed = rows.flatMap((row) => {
       const followedBy = followerOf(row, rows, head);
       return followedBy === undefined ? [] : { row, followedBy, error: new Error(row.error) };
     });
-    this.markFollowed(followed, this.#host.strict && !head.repair);
+    void this.markFollowed(followed);
   }
 
   async #readRows(head: Head | undefined): Promise<StepRow[]> {
@@ -179,6 +183,7 @@ export class Journal {
     this.lingerMs = lingerMs;
     this.repair = repair;
     const rows = await readSteps(this.#host.keys, run);
+    if (rows.length > 0) this.strict = head.strict === true;
     if (repair && rows.some(({ child }) => child)) await this.#awaitTeardown(rows);
     return rows.map((row) => {
       // A call whose compensation has been sent must not act again under its key.
@@ -287,7 +292,7 @@ export class Journal {
       state: "open",
       lingerMs: this.lingerMs || undefined,
       repair,
-      strict: this.#host.strict,
+      strict: this.strict,
     });
   }
 

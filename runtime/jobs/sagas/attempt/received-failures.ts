@@ -32,14 +32,33 @@ export class ReceivedFailures {
 
   /** Call this when a step begins, or `job.transaction()` without a name. A step within a call follows only the failures in that call. */
   noteProgress(name?: string, call?: Call): void {
-    const awaited = this.all.filter(({ step }) => step.promise.isHeard && !step.isForgotten);
-    if (name !== undefined)
-      this.#journal.markFollowed(
-        awaited.flatMap(({ step, row, error }) => (row && step.call === call ? { row, error, followedBy: name } : [])),
-      );
+    if (name !== undefined) void this.#mark(() => name, call);
     if (call) return;
-    for (const failure of awaited) failure.next ??= this.#begun.length;
+    for (const failure of this.#awaited) failure.next ??= this.#begun.length;
     this.#begun.push({ name, trigger: this.#trigger });
+  }
+
+  /**
+   * Call this when a strict saga is suspended for these steps. Its replay must get the failures again, because the handler may have gone on
+   * from them. A step follows a failure only if it was awaited later, so a retry still reopens the failures of `Promise.allSettled`.
+   */
+  noteSuspension(steps: readonly Step[]): Promise<void> | undefined {
+    return this.#mark((failure) => {
+      const follower = steps.find(({ failuresBefore = 0 }) => this.all.indexOf(failure) < failuresBefore);
+      return follower && String(follower.name);
+    });
+  }
+
+  #mark(followerOf: (failure: Failure) => string | undefined, call?: Call): Promise<void> | undefined {
+    const marks = this.#awaited.flatMap((failure) => {
+      const { step, row, error } = failure;
+      return row && step.call === call ? { row, error, followedBy: followerOf(failure) } : [];
+    });
+    return this.#journal.markFollowed(marks);
+  }
+
+  get #awaited(): Failure[] {
+    return this.all.filter(({ step }) => step.promise.isHeard && !step.isForgotten);
   }
 
   /** Returns whether the error that has ended the handler consists of failures that every replay will throw. */

@@ -123,7 +123,7 @@ export class Steps implements KnownSteps {
   }
 
   failures(): SeenFailures {
-    return { ...this.received.summary(), reached: this.#used, strict: this.#host.strict };
+    return { ...this.received.summary(), reached: this.#used };
   }
 
   /** Call this when the job has succeeded. */
@@ -150,7 +150,7 @@ export class Steps implements KnownSteps {
     const { repair } = journal;
     const isBlamed = this.received.blame(thrown);
     if (!repair || this.#suspension.state === "suspended") return false;
-    const missed = host.strict ? [] : missedFailures(journal.known, repair, this.failures());
+    const missed = journal.strict ? [] : missedFailures(journal.known, repair, this.failures());
     // The id stays, so that one retry reopens each step at most once.
     const extended = { ...repair, orders: [...repair.orders, ...missed] };
     if (missed.length > 0) await journal.inTurn((t) => journal.writeHead(t, extended));

@@ -24,8 +24,13 @@ const FREEING_RETRY_MS = 5000;
 
 /** `retries` is set for a step or call with the option `retry`, and `call` for a step within a call. */
 export type Traits = { isWait: boolean; retries: boolean; call: Call | undefined };
-/** `isForgotten` is set when only Ayes awaits the step. */
-export type Step = Traits & { name: unknown; promise: NoticingPromise<unknown>; isForgotten?: true };
+/** `isForgotten` is set when only Ayes awaits the step. `failuresBefore` counts the failures that had arrived when the step was first awaited. */
+export type Step = Traits & {
+  name: unknown;
+  promise: NoticingPromise<unknown>;
+  isForgotten?: true;
+  failuresBefore?: number;
+};
 
 export class Suspension {
   state: "running" | "suspended" | "ending" = "running";
@@ -73,6 +78,7 @@ export class Suspension {
     this.#open.add(step);
     this.#activeAt = performance.now();
     promise.onHeard = () => {
+      step.failuresBefore ??= this.#failures.all.length;
       if (!this.#open.has(step)) return;
       if (this.#reaction) this.#reaction.awaitsStep = true;
       else if (this.#busyBranches > 0) this.#busyBranches -= 1;
@@ -210,8 +216,16 @@ export class Suspension {
     const latest = [...this.#stepErrors.values()].sort((one, other) => one.at - other.at).at(-1);
     const suspend = (maxMs: number = LIMITS.ttlMs): void =>
       host.suspend(Math.max(0, Math.min(maxMs, ...delays)), pauses, latest);
-    const { run, known, repair } = this.#journal;
-    const handled = handledChildren(known, { repair, strict: host.strict });
+    const awaited = [...this.#open].filter(({ promise, isForgotten }) => promise.isHeard && !isForgotten);
+    const marking = this.#journal.strict ? this.#failures.noteSuspension(awaited) : undefined;
+    // A mark that cannot be stored has interrupted the attempt, which then fails instead of being suspended.
+    if (marking) void marking.catch(() => undefined).then(() => this.#freeGroups(suspend));
+    else this.#freeGroups(suspend);
+  }
+
+  #freeGroups(suspend: (maxMs?: number) => void): void {
+    const [host, { run, known, repair, strict }] = [this.#host, this.#journal];
+    const handled = handledChildren(known, { repair, strict });
     const commit = (work: Transit): Promise<void> => this.#journal.inTurn((t) => host.sagas.teardowns.within(t, work));
     if (handled.length === 0) suspend();
     else

@@ -70,21 +70,73 @@ export const STRICT_CASES: Cases = {
     t.same([shop.effects, caught, reported], [["wallet", "ship"], Array(2).fill([false, 503]), [true]]);
   },
 
-  async "a fallback within a call counts, and so does one from before strict was turned on"(t, s) {
+  async "a fallback within a call counts"(t, s) {
     const shop = new Shop();
     const pay = (job: Job) => shop.call(job, "card").catch(() => shop.call(job, "wallet"));
     const order = (job: Job) =>
-      job.id === "nested"
-        ? job.call("all", () => pay(job).then(() => shop.call(job, "ship")), { retry: { maxAttempts: 2 } })
-        : pay(job).then(() => job.waitFor("go"));
-    await s.queue.send(null, { id: "earlier" });
-    await s.queue.drain(order);
-    await s.queue.send(null, { id: "nested" });
+      job.call("all", () => pay(job).then(() => shop.call(job, "ship")), { retry: { maxAttempts: 2 } });
+    await s.queue.send(null, { id: "a" });
     await s.queue.drain(order, STRICT);
     shop.down = [];
-    await Promise.all([s.remote.notify("earlier", "go"), s.remote.retry("nested")]);
-    t.same(await s.queue.drain(order, STRICT), { done: 2, failed: 0 });
-    t.same(shop.effects, ["wallet", "wallet", "ship"]);
+    await s.remote.retry("a");
+    t.same(await s.queue.drain(order, STRICT), { done: 1, failed: 0 });
+    t.same(shop.effects, ["wallet", "ship"]);
+  },
+
+  async "a saga ends in the mode in which it has begun"(t, s) {
+    for (const strict of [false, true]) {
+      const [shop, caught, id] = [new Shop(), [] as unknown[], String(strict)];
+      const order = async (job: Job): Promise<void> => {
+        await shop
+          .call(job, "card")
+          .catch((error) => caught.push([error instanceof ServiceError, error.status]) && shop.call(job, "wallet"));
+        for (const event of ["packed", "sent"]) await job.waitFor(event);
+      };
+      await s.queue.send(null, { id });
+      await s.queue.drain(order, { strict });
+      for (const event of ["packed", "sent"]) {
+        await s.remote.notify(id, event);
+        await s.queue.drain(order, { strict: !strict });
+      }
+      t.same([(await s.queue.get(id))?.state, shop.effects], ["done", ["wallet"]]);
+      t.same(caught, Array(3).fill([!strict, 503]));
+    }
+    await takeWarning(`${s.name} runs again`);
+  },
+
+  async "a handler that turns to an earlier wait has gone on from the failure"(t, s) {
+    const shop = new Shop();
+    let isBroken = true;
+    const order = async (job: Job): Promise<void> => {
+      const transfer = job.waitFor("transfer");
+      await shop.call(job, "card").catch(() => transfer);
+      if (isBroken) job.fail("a defect after the payment");
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(order, { strict: true });
+    shop.down = [];
+    await s.remote.notify("a", "transfer");
+    await s.queue.drain(order, { strict: true });
+    isBroken = false;
+    await s.remote.retry("a");
+    await s.queue.drain(order, { strict: true });
+    t.same([(await s.get()).state, shop.effects], ["done", []]);
+  },
+
+  async "a failure during a wait is replayed, and a retry repeats its step"(t, s) {
+    const shop = new Shop();
+    const order = async (job: Job): Promise<void> => {
+      const [card] = await Promise.allSettled([shop.call(job, "card"), job.waitFor("packed")]);
+      if (card.status === "rejected") throw card.reason;
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(order, { strict: true });
+    shop.down = [];
+    await s.remote.notify("a", "packed");
+    t.same([await s.queue.drain(order, { strict: true }), shop.effects], [{ done: 0, failed: 1 }, []]);
+    await s.remote.retry("a");
+    await s.queue.drain(order, { strict: true });
+    t.same([(await s.get()).state, shop.effects], ["done", ["card"]]);
   },
 
   async "a final failure that a call passes on ends the job, and needs reopen"(t, s) {
