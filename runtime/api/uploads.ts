@@ -38,8 +38,12 @@ export type CustomStorageOptions = {
     | undefined;
 };
 
-/** `newId` returns a new id of at least 16 characters for each call, as `randomUUID` does. */
-export type UploadsOptions = { newId?: (() => string) | undefined };
+export type UploadsOptions = {
+  /** Returns a new id of at least 16 characters for each call, as `randomUUID` does. */
+  newId?: (() => string) | undefined;
+  /** Whether the deletions are paused in a database that looks restored or copied. The first call for a name sets it. Default: true. */
+  detectCopies?: boolean | undefined;
+};
 
 /** A `Blob` or a `File`. */
 export type BlobLike = { readonly size: number; readonly type: string; stream(): unknown };

@@ -13,6 +13,7 @@ import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import type { Branches } from "../participants/branches.js";
 import type { KeyBranch } from "../participants/database/adapter.js";
+import type { Fingerprint } from "../participants/database/jobs/job-tables.js";
 import type { QueueStats, QueueStatus } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
 
@@ -34,8 +35,8 @@ export interface JobStore {
   announce?(queue: string): void;
   /** Why the poll behind the subscriptions is failing, in a store that has such a poll. */
   readonly pollFailure?: AyesError | undefined;
-  /** In an SQL database: a text that a dump does not carry, so that it differs in a copy of the database. */
-  fingerprint?(): Promise<string>;
+  /** In an SQL database: what a dump does not carry, so that it differs in a copy of the database. */
+  fingerprint?(): Promise<Fingerprint>;
   /** Flushes all commits to disk if the database may have acknowledged them early. Resolves with whether that was necessary. */
   flush?(): Promise<boolean>;
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
@@ -288,6 +289,9 @@ export type ClaimedJob = {
   readonly startedAt: number;
   /** Only `claim` returns false: for the first claim of a job that has replaced no other, so that no saga of its id can be open. */
   readonly hasHistory: boolean;
+  /** `expired` and `leased` may leave both out. The claim of a table does not return the name of the group. */
+  readonly hasGroup?: boolean;
+  readonly group?: string | undefined;
   /** `expired` and `leased` may leave it out. */
   readonly traceparent?: string | undefined;
 };

@@ -7,6 +7,7 @@ import type { FunctionResult } from "../api/transactions.js";
 import { Rounds } from "../async/background-loop.js";
 import { currentScope } from "../async/nesting.js";
 import type { Outages } from "../diagnostics/outages.js";
+import type { Fingerprint } from "../participants/database/jobs/job-tables.js";
 import { withTransaction } from "./commits/origin.js";
 import type {
   ClaimedJob,
@@ -263,7 +264,7 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     return this.#table.requireChangeable(queue, id);
   }
 
-  fingerprint(): Promise<string> {
+  fingerprint(): Promise<Fingerprint> {
     return this.#database.withKeyTables(({ adapter, place }) => adapter.jobs.fingerprint(place));
   }
 

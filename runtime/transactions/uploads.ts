@@ -32,6 +32,7 @@ import { jobTransactionOf } from "./job-transaction.js";
 const MIN_EXPIRES_MS = 1000;
 const CHANGED_KEYS = 1000;
 const FIRST_CHECK_MS = 5000;
+const OF_UPLOADS = ["newId", "detectCopies"];
 const OF_RESERVE = ["expiresMs", "maxBytes"];
 const randomId = (): string => randomBytes(16).toString("hex");
 
@@ -52,9 +53,13 @@ export class StoreUploads implements Uploads {
         "invalid",
         "the second argument of uploads() must be the result of s3(), disk() or customStorage()",
       );
-    const { newId = randomId } = requireObject(options, "the options of uploads()", ["newId"]);
+    const { newId = randomId, detectCopies } = requireObject(options, "the options of uploads()", OF_UPLOADS);
     if (typeof newId !== "function") throw mustBe("newId", "a function such as randomUUID", newId);
-    this.#sweeper = jobs.background(queue, () => new Sweeper(jobs, name, storage));
+    if (detectCopies !== undefined && typeof detectCopies !== "boolean")
+      throw mustBe("detectCopies", "true or false", detectCopies);
+    this.#sweeper = jobs.background(queue, () => new Sweeper(jobs, name, storage, detectCopies ?? true));
+    if (detectCopies === !this.#sweeper.detectsCopies)
+      throw mustBe("detectCopies", `the same as in the first call for the uploads "${name}"`, detectCopies);
     this.name = name;
     this.#engine = engine;
     this.#jobs = jobs;

@@ -1,26 +1,32 @@
 /**
  * Pauses the deletions in a restored or copied database, because the original may have kept their files since. A hidden key lists the
  * fingerprints of the databases in which the queue has run. A copy carries that key along, but has a fingerprint of its own. The key is a
- * list because each node of a replicated MySQL can have another fingerprint.
+ * list because each node of a replicated MySQL can have another fingerprint. A second key lists the exact fingerprints. It decides once
+ * it has an entry, and the first key is still written for the processes of 0.5.0.
  */
 
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { Operation } from "../api/operations.js";
+import type { StoreTransaction } from "../api/store.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { commit } from "../jobs/key-requests.js";
 import { pauseKey } from "../jobs/keys/layout.js";
 import { isUploadQueue } from "../jobs/validation.js";
+import type { Fingerprint } from "../participants/database/jobs/job-tables.js";
 import { reportHeld } from "./deletions.js";
 
 const FINGERPRINTS = "fingerprints";
 
 export class CopyGuard {
+  /** The option `detectCopies`. Without it the fingerprints are still stored, so that turning it on again pauses nothing. */
+  readonly isOn: boolean;
   readonly #jobs: Jobs;
   readonly #queue: string;
   #isFirst = true;
 
-  constructor(jobs: Jobs, queue: string) {
+  constructor(jobs: Jobs, queue: string, isOn: boolean) {
+    this.isOn = isOn;
     this.#jobs = jobs;
     this.#queue = queue;
   }
@@ -28,28 +34,44 @@ export class CopyGuard {
   /** Resolves with whether the queue is paused, which another process may have done since a claim. */
   async holds(): Promise<boolean> {
     const [{ keys, store }, queue] = [this.#jobs, this.#queue];
-    const [listKey, inDatabase] = [hiddenKey([FINGERPRINTS, queue]), await store.fingerprint?.()];
-    const { entries, position = "" } = await keys.snapshot({ keys: [listKey, pauseKey(queue)] });
+    const [basicKey, exactKey] = [hiddenKey([FINGERPRINTS, queue]), hiddenKey([FINGERPRINTS, queue, "exact"])];
+    const inDatabase = await store.fingerprint?.();
+    const { entries, position = "" } = await keys.snapshot({ keys: [basicKey, exactKey, pauseKey(queue)] });
     // A position begins with the id of the cluster, and a restored cluster has a new id.
-    const own = inDatabase ?? String(position.split(".")[0]);
-    const [known = [], pausedAt] = entries.map(({ value }) => value) as [string[]?, number?];
+    const { basic, exact, causes }: Fingerprint = inDatabase ?? { basic: String(position.split(".")[0]) };
+    const [basics = [], exacts = [], pausedAt] = entries.map(({ value }) => value) as [string[]?, string[]?, number?];
+    const known = exact && exacts.length > 0 ? exacts : basics;
+    const isKnown = (exact && known.includes(exact)) || (known === basics && basics.includes(basic));
     let isCopy = false;
-    if (!known.includes(own)) {
-      const counts = known.length > 0 && (await store.reader.counts(queue));
+    if (!basics.includes(basic) || (exact && !exacts.includes(exact))) {
+      const counts = this.isOn && !isKnown && known.length > 0 && (await store.reader.counts(queue));
+      isCopy = counts && counts.waiting + counts.running > 0;
       await commit(keys, async (t) => {
-        const { value = [] } = await t.get<string[]>(listKey);
-        isCopy = counts && counts.waiting + counts.running > 0;
-        if (value.includes(own)) return;
-        t.put(listKey, [...value, own]);
-        if (isCopy) t.put(pauseKey(queue), pausedAt ?? Date.now());
+        const isNewBasic = await addTo(t, basicKey, basic, []);
+        const others = basics.filter((one) => one !== basic && one !== exact);
+        const isNew = exact ? await addTo(t, exactKey, exact, others) : isNewBasic;
+        if (isNew && isCopy) t.put(pauseKey(queue), pausedAt ?? Date.now());
       });
     }
-    if (isCopy) reportHeld(this.#jobs, queue, `this database looks restored or copied, so ${pausedText(queue)}`);
+    if (isCopy) this.#report("looks restored or copied, so", causes);
     else if (pausedAt !== undefined && this.#isFirst && known.length > 1)
-      reportHeld(this.#jobs, queue, `this database was once restored or copied, and ${pausedText(queue)}`);
+      this.#report("once looked restored or copied, and", causes);
     this.#isFirst = false;
     return isCopy || pausedAt !== undefined;
   }
+
+  #report(finding: string, causes: string | undefined): void {
+    const hint = causes ? `. The cause can also be ${causes}. The option detectCopies: false turns this check off` : "";
+    reportHeld(this.#jobs, this.#queue, `this database ${finding} ${pausedText(this.#queue)}${hint}`);
+  }
+}
+
+/** Resolves with false if the list has the fingerprint already. A missing list begins with `initial`. */
+async function addTo(t: StoreTransaction, key: string, fingerprint: string, initial: string[]): Promise<boolean> {
+  const { value = initial } = await t.get<string[]>(key);
+  if (value.includes(fingerprint)) return false;
+  t.put(key, [...value, fingerprint]);
+  return true;
 }
 
 export function pausedText(queue: string): string {

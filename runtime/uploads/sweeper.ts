@@ -56,10 +56,10 @@ export class Sweeper {
   #reportedAt = Number.NEGATIVE_INFINITY;
   #restsUntil = 0;
 
-  constructor(jobs: Jobs, name: string, storage: Storage) {
+  constructor(jobs: Jobs, name: string, storage: Storage, detectsCopies: boolean) {
     const queue = queueOf(name);
     this.storages = new Storages(storage);
-    this.#copies = new CopyGuard(jobs, queue);
+    this.#copies = new CopyGuard(jobs, queue, detectsCopies);
     setMaxListeners(0, this.closing);
     this.#jobs = jobs;
     this.#queue = queue;
@@ -71,6 +71,10 @@ export class Sweeper {
 
   get closing(): AbortSignal {
     return this.#closing.signal;
+  }
+
+  get detectsCopies(): boolean {
+    return this.#copies.isOn;
   }
 
   /** Call this when a deletion may commit soon. */

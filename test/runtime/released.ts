@@ -8,7 +8,13 @@ import type * as current from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
 
 /** `keyJobs` is the last build of 0.1.0 that stores jobs as keys. */
-const RELEASES = { keyJobs: "e813e223", "0.2.0": "6009fcd2", "0.3.0": "a497c103", "0.4.0": "47ff66fc" } as const;
+const RELEASES = {
+  keyJobs: "e813e223",
+  "0.2.0": "6009fcd2",
+  "0.3.0": "a497c103",
+  "0.4.0": "47ff66fc",
+  "0.5.0": "bf009ca4",
+} as const;
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** The other commits are descendants of this one. */

@@ -40,7 +40,7 @@ export interface JobTables {
   /** A condition that holds in every other database that has our tables. `scope` is that of the decision log. */
   isElsewhere(place: string, scope: string): Fragment;
   /** These two implement the methods of `JobStore` with the same names. They need only the key tables. */
-  fingerprint(place: string): Promise<string>;
+  fingerprint(place: string): Promise<Fingerprint>;
   flush?(place: string): Promise<boolean>;
   /** Whether an error says that one of our tables or functions does not exist. */
   isMissing(error: unknown): boolean;
@@ -60,6 +60,9 @@ export interface JobTables {
   /** Whether a poll is only a read of a local file. */
   readonly isLocal?: boolean;
 }
+
+/** Release 0.5.0 knows only `basic`. `exact` tells more copies from maintenance, and `causes` names what still looks like a copy. */
+export type Fingerprint = { basic: string; exact?: string | undefined; causes?: string };
 
 export type ReadAccess = "granted" | "denied" | "missing";
 

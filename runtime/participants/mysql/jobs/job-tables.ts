@@ -5,7 +5,7 @@ import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
 import { type Fragment, listOf, q, trusted } from "../../database/fragment.js";
 import { selectThenLease } from "../../database/jobs/claim.js";
 import { type JobDialect, valuesWith } from "../../database/jobs/dialect.js";
-import { type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
+import { type Fingerprint, type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
@@ -118,13 +118,14 @@ export class MysqlJobs implements JobTables {
     return this.#server.use((connection) => addColumns(connection, place));
   }
 
-  /** `place` names the database. Loading a dump creates the table anew. */
-  fingerprint(place: string): Promise<string> {
+  /** `place` names the database. Loading a dump creates the table anew, and the server shows nothing that tells a rebuild from that. */
+  async fingerprint(place: string): Promise<Fingerprint> {
     const schema =
       place === "" ? "database()" : DIALECT.text(place.slice(0, -1).replace(/^`|`$/g, "").replaceAll("``", "`"));
     const query = `select concat(hex(table_schema), '.', unix_timestamp(create_time)) from information_schema.tables
       where table_schema = ${schema} and table_name = '${KEYS_TABLE}'`;
-    return this.#server.use(async (connection) => String(await connection.send([query, "rollback"])));
+    const basic = await this.#server.use(async (connection) => String(await connection.send([query, "rollback"])));
+    return { basic, causes: "OPTIMIZE TABLE, ALTER TABLE, a failover, or chown on the files of MariaDB" };
   }
 
   /** A plain read would start the snapshot of the application's transaction earlier than the application expects. */

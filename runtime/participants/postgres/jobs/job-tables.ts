@@ -8,6 +8,7 @@ import type { JobDialect } from "../../database/jobs/dialect.js";
 import {
   type BlindEndings,
   type Creation,
+  type Fingerprint,
   type JobTables,
   type ReadAccess,
   type StoredInsert,
@@ -106,11 +107,16 @@ export class PostgresJobs implements JobTables {
     return this.#found;
   }
 
-  /** Two new servers can assign the same OIDs, so the transaction that has created the table's row type counts too. */
-  async fingerprint(place: string): Promise<string> {
-    const query = `select concat_ws('.', d.oid, t.typrelid, t.xmin) as fingerprint from pg_database d, pg_class c, pg_type t
-      where d.datname = current_database() and c.oid = to_regclass(${literalOf(place + KEYS_TABLE)}) and t.oid = c.reltype`;
-    return String(rowsOf(await this.#database.run(query)));
+  /**
+   * Two new servers can assign the same OIDs, so the transaction that has created the table counts too. A new owner or schema rewrites
+   * the catalog row of the table's type, but not that of its system column `ctid`.
+   */
+  async fingerprint(place: string): Promise<Fingerprint> {
+    const query = `select concat_ws('.', d.oid, c.oid, t.xmin) as basic, concat_ws('.', d.oid, c.oid, a.xmin) as exact
+      from pg_database d, pg_class c join pg_type t on t.oid = c.reltype left join pg_attribute a on a.attrelid = c.oid and a.attname = 'ctid'
+      where d.datname = current_database() and c.oid = to_regclass(${literalOf(place + KEYS_TABLE)})`;
+    const [[basic = "", exact = ""] = []] = rowsOf(await this.#database.run(query));
+    return { basic: String(basic), exact: String(exact), causes: "pg_upgrade or a move by logical replication" };
   }
 
   /** A synchronous commit flushes all earlier commits, but only if it has written to the log. The lock of a row is such a write. */

@@ -1,11 +1,12 @@
 /** The job tables of SQLite. A writer holds the lock of the file, so it needs no locks on rows. */
 
 import { stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { messageOf } from "../../../support/thrown-values.js";
 import { type Fragment, listOf, parameter, q, trusted } from "../../database/fragment.js";
 import { selectThenLease } from "../../database/jobs/claim.js";
 import { type JobDialect, STANDARD_SQL, valuesWith } from "../../database/jobs/dialect.js";
-import type { Creation, JobTables } from "../../database/jobs/job-tables.js";
+import type { Creation, Fingerprint, JobTables } from "../../database/jobs/job-tables.js";
 import { addedColumn, JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { MAIN_FILE, rowsOf, type SqliteFile } from "../connection.js";
@@ -66,9 +67,15 @@ export class SqliteJobs implements JobTables {
     return q`(${trusted(MAIN_FILE)}) <> ${parameter(this.#file.path)}`;
   }
 
-  /** A copy of the file has another inode. The path would also differ between containers that share the file. */
-  async fingerprint(): Promise<string> {
-    return this.#file.path && String((await stat(this.#file.path, { bigint: true })).ino);
+  /** A copy of the file has another inode, or on another volume another birth time. The path would also differ between containers. */
+  async fingerprint(): Promise<Fingerprint> {
+    const { path } = this.#file;
+    if (!path) return { basic: path };
+    const [file, folder] = await Promise.all([stat(path, { bigint: true }), stat(dirname(path), { bigint: true })]);
+    // Where the system has no birth times, Node reports zero or the time of the last change.
+    const hasBirth = file.birthtimeNs > 0 && [file, folder].some(({ birthtimeNs, ctimeNs }) => birthtimeNs !== ctimeNs);
+    const exact = hasBirth ? `${file.ino}.${file.birthtimeNs}` : undefined;
+    return { basic: String(file.ino), exact, causes: "a move of the file to another volume" };
   }
 
   isMissing(error: unknown): boolean {
