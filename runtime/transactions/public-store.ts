@@ -65,6 +65,7 @@ const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "keeping", "n
 export async function publicStore(open: () => Promise<EngineStore>, aborts?: Aborts): Promise<Store> {
   const commits = new Commits(checkAborts(aborts));
   const store = await open();
+  await store.jobs.sagas.commits.confirmLeftovers();
   const close = async (options?: unknown): Promise<void> => {
     await store.close(options as CloseOptions);
     commits.close();

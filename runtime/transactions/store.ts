@@ -44,6 +44,7 @@ import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { fileTrafficOf, missingCapability } from "../engines/engine.js";
+import { releasingJobs } from "../jobs/commits/removed-databases.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
 import { checkClose } from "../jobs/validation.js";
@@ -111,7 +112,6 @@ export class EngineStore extends ReadMethods implements Store {
     this.#engine = engine;
     this.#dashboard = dashboard;
     this.#writeOrder = new WriteOrder(engine, ordersWrites);
-    this.doubt = engine.doubt;
     this.traffic = fileTrafficOf(engine);
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
@@ -120,6 +120,7 @@ export class EngineStore extends ReadMethods implements Store {
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
     this.isCluster = "admin" in engine;
     this.jobs = new Jobs(this, engine.capabilities.jobStore, log, meter);
+    this.doubt = releasingJobs(engine.doubt, this.jobs.sagas.commits);
     if (participants) this.jobs.sagas.commits.recoverWith(participants);
     this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);
     this.#parts = { engine, jobs: this.jobs, tally: this.#metrics?.tally };

@@ -1,7 +1,8 @@
 /**
  * Keeps a job from starting while a database of its transaction is still prepared. Such a transaction writes a hidden key with the names of
  * those databases, and its process deletes the key after the second phase. After a crash, any process that has the databases does that.
- * A worker only reads the key, so it needs none of them.
+ * A worker only reads the key, so it needs none of them. The transaction of a job with a group or a limit also names its turn in that key,
+ * so that the jobs which have waited for it see its rows.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,8 +13,10 @@ import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import { listPrepared } from "../../participants/method-names.js";
-import type { ClaimedJob, Ending, JobTransaction, KeyAccess } from "../job-store.js";
+import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
+import { needsLease } from "../job-store.js";
 import { BATCH_SIZE, commit, entriesOf, inBatches, readAll } from "../key-requests.js";
+import type { Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import { transactionsOf } from "./origin.js";
 
@@ -23,8 +26,13 @@ const DELAY = { leastMs: 500, mostMs: 10_000 };
 /** How often a process with participants checks for keys that others have left behind. */
 const SCAN_MS = 2000;
 const ANSWER_MS = 5000;
+/** How long opening and closing wait for a scan. */
+const BRIEF_MS = 1000;
 
-type Pending = { txn: string; databases: string[]; at: number };
+/** Without `group`, the turn concerns the whole queue. */
+type Turn = { queue: string; group?: string | undefined };
+type Pending = { txn: string; databases: string[]; at: number; turn?: Turn | undefined };
+type Limits = Pick<Policy, "globalConcurrency">;
 
 /** The participants that commit after the jobs of this transaction have become visible. */
 function lateDatabases(branches: Branches | undefined): string[] {
@@ -36,6 +44,7 @@ export function pendingTxn(branches: Branches | undefined): string | undefined {
 }
 
 export class PendingCommits {
+  readonly #store: JobStore;
   readonly #keys: KeyAccess;
   readonly #reports: JobReports;
   readonly #deleting: Rounds;
@@ -46,18 +55,35 @@ export class PendingCommits {
   readonly #finished = new Map<string, Deferred | undefined>();
   /** The transactions that the previous scan has found. Newer ones are left to their own processes. */
   #found = new Set<string>();
+  /** Whether recovery in this process may commit a transaction that has a key. */
+  #mayRecover = false;
+  readonly #turns = new WeakMap<ClaimedJob, Turn>();
 
-  constructor(keys: KeyAccess, reports: JobReports) {
+  constructor(store: JobStore, keys: KeyAccess, reports: JobReports) {
+    this.#store = store;
     this.#keys = keys;
     this.#reports = reports;
     this.#deleting = this.#loop(() => this.#deleteFinished());
   }
 
+  /** Whether the job may have waited for another job that commits in several databases. Without such a database, no job pays for the check. */
+  takesTurns({ hasGroup }: ClaimedJob, { globalConcurrency }: Limits): boolean {
+    if (!this.#participants || (!hasGroup && globalConcurrency === undefined)) return false;
+    const { members, keyHolder } = this.#participants;
+    return members.some((member) => member.decides !== true && member !== keyHolder);
+  }
+
+  /** The turn of the job that these changes commit under its lease, if other jobs wait for that job. */
+  turnIn(changes: readonly JobChange[]): Turn | undefined {
+    return changes.flatMap((change) => (needsLease(change) && this.#turns.get(change.job)) || [])[0];
+  }
+
   /** Call this before a transaction with jobs commits. */
-  add(t: JobTransaction, branches: Branches, sendsJobs: boolean): void {
+  add(t: JobTransaction, branches: Branches, sendsJobs: boolean, turn: Turn | undefined): void {
     const { txn } = branches;
-    t.put<Pending>(keyOf(txn), { txn, databases: lateDatabases(branches), at: Date.now() });
+    t.put<Pending>(keyOf(txn), { txn, databases: lateDatabases(branches), at: Date.now(), turn });
     t.afterAttempt?.(() => {
+      this.#mayRecover ||= !branches.isCommitted;
       if (!branches.isCommitted) return;
       this.#finished.set(txn, sendsJobs ? deferred() : undefined);
       this.#deleting.wake(0);
@@ -71,20 +97,36 @@ export class PendingCommits {
   }
 
   /** Resolves with undefined when the job may start, or with an ending that delays it without using an attempt. */
-  async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
-    // Only a new job waits in its slot, so that a backlog of such jobs does not hold up the queue.
-    const ageMs = job.startedAt - job.sentAt;
+  async refusalOf(job: ClaimedJob, keepMs: number, limits?: Limits): Promise<Ending | undefined> {
+    const earlier = limits && this.takesTurns(job, limits) ? await this.#takeTurn(job, limits) : [];
+    const txns = [...transactionsOf(job), ...earlier.map(({ txn }) => txn)];
+    // A job waits in its slot only for a recent transaction, so that a backlog of such jobs does not hold up the queue.
+    const ageMs = Math.min(job.startedAt - job.sentAt, ...earlier.map(({ at }) => Date.now() - at));
     const waitMs = Math.min(WAIT_MS, job.leaseMs / 4);
     const until = performance.now() + (ageMs > WAIT_MS ? 0 : waitMs);
-    if (await this.wait(job, transactionsOf(job), () => performance.now() < until)) return undefined;
+    if (await this.wait(job, txns, () => performance.now() < until)) return undefined;
     if (this.#participants) {
       // A script that drains a queue ends before the periodic scans, which report the failures, have confirmed anything.
       this.#firstScan ??= within(waitMs, this.#scan(this.#participants, true)).catch(() => undefined);
       await this.#firstScan;
-      if (await this.wait(job, transactionsOf(job), () => false)) return undefined;
+      if (await this.wait(job, txns, () => false)) return undefined;
     }
     const delayMs = Math.round(Math.min(DELAY.mostMs, Math.max(DELAY.leastMs, ageMs / 4)));
     return { kind: "released", job, keepMs, delayMs, isUnstarted: true };
+  }
+
+  /** Notes the turn of the job, and resolves with the transactions of the earlier jobs in that turn. */
+  async #takeTurn(job: ClaimedJob, { globalConcurrency }: Limits): Promise<Pending[]> {
+    const [all, group] = await Promise.all([this.#readPending(), globalConcurrency ? undefined : this.#groupOf(job)]);
+    this.#turns.set(job, { queue: job.queue, group });
+    return all.filter(({ turn }) => turn?.queue === job.queue && (!group || !turn.group || turn.group === group));
+  }
+
+  /** Resolves with undefined if a replacement hides the job. */
+  async #groupOf({ queue, id, sentAt, group }: ClaimedJob): Promise<string | undefined> {
+    if (group !== undefined) return group;
+    const [located] = await this.#store.reader.locate(queue, [id]);
+    return located?.newest?.sentAt === sentAt ? located.newest.group : undefined;
   }
 
   /** Resolves with true when these transactions have committed everywhere, or with false when `mayWait` returns false before that. */
@@ -105,16 +147,35 @@ export class PendingCommits {
     this.#scanning.wake(SCAN_MS);
   }
 
+  /** Call this before the application gets its client. A script can exit before the periodic scans, which report the failures. */
+  async confirmLeftovers(): Promise<void> {
+    if (this.#participants) await within(BRIEF_MS, this.#scan(this.#participants, true)).catch(() => undefined);
+  }
+
+  /** Stops waiting for the selected databases, and resolves with their names. It passes over the databases that this process has joined. */
+  async release(txn: string, isRemoved: (database: string) => boolean): Promise<string[]> {
+    const { members = [], keyHolder, defaultDecider } = this.#participants ?? {};
+    if (defaultDecider && !keyHolder) return [];
+    const pending = (await this.#keys.read([keyOf(txn)]))[0]?.value as Pending | undefined;
+    const removed = pending?.databases.filter((name) => isRemoved(name) && !members.some((one) => one.name === name));
+    for (const name of removed ?? []) await this.#confirm(txn, name);
+    return removed ?? [];
+  }
+
   /** Returns undefined if no key is left to delete. */
   close(): Promise<unknown> | undefined {
     void this.#scanning?.close();
     const closing = this.#deleting.close();
-    if (this.#finished.size === 0) return undefined;
+    if (this.#finished.size === 0 && !this.#mayRecover) return undefined;
+    const recovery = this.#mayRecover ? this.#participants?.look() : undefined;
     // After a failure, the scan of another process deletes the keys.
-    return within(
-      ANSWER_MS,
-      closing.then(() => this.#deleteFinished()),
-    ).catch(() => undefined);
+    return Promise.allSettled([
+      within(
+        ANSWER_MS,
+        closing.then(() => this.#deleteFinished()),
+      ),
+      recovery && within(BRIEF_MS, recovery).then(() => this.confirmLeftovers()),
+    ]);
   }
 
   #loop(work: () => Promise<void>, intervalMs?: number): Rounds {
@@ -146,9 +207,7 @@ export class PendingCommits {
     const voters = members.filter((member) => member.decides === false && member !== keyHolder);
     // A read must not create the tables for keys in an application that has none.
     if (voters.length === 0 || (defaultDecider && !keyHolder)) return;
-    const all: Pending[] = [];
-    for await (const { value } of entriesOf<Pending>(this.#keys, { prefix: hiddenKey(["committing"]) }))
-      all.push(value);
+    const all = await this.#readPending();
     const left = all.filter(({ txn }) => includesNew || this.#found.has(txn));
     this.#found = new Set(all.map(({ txn }) => txn));
     for (const { name, asParticipant } of voters) {
@@ -156,8 +215,18 @@ export class PendingCommits {
       // Recovery reports a database that does not respond.
       const prepared = own.length > 0 && (await within(ANSWER_MS, listPrepared(asParticipant)).catch(() => undefined));
       if (!prepared || prepared === TIMED_OUT) continue;
-      for (const { txn } of own) if (!prepared.some((branch) => branch.txn === txn)) await this.#confirm(txn, name);
+      for (const { txn } of own) {
+        if (prepared.some((branch) => branch.txn === txn)) this.#mayRecover = true;
+        else await this.#confirm(txn, name);
+      }
     }
+  }
+
+  async #readPending(): Promise<Pending[]> {
+    const all: Pending[] = [];
+    for await (const { value } of entriesOf<Pending>(this.#keys, { prefix: hiddenKey(["committing"]) }))
+      all.push(value);
+    return all;
   }
 
   #confirm(txn: string, database: string): Promise<void> {

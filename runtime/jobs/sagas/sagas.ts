@@ -15,7 +15,7 @@ import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
 import { commit, readAll } from "../key-requests.js";
-import { variantsOf } from "../policy.js";
+import { type Policy, variantsOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import { Ancestors } from "./ancestors.js";
 import { noteUnstarted, reportToParent } from "./children.js";
@@ -68,7 +68,7 @@ export class Sagas {
     this.#store = store;
     this.#keys = keys;
     this.#reports = reports;
-    this.commits = new PendingCommits(keys, reports);
+    this.commits = new PendingCommits(store, keys, reports);
     this.teardowns = teardowns;
     this.replacements = new Replacements({ keys, store, teardowns });
     this.ancestors = new Ancestors({ keys, store, teardowns });
@@ -118,12 +118,14 @@ export class Sagas {
     await this.#write(t, [...written, ...sagas.changes]);
   }
 
-  /** The completion of a plain job causes nothing that would have to wait for the other databases. */
+  /** The completion of a plain job causes nothing that would have to wait for the other databases, unless it ends its turn. */
   #write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
     const txn = pendingTxn(t.branches);
     const isPlain = (change: JobChange): boolean => change.kind === "done" && !isChild(change.job);
-    if (txn && t.branches && (currentScope()?.hasInsertedJobs || !changes.every(isPlain))) {
-      this.commits.add(t, t.branches, currentScope()?.hasInsertedJobs || changes.some(({ kind }) => kind === "send"));
+    const turn = txn ? this.commits.turnIn(changes) : undefined;
+    if (txn && t.branches && (turn || currentScope()?.hasInsertedJobs || !changes.every(isPlain))) {
+      const sendsJobs = currentScope()?.hasInsertedJobs || changes.some(({ kind }) => kind === "send");
+      this.commits.add(t, t.branches, sendsJobs, turn);
       for (const one of changes)
         if (one.kind === "send") one.job.traceparent = withTransaction(one.job.traceparent, txn);
     }
@@ -139,8 +141,8 @@ export class Sagas {
   }
 
   /** Resolves with the ending to write instead of running the handler, if the job must not start. */
-  async refusalOf(job: ClaimedJob, keepMs: number): Promise<Ending | undefined> {
-    const delay = await this.commits.refusalOf(job, keepMs);
+  async refusalOf(job: ClaimedJob, keepMs: number, policy?: Policy): Promise<Ending | undefined> {
+    const delay = await this.commits.refusalOf(job, keepMs, policy);
     if (delay || !isChild(job)) return delay;
     return (await this.ancestors.mayRun(job)) ? undefined : { ...stopped({ job, keepMs }), isUnstarted: true };
   }
@@ -230,7 +232,7 @@ export class Sagas {
   }
 }
 
-/** Whether `refusalOf` has anything to check. */
+/** Whether `refusalOf` has anything to check besides the turn of the job. */
 export function mayBeRefused(job: ClaimedJob): boolean {
   return isChild(job) || transactionsOf(job).length > 0;
 }

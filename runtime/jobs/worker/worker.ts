@@ -278,7 +278,8 @@ export class Worker {
     const slot = this.#slots.take();
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
     if (this.#checking) await this.#checking;
-    const refusal = hasSlot && mayBeRefused(claimed) ? await this.#refusalOf(claimed) : undefined;
+    const isChecked = mayBeRefused(claimed) || this.#shared.sagas.commits.takesTurns(claimed, this.task.policy);
+    const refusal = hasSlot && isChecked ? await this.#refusalOf(claimed) : undefined;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && !refusal && job.isHeld && !this.#isHandingBack;
@@ -303,7 +304,7 @@ export class Worker {
   async #refusalOf(job: ClaimedJob): Promise<Ending | undefined> {
     const [{ keepMs }, startedAt] = [this.task.policy, performance.now()];
     try {
-      const refusal = await this.#shared.sagas.refusalOf(job, keepMs);
+      const refusal = await this.#shared.sagas.refusalOf(job, keepMs, this.task.policy);
       this.#admitting.reset();
       return refusal;
     } catch (error) {

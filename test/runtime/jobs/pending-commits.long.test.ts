@@ -2,8 +2,9 @@
 
 import { cpSync } from "node:fs";
 import { until } from "../../../cli/terminal/polling.js";
-import { disk, type Job, type StoreTransaction, sqlite } from "../../../runtime/client.js";
+import { disk, type Job, type Store, type StoreTransaction, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -71,6 +72,68 @@ t.test("short-lived processes leave no job behind", { skip: NO_SQLITE }, async (
   await script.queue("recovered").drain(() => stock.read("recovered"));
   t.same(stock.seen, { exited: true, recovered: true });
 });
+
+t.test("a script confirms a commit that another process has left", { skip: NO_SQLITE }, async (t) => {
+  for (const recoverer of ["sender", "script", "nobody"]) {
+    const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];
+    const db = () => sqlite(() => openSqlite(file));
+    await using sender = await join({ db: db(), stock });
+    await sender.transaction((t) => stock.write(t, "sent").then(() => t.send("labels", null)));
+    if (recoverer === "sender") stock.trouble.clear();
+    await sender.close();
+    stock.trouble.clear();
+    // A sender can also die right after the second phase.
+    if (recoverer === "nobody") for (const branch of await stock.promised()) await stock.end(branch, "committed");
+    if (recoverer !== "sender") await (await join({ db: db(), stock })).close();
+    await using worker = await join({ db: db() });
+    await worker.queue("labels").drain(() => stock.read("sent"));
+    t.same(stock.seen, { sent: true }, recoverer);
+  }
+});
+
+t.test("doubt.forget releases the jobs that wait for a removed database", { skip: NO_SQLITE }, async (t) => {
+  for (const hasDecision of [true, false]) {
+    const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];
+    await using sender = await join({ db: sqlite(() => openSqlite(file)), stock });
+    const { txn = "" } = await sender.transaction((t) => stock.write(t, "lost").then(() => t.send("labels", null)));
+    await t.rejects(sender.doubt.forget(txn, { removed: ["stock"] }), { code: "contradicted" });
+    await sender.close();
+    if (!hasDecision) openSqlite(file).exec(`delete from ayes_decisions where txn = '${txn}'`);
+    await using worker = await join({ db: sqlite(() => openSqlite(file)) });
+    await t.rejects(worker.doubt.forget(txn, { removed: ["other"] }), { code: "contradicted" });
+    t.match(await worker.doubt.forget(txn, { removed: ["stock"] }), { txn, nodes: [/stock/] });
+    t.same(await worker.queue("labels").drain(() => undefined), { done: 1, failed: 0 });
+  }
+});
+
+for (const engine of ["cluster", "SQLite", ...sampledKinds("MariaDB")] as const) {
+  const skip = engine !== "cluster" && (engine === "SQLite" ? NO_SQLITE : SKIP[engine]);
+  t.test(`${engine}: a job sees the rows of the job for which it has waited`, { skip }, async (t) => {
+    const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];
+    const database =
+      engine !== "cluster" && engine !== "SQLite" && (await (await startSqlServer(t, engine)).database());
+    const db = database ? database.store({}, true) : sqlite(() => openSqlite(file));
+    await using app: Store = await (engine === "cluster"
+      ? open({ temporary: true, replicas: 1, stores: { stock } })
+      : join({ db, stock }));
+    const handler = ({ data, transaction }: Job<string>) =>
+      data.startsWith("write") ? transaction((t) => stock.write(t, data)) : stock.read(data.replace("read", "write"));
+    const [grouped, limited] = [app.queue<string>("grouped"), app.queue<string>("limited")];
+    for (const action of ["write", "read"]) {
+      await grouped.send(`${action} group`, { group: "a" });
+      await limited.send(`${action} limit`);
+    }
+    grouped.work(handler, ONCE);
+    limited.work(handler, { ...ONCE, globalConcurrency: 1 });
+    await until("both writes are prepared", () => stock.promises.size === 2);
+    await grouped.send("read other", { id: "other", group: "b" });
+    await grouped.result("other");
+    await takeWarning('grouped is waiting for "stock"');
+    await stock.recover("limited");
+    await until("all jobs have run", () => Object.keys(stock.seen).length === 3);
+    t.same(stock.seen, { "write other": false, "write group": true, "write limit": true });
+  });
+}
 
 t.test("jobs that wait for a database do not hold up their queue", { skip: NO_SQLITE }, async (t) => {
   const [stock, folder] = [new Stock(), temporaryFolder(t)];
