@@ -1,8 +1,9 @@
-/** The libraries of released commits, for tests of upgrades. They can join a database or connect to a server, but not open a cluster. */
+/** The libraries of released commits, for tests of upgrades. */
 
-import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import { build } from "esbuild";
 import type * as current from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
@@ -15,6 +16,7 @@ const RELEASES = {
   "0.4.0": "47ff66fc",
   "0.5.0": "bf009ca4",
 } as const;
+export type Release = keyof typeof RELEASES;
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** The other commits are descendants of this one. */
@@ -23,14 +25,29 @@ export const NO_HISTORY = skipWithout(
   spawnSync("git", ["cat-file", "-e", `${RELEASES.keyJobs}^{commit}`], { cwd: ROOT }).status === 0,
 );
 
-/** Builds the released library within `dist`, where it finds the packages of this checkout. Test files run in parallel, so each has its own folder. */
-export async function released(release: keyof typeof RELEASES = "keyJobs"): Promise<typeof current> {
+/** Unpacks a release within `dist`, where it finds the packages of this checkout. Test files run in parallel, so each has its own folder. */
+function unpack(release: Release, more: readonly string[] = []): string {
   const commit = RELEASES[release];
   const folder = mkdtempSync(`${ROOT}dist/.release-${commit}-`);
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-  const paths = ["actors", "storage", "runtime", "tsconfig.json"];
+  const paths = ["actors", "storage", "runtime", "tsconfig.json", ...more];
   const input = execFileSync("git", ["archive", commit, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
   execFileSync("tar", ["-x", "-C", folder], { input });
+  return folder;
+}
+
+/** Runs the release's own build, without the dashboard, and resolves with the folder of the package. */
+export async function releasedPackage(release: Release): Promise<string> {
+  const cwd = unpack(release, ["cli", "package.json", "package-lock.json"]);
+  symlinkSync(`${ROOT}node_modules`, `${cwd}/node_modules`);
+  await promisify(execFile)(`${ROOT}node_modules/.bin/tsc`, ["-b", "cli", "--noCheck"], { cwd });
+  await promisify(execFile)(process.execPath, ["dist/cli/build/bundle.js"], { cwd });
+  return cwd;
+}
+
+/** Builds only the library, which is quick. It can join a database or connect to a server, but not open a cluster. */
+export async function released(release: Release = "keyJobs"): Promise<typeof current> {
+  const folder = unpack(release);
   const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
   await build({
     entryPoints,

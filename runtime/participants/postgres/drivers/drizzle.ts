@@ -18,7 +18,8 @@ export function showsSavepoints(tx: object): boolean {
 /** Drizzle's own driver has the shape of `pg`, but cannot send our statements in one message with the check for an open transaction. */
 export function requireOtherDriver(tx: object): void {
   if (sessionKindOf(tx) !== "PostgresSession") return;
-  const detail = "the option `transaction` does not work with Drizzle's driver drizzle-orm/postgres. Nothing was written";
+  const detail =
+    "the option `transaction` does not work with Drizzle's driver drizzle-orm/postgres. Nothing was written";
   throw new AyesError("invalid", detail, {
     next: "use a transaction function of Ayes, or import drizzle from drizzle-orm/node-postgres",
   });

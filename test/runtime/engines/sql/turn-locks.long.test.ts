@@ -1,5 +1,6 @@
 /** Instances that want one key queue in the database. The server's own view of its locks is the judge. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { Hash } from "../../../../actors/data/hash.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -82,6 +83,25 @@ const CASES: Record<string, (t: Test, database: Database, kind: Kind) => Promise
     });
     t.equal(await whileLocked(t, database, kind, () => Promise.all([entered.resolve(), overtaking])), "committed");
     t.equal((await other.get("next")).value, 103);
+  },
+
+  async "a waiter does not wait in the database"(t, database, kind) {
+    const other = await appOn(t, database);
+    await other.get("next");
+    const waiters =
+      kind === "PostgreSQL"
+        ? "select 1 from pg_locks where locktype = 'advisory' and classid = x'61797475'::int and not granted"
+        : "select 1 from information_schema.processlist where state = 'User lock'";
+    const found: unknown[] = [];
+    const entered = deferred();
+    const rival = entered.promise.then(() => loseOnce(other, () => undefined));
+    const watch = async () => {
+      entered.resolve();
+      for (const _ of numbers(15)) found.push(...(await sleep(20).then(() => database.query(waiters))));
+    };
+    t.equal(await whileLocked(t, database, kind, watch), "committed");
+    await rival;
+    t.same(found, []);
   },
 
   async "instances with any pool and isolation draw each number once"(t, database, kind) {
