@@ -139,5 +139,7 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<C
   async function* backup(): AsyncGenerator<Uint8Array> {
     yield await refuse();
   }
-  return new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }));
+  const cluster = new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }));
+  // `forget` releases jobs, and only the inner store knows whether the database has the tables for that.
+  return Object.assign(cluster, { doubt: store.doubt });
 }

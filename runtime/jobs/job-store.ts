@@ -121,14 +121,12 @@ export interface JobWriter {
    * If the call rejects, any part may have been written, and it is safe to repeat.
    */
   finish(endings: readonly Ending[]): Promise<boolean[]>;
-
   /** Forgets the done or cancelled jobs with this id. The id of a cancelled job becomes free, and that of a done job still deduplicates. */
   forget(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, with its attempts reset to zero. Resolves with 1, or with 0 if there is none. */
   retry(queue: string, id: string): Promise<number>;
   /** Changes those of the jobs that are as the scan has found them, and resolves with their number. No job is running. */
   changeMany(change: BulkChange): Promise<number>;
-
   /** Rejects if this job is in a table that the role may only read. A change by id passes over such a job without an error. */
   requireChangeable?(queue: string, id: string): Promise<void>;
 }
@@ -289,9 +287,6 @@ export type ClaimedJob = {
   readonly startedAt: number;
   /** Only `claim` returns false: for the first claim of a job that has replaced no other, so that no saga of its id can be open. */
   readonly hasHistory: boolean;
-  /** `expired` and `leased` may leave both out. The claim of a table does not return the name of the group. */
-  readonly hasGroup?: boolean;
-  readonly group?: string | undefined;
   /** `expired` and `leased` may leave it out. */
   readonly traceparent?: string | undefined;
 };

@@ -27,11 +27,13 @@ const DELAY = { leastMs: 500, mostMs: 10_000 };
 const SCAN_MS = 2000;
 const ANSWER_MS = 5000;
 /** How long opening and closing wait for a scan. */
-const BRIEF_MS = 1000;
+const BRIEF_MS = 3000;
 
 /** Without `group`, the turn concerns the whole queue. */
 type Turn = { queue: string; group?: string | undefined };
 type Pending = { txn: string; databases: string[]; at: number; turn?: Turn | undefined };
+/** A job from keys has its row. A job from a table only says whether it has a group. */
+type Claimed = ClaimedJob & { row?: { group?: string | undefined }; hasGroup?: boolean };
 type Limits = Pick<Policy, "globalConcurrency">;
 
 /** The participants that commit after the jobs of this transaction have become visible. */
@@ -67,8 +69,8 @@ export class PendingCommits {
   }
 
   /** Whether the job may have waited for another job that commits in several databases. Without such a database, no job pays for the check. */
-  takesTurns({ hasGroup }: ClaimedJob, { globalConcurrency }: Limits): boolean {
-    if (!this.#participants || (!hasGroup && globalConcurrency === undefined)) return false;
+  takesTurns({ row, hasGroup }: Claimed, { globalConcurrency }: Limits): boolean {
+    if (!this.#participants || (!hasGroup && row?.group === undefined && globalConcurrency === undefined)) return false;
     const { members, keyHolder } = this.#participants;
     return members.some((member) => member.decides !== true && member !== keyHolder);
   }
@@ -123,10 +125,10 @@ export class PendingCommits {
   }
 
   /** Resolves with undefined if a replacement hides the job. */
-  async #groupOf({ queue, id, sentAt, group }: ClaimedJob): Promise<string | undefined> {
-    if (group !== undefined) return group;
-    const [located] = await this.#store.reader.locate(queue, [id]);
-    return located?.newest?.sentAt === sentAt ? located.newest.group : undefined;
+  async #groupOf(job: Claimed): Promise<string | undefined> {
+    if (job.row) return job.row.group;
+    const [located] = await this.#store.reader.locate(job.queue, [job.id]);
+    return located?.newest?.sentAt === job.sentAt ? located.newest.group : undefined;
   }
 
   /** Resolves with true when these transactions have committed everywhere, or with false when `mayWait` returns false before that. */
@@ -174,7 +176,11 @@ export class PendingCommits {
         ANSWER_MS,
         closing.then(() => this.#deleteFinished()),
       ),
-      recovery && within(BRIEF_MS, recovery).then(() => this.confirmLeftovers()),
+      recovery &&
+        within(
+          BRIEF_MS,
+          recovery.then(() => this.confirmLeftovers()),
+        ),
     ]);
   }
 

@@ -22,6 +22,8 @@ export function releasingJobs(doubt: Doubts, commits: PendingCommits): Doubts {
         if (released.length === 0) throw error;
         return { txn, nodes: released.map(laneOf) };
       });
+      // No job waits for a node with a heuristic mismatch.
+      if (!forgotten.nodes.some((node) => node.startsWith(laneOf("")))) return forgotten;
       await commits
         .release(txn, (name) => forgotten.nodes.includes(laneOf(name)))
         .catch((error: unknown) => {

@@ -43,8 +43,6 @@ export function leasedJob(queue: string, id: string, row: RunningRow, version: s
     data: data ?? inlineData(row),
     traceparent: row.traceparent,
     maxAttempts: row.maxAttempts,
-    hasGroup: row.group !== undefined,
-    group: row.group,
     ...claim,
     row,
     version,

@@ -83,7 +83,7 @@ t.test("a script confirms a commit that another process has left", { skip: NO_SQ
     await sender.close();
     stock.trouble.clear();
     // A sender can also die right after the second phase.
-    if (recoverer === "nobody") for (const branch of await stock.promised()) await stock.end(branch, "committed");
+    if (recoverer === "nobody") for (const branch of stock.promises.values()) await stock.end(branch, "committed");
     if (recoverer !== "sender") await (await join({ db: db(), stock })).close();
     await using worker = await join({ db: db() });
     await worker.queue("labels").drain(() => stock.read("sent"));

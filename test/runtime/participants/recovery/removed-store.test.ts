@@ -7,6 +7,7 @@ import { committedText } from "../../../../runtime/participants/database/decisio
 import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { contains, t } from "../../../tap.js";
+import { PlainStore } from "../memory-participant.js";
 
 /** The id of a transaction of the year 2024. */
 const OLD = "01JDXK7C9P3Q0000000000000A";
@@ -15,7 +16,8 @@ t.test("the wait for a removed database can be ended", { skip: NO_POSTGRES }, as
   const server = await PostgresServer.start();
   const pool = new Pool(server.options);
   const shop = await join({ orders: postgres(pool) });
-  const shell = await openAsCluster(`postgres://ayes@/postgres?host=${server.options.host}`, {});
+  const url = `postgres://ayes@/postgres?host=${server.options.host}`;
+  const shell = await openAsCluster(url, {});
   t.teardown(async () => {
     await shell.close();
     await shop.close();
@@ -31,4 +33,16 @@ t.test("the wait for a removed database can be ended", { skip: NO_POSTGRES }, as
   t.same(await shell.doubt.forget(OLD, { removed: ["archive"] }), { txn: OLD, nodes: doubt?.waitingFor });
   t.same(await shop.doubt.list(), []);
   await t.rejects(shop.doubt.forget(OLD), { code: "contradicted" });
+
+  const archive = new PlainStore();
+  archive.trouble.set("end", () => Promise.reject(new Error("down")));
+  const sender = await join({ orders: postgres(pool), archive }, { log: () => undefined });
+  const { txn = "" } = await sender.transaction(async (t) => {
+    (await t.join("archive")).set("order", 1);
+    t.send("labels", null);
+  });
+  await sender.close();
+  await using command = await openAsCluster(url, {});
+  await command.doubt.forget(txn, { removed: ["archive"] });
+  t.same(await shop.queue("labels").drain(() => undefined), { done: 1, failed: 0 }, "its job starts");
 });
