@@ -18,7 +18,6 @@ import { type Test, t } from "../tap.js";
 import { CORRECTIONS, LAST_RELEASE } from "./corrections.js";
 import type { Program, Setting } from "./program.js";
 import { PROGRAMS, type ProgramName } from "./programs.js";
-import "../../cli/build/bundle.js";
 
 const ENTRY = fileURLToPath(new URL("./program-entry.js", import.meta.url));
 const NO_LIBRARIES = skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
