@@ -80,7 +80,8 @@ t.test(
   "bundles require no package that is an ES module: its default export would not be where they look",
   async (t) => {
     const bundled = join(ROOT, "dist", "bundled");
-    const texts = readdirSync(bundled).map((name) => codeOf(join(bundled, name)));
+    const files = readdirSync(bundled, { withFileTypes: true }).filter((entry) => entry.isFile());
+    const texts = files.map(({ name }) => codeOf(join(bundled, name)));
     const found = texts.flatMap((text) =>
       [...text.matchAll(/require\("([^."][^"]*)"\)/g)].map(([, name = ""]) => name),
     );

@@ -43,7 +43,10 @@ export const PRIVATE_MEMBERS = {
   "TypeORM data source": { optional: ["driver.master"] },
   "TypeORM query runner": { required: ["databaseConnection", "broadcaster"], optional: ["releasePostgresConnection"] },
   // Ayes also passes the option `onexecute`, and sets `onclose` on the connection that this hook receives.
-  "postgres.js query": { required: ["handler", "reject", "strings|parts"], optional: ["state.pid", "cursorRows"] },
+  "postgres.js query": {
+    required: ["handler", "reject", "strings|parts"],
+    optional: ["state.pid", "cursorRows", "cursorFn"],
+  },
   "pg pool": { required: ["_clients", "options", "ending"], optional: ["Client"] },
   "pg client": { optional: ["readyForQuery", "processID", "binary", "connectionParameters", "connection.writer"] },
   // A client without these members gets plain queries. Ayes also listens to the protocol's messages on `connection`.
