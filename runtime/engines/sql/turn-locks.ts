@@ -106,6 +106,7 @@ export class TurnLocks {
     const branch = await member.asDecider.begin(this.#coordinator.newTxn(), BRANCH);
     try {
       const [[granted] = []] = await keyBranchOf(branch).ask([take]);
+      if (granted === null) return false;
       if (Number(granted) !== 1) return undefined;
       const count = this.#locks.size;
       if (count > this.#provenLocks && (await within(PROBE_MS, tables.ask(["select 1 as one"]))) === TIMED_OUT)

@@ -125,7 +125,7 @@ export type Dialect = {
   lock(locks: Locks, place: string): readonly string[];
   /**
    * The locks by which processes take turns at these keys. No commit waits for them. `take` never waits, and selects 1 if it
-   * has got them all. `release` is for locks that outlast the transaction.
+   * has got them all, 0 if not, and null if too many turns are held. `release` is for locks that outlast the transaction.
    */
   turnLocks?(keys: readonly Key[], place: string): { take: Statement; release?: Statement };
   /** Fails with `check-failed` if the key exists. It runs under the lock of a key that the commit goes on to write. */

@@ -9,6 +9,8 @@ import { stateOf } from "../errors.js";
 export const KEY_LOCKS = 0x61796b73;
 export const ORDER_LOCKS = 0x61796f72;
 const TURN_LOCKS = 0x61797475;
+/** The holder of a turn also takes one of these locks. More holders could fill a small pooler, and leave their functions no connection. */
+const TURN_SLOTS = [-1, -2];
 
 /** How long to wait for one writer. A prepared transaction can hold its locks indefinitely. */
 const WRITER_MS = 1000;
@@ -41,8 +43,9 @@ export function locking(locks: readonly string[]): string {
 /** See `turnLocks` of `Dialect`. */
 export function takeTurn(keys: readonly string[], place: string): string {
   const numbers = numbersOf(keys.map((key) => place + key));
-  const tries = numbers.map((number) => `pg_try_advisory_xact_lock(${TURN_LOCKS}, ${number})`);
-  return `select (${tries.join(" and ")})::int::text as granted`;
+  const tryLock = (number: number): string => `pg_try_advisory_xact_lock(${TURN_LOCKS}, ${number})`;
+  const [hasKeys, hasSlot] = [numbers.map(tryLock).join(" and "), TURN_SLOTS.map(tryLock).join(" or ")];
+  return `select case when not (${hasKeys}) then '0' when ${hasSlot} then '1' end as granted`;
 }
 
 /** The locks of these keys, in the order in which all transactions take them. */

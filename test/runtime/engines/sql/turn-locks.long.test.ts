@@ -104,6 +104,19 @@ const CASES: Record<string, (t: Test, database: Database, kind: Kind) => Promise
     t.same(found, []);
   },
 
+  async "PostgreSQL grants no third turn"(t, database, kind) {
+    if (kind !== "PostgreSQL") return;
+    const app = await appOn(t, database);
+    await app.get("next");
+    const slots = "select pg_advisory_xact_lock(x'61797475'::int, slot) from generate_series(-2, -1) slot";
+    await database.query(`begin; ${slots}; prepare transaction 'two holders'`);
+    const turns = "select from pg_locks where classid = x'61797475'::int and pid is not null";
+    let found: unknown;
+    await loseOnce(app, async () => (found = await database.query(turns)));
+    await database.query("rollback prepared 'two holders'");
+    t.same(found, [], "the function has run without a lock");
+  },
+
   async "instances with any pool and isolation draw each number once"(t, database, kind) {
     const drawn: number[] = [];
     const isolations = [undefined, "read committed", "repeatable read", "serializable"] as const;
