@@ -13,6 +13,7 @@ import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import type { Branches } from "../participants/branches.js";
 import type { KeyBranch } from "../participants/database/adapter.js";
+import type { Fingerprint } from "../participants/database/jobs/job-tables.js";
 import type { QueueStats, QueueStatus } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
 
@@ -34,8 +35,8 @@ export interface JobStore {
   announce?(queue: string): void;
   /** Why the poll behind the subscriptions is failing, in a store that has such a poll. */
   readonly pollFailure?: AyesError | undefined;
-  /** In an SQL database: a text that a dump does not carry, so that it differs in a copy of the database. */
-  fingerprint?(): Promise<string>;
+  /** In an SQL database: what a dump does not carry, so that it differs in a copy of the database. */
+  fingerprint?(): Promise<Fingerprint>;
   /** Flushes all commits to disk if the database may have acknowledged them early. Resolves with whether that was necessary. */
   flush?(): Promise<boolean>;
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
@@ -120,14 +121,12 @@ export interface JobWriter {
    * If the call rejects, any part may have been written, and it is safe to repeat.
    */
   finish(endings: readonly Ending[]): Promise<boolean[]>;
-
   /** Forgets the done or cancelled jobs with this id. The id of a cancelled job becomes free, and that of a done job still deduplicates. */
   forget(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, with its attempts reset to zero. Resolves with 1, or with 0 if there is none. */
   retry(queue: string, id: string): Promise<number>;
   /** Changes those of the jobs that are as the scan has found them, and resolves with their number. No job is running. */
   changeMany(change: BulkChange): Promise<number>;
-
   /** Rejects if this job is in a table that the role may only read. A change by id passes over such a job without an error. */
   requireChangeable?(queue: string, id: string): Promise<void>;
 }

@@ -27,7 +27,7 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   /** Restarts the database's timeout for an idle transaction. The next statement of the transaction reports a failure. */
   keepAlive(): void {
-    if (this.heartbeat && this.#gate.isQuiet) void this.#gate.note(this.heartbeat().catch(() => undefined));
+    if (this.heartbeat && this.#gate.isQuiet) this.#gate.noteHeartbeat(this.heartbeat().catch(() => undefined));
   }
 
   get wasCalledLate(): boolean {
@@ -42,8 +42,16 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
     return this.#gate.pending;
   }
 
+  get uses(): number {
+    return this.#gate.uses;
+  }
+
   get failedStatements(): NoticingPromise<unknown>[] {
     return this.#gate.failedStatements;
+  }
+
+  endStreamsAfter(ms: number): void {
+    this.#gate.streams.endAfter(ms);
   }
 
   lastAnswers(): Promise<void> | undefined {

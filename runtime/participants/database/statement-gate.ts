@@ -7,6 +7,7 @@ import { AyesError, asAyesError } from "../../api/errors.js";
 import { deferred } from "../../async/deferred.js";
 import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { causesOf } from "../error-causes.js";
+import { OpenStreams } from "./open-streams.js";
 import { Savepoints } from "./savepoints.js";
 import { UndoLog } from "./undo-log.js";
 
@@ -15,6 +16,7 @@ const AWAIT = "await every statement inside the transaction function";
 
 export class Gate {
   readonly undoLog: UndoLog;
+  readonly streams: OpenStreams = new OpenStreams();
   /** Is filled for a database whose transaction can still commit after a statement has failed. */
   readonly failedStatements: NoticingPromise<unknown>[] = [];
   readonly #savepoints: Savepoints;
@@ -27,6 +29,9 @@ export class Gate {
   #failure: unknown;
   #loss: AyesError | undefined;
   #passed = 0;
+  #heartbeat: Promise<unknown> | undefined;
+  /** How often the function has used the connection. */
+  uses = 0;
   /** Lets an adapter replace a statement of the function. */
   replace: ((text: string) => string) | undefined;
 
@@ -50,7 +55,12 @@ export class Gate {
   }
 
   get pending(): Promise<unknown>[] {
-    return [...this.#underWay, ...this.#expected];
+    return [...this.#underWay, ...this.#expected].filter((answer) => answer !== this.#heartbeat);
+  }
+
+  /** A heartbeat occupies the connection, but it is no statement that the function has left pending. */
+  noteHeartbeat(answering: Promise<unknown>): void {
+    this.#heartbeat = this.note(answering);
   }
 
   /** Counts a statement as pending until the returned function is called. Unlike with `note`, a rollback does not wait for it. */
@@ -134,6 +144,7 @@ export class Gate {
   }
 
   requireOpen(): void {
+    this.uses += 1;
     if (!this.#isClosed) {
       if (this.#loss) throw this.#loss;
       return;

@@ -1,5 +1,6 @@
 /** Instances that want one key queue in the database. The server's own view of its locks is the judge. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { Hash } from "../../../../actors/data/hash.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -82,6 +83,38 @@ const CASES: Record<string, (t: Test, database: Database, kind: Kind) => Promise
     });
     t.equal(await whileLocked(t, database, kind, () => Promise.all([entered.resolve(), overtaking])), "committed");
     t.equal((await other.get("next")).value, 103);
+  },
+
+  async "a waiter does not wait in the database"(t, database, kind) {
+    const other = await appOn(t, database);
+    await other.get("next");
+    const waiters =
+      kind === "PostgreSQL"
+        ? "select 1 from pg_locks where locktype = 'advisory' and classid = x'61797475'::int and not granted"
+        : "select 1 from information_schema.processlist where state = 'User lock'";
+    const found: unknown[] = [];
+    const entered = deferred();
+    const rival = entered.promise.then(() => loseOnce(other, () => undefined));
+    const watch = async () => {
+      entered.resolve();
+      for (const _ of numbers(15)) found.push(...(await sleep(20).then(() => database.query(waiters))));
+    };
+    t.equal(await whileLocked(t, database, kind, watch), "committed");
+    await rival;
+    t.same(found, []);
+  },
+
+  async "PostgreSQL grants no third turn"(t, database, kind) {
+    if (kind !== "PostgreSQL") return;
+    const app = await appOn(t, database);
+    await app.get("next");
+    const slots = "select pg_advisory_xact_lock(x'61797475'::int, slot) from generate_series(-2, -1) slot";
+    await database.query(`begin; ${slots}; prepare transaction 'two holders'`);
+    const turns = "select from pg_locks where classid = x'61797475'::int and pid is not null";
+    let found: unknown;
+    await loseOnce(app, async () => (found = await database.query(turns)));
+    await database.query("rollback prepared 'two holders'");
+    t.same(found, [], "the function has run without a lock");
   },
 
   async "instances with any pool and isolation draw each number once"(t, database, kind) {
