@@ -5,7 +5,7 @@ import { isWithin, prefixRange } from "../../../../actors/data/key-order.js";
 import { decodeView, VIEW_KEY, type View } from "../../../../actors/membership/view.js";
 import type { Envelope } from "../../../../actors/message.js";
 import { type Concluded, isEnd, type LogRecord, type Prepared, partsIn } from "../../../../actors/record.js";
-import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Write } from "../../../../actors/transaction.js";
+import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Why, Write } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { footprintOf } from "../../../../actors/vote.js";
 import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
@@ -312,7 +312,10 @@ export class Evidence {
     return false;
   }
 
-  #outcome(node: NodeId, { txn, attempt, outcome }: { txn: TxnId; attempt: number; outcome: Outcome }): void {
+  #outcome(node: NodeId, end: { txn: TxnId; attempt: number; outcome: Outcome; why?: Why }): void {
+    const { txn, attempt, outcome, why } = end;
+    // An application gets `unknown` for an id that is refused as expired, because an earlier send may have committed.
+    if (why?.code === "expired") return;
     const name = nameOf(txn, attempt);
     const known = this.#outcomes.get(name) ?? new Map<Outcome, NodeId>();
     this.#outcomes.set(name, known);

@@ -184,7 +184,7 @@ export class VoteCounter {
       if (refused && !isRefused) return finish(undefined);
       if (refused) {
         counting.finish = (isAborted) =>
-          finish(isAborted ? { standing: { state: "aborted", why } } : { standing: { state: "unseen" }, refused });
+          finish(isAborted ? { standing: { state: "aborted", why } } : { standing: { state: "undecided" }, refused });
         return this.#finishUnrecorded(counting);
       }
       if (end?.standing.state === "aborted" && !isRefused && this.#open.has(txn)) {

@@ -57,9 +57,9 @@ export function resultFor({ router, hotKeys }: Client, write: Write, node: NodeI
   const { standing } = end;
   if (standing.state === "aborted" && standing.why.code === "conflict") hotKeys.note(write, standing.why.key);
   router.acknowledged = Math.max(router.acknowledged, positionOf(end));
-  return resultOf(txn, end, router.members.cluster) ?? timedOut(txn, node);
+  return resultOf(txn, end, router.members.cluster) ?? timedOut(txn, node, end.refused?.detail);
 }
 
-function timedOut(txn: Write["txn"], node: NodeId): Result {
-  return { outcome: "unknown", txn, why: { code: "timeout", node } };
+function timedOut(txn: Write["txn"], node: NodeId, detail?: string): Result {
+  return { outcome: "unknown", txn, why: { code: "timeout", node, ...(detail !== undefined && { detail }) } };
 }

@@ -114,7 +114,7 @@ t.test("the coordinator has found a commit, knows nothing any more, or has no ro
   );
 
   const full = () => begun(() => ({ standing: { state: "unseen" }, refused: { code: "disk-full" } }));
-  const unknown = { standing: { state: "unseen" }, refused: { code: "disk-full" } };
+  const unknown = { standing: { state: "undecided" }, refused: { code: "disk-full" } };
   const afterRefusal = (last: (run: ReturnType<typeof begun>) => void) => {
     const run = full();
     run.vote("n2", { vote: "no", why: CONFLICT });

@@ -1,11 +1,12 @@
 /** What must outlast a change of members: outcomes, positions and rules. Also the loss of one folder after a clean stop. */
 
-import { rmSync } from "node:fs";
+import { cpSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../fixture.js";
+import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
@@ -23,6 +24,33 @@ t.test("the commit of an only replica is not reported as aborted after an additi
   await cluster.restart("n2");
   t.match(await cluster.transact([...deposit], { id: "payment" }), { outcome: "committed" });
   t.match(await cluster.get("paid"), { value: 100 });
+});
+
+const disk = smallDisk(t, 24);
+t.test("a veto that the coordinator cannot log is not reported as an abort", { skip: noDisk(disk) }, async (t) => {
+  const data = temporaryFolder(t);
+  await (await open({ data })).close();
+  const [folder, moved] = [join(data, "nodes", "c1"), join(disk ?? "", "c1")];
+  cpSync(folder, moved, { recursive: true });
+  rmSync(folder, { recursive: true });
+  symlinkSync(moved, folder);
+  await using cluster = await open({ data });
+  const giveBack = fillUp(disk ?? "");
+  // The coordinator logs the abort of each failed check in its reserve.
+  const fail = (index: number) =>
+    cluster.put(`k${index}`, 1, { protocol: "2pc", checks: [{ key: `${index}`.padEnd(500, "-"), is: "exists" }] });
+  await until("the reserve is used up", async () => {
+    const results = await Promise.all(Array.from({ length: 100 }, (_, index) => fail(index)));
+    return results.some((result) => result.outcome !== "committed" && result.why.code === "disk-full");
+  });
+  t.match(
+    await cluster.put("a", 1, { checks: [{ key: "a", is: "exists" }] }),
+    { outcome: "aborted", why: { code: "check-failed" } },
+    "no replica has prepared",
+  );
+  await cluster.validate("n2", () => "no");
+  t.match(await cluster.put("b", 1), { outcome: "unknown", why: { node: "c1", detail: /disk is too full/ } });
+  giveBack();
 });
 
 t.test("a removal names the validator that it drops", async (t) => {
