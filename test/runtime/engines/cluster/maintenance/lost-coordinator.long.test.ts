@@ -60,7 +60,7 @@ t.test("without its coordinator a cluster reads, and a new log answers for what 
   await cluster.crash("n2", { restart: false });
   await t.rejects(cluster.repair("c1"), {
     code: "unavailable",
-    message: /n2 is not up \(its state is held\)\. Start or repair n2 first/,
+    message: /n2 is held\. Start or repair n2 first/,
   });
   await cluster.restart("n2");
   t.match(await cluster.repair("c1"), { node: "c1", logRecords: 2, kept: undefined });
