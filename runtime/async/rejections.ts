@@ -11,33 +11,59 @@ export type RejectionObserver = (error: unknown, isLast?: boolean) => void;
 
 type WebEvents = Partial<Record<`${"add" | "remove"}EventListener`, (name: string, listener: WebListener) => void>>;
 type WebListener = (event: { reason: unknown }) => void;
+type Emit = EventEmitter["emit"];
+type Interception = { observers: Set<RejectionObserver>; restore(): void };
+
+/** All copies of Ayes in a process share one wrapper. Separate wrappers would pile up whenever they end in the order of their start. */
+const INTERCEPTION = Symbol.for("ayes.rejections.1");
 
 /** Returns a function that stops the observation. */
 export function observeRejections(observe: RejectionObserver): () => void {
   if (process.versions.bun) return listenInBun(observe);
   // Jest gives a test a copy of `process`, which emits nothing.
   const real: EventEmitter = runInThisContext("process");
-  const original = real.emit;
-  const isOwn = Object.hasOwn(real, "emit");
-  let isStopped = false;
-  function emit(this: unknown, ...event: Parameters<typeof original>): boolean {
-    const [name, error] = event;
-    if (!isStopped && (name === "unhandledRejection" || name === "uncaughtExceptionMonitor")) observe(error);
-    return original.apply(this, event);
-  }
-  real.emit = emit;
+  const { observers, restore }: Interception = Reflect.get(real, INTERCEPTION) ?? interceptEmit(real);
+  observers.add(observe);
   // In Deno, a listener for the web's event can keep a rejection from `process`.
   const web = globalThis as WebEvents;
   const onWebEvent: WebListener = ({ reason }) => observe(reason);
   web.addEventListener?.("unhandledrejection", onWebEvent);
   return () => {
-    isStopped = true;
     web.removeEventListener?.("unhandledrejection", onWebEvent);
-    // Another library may have wrapped this wrapper since.
-    if (real.emit !== emit) return;
-    if (isOwn) real.emit = original;
-    else Reflect.deleteProperty(real, "emit");
+    if (observers.delete(observe) && observers.size === 0) restore();
   };
+}
+
+/** Wraps `emit` with an accessor, because signal-exit assigns a function that bypasses every wrapper newer than its import. */
+function interceptEmit(real: EventEmitter): Interception {
+  const observers = new Set<RejectionObserver>();
+  const originals = new WeakMap<Emit, Emit>();
+  const wrap = (original: Emit): Emit => {
+    function emit(this: unknown, ...event: Parameters<Emit>): boolean {
+      const [name, error] = event;
+      if (name === "unhandledRejection" || name === "uncaughtExceptionMonitor")
+        for (const observe of observers) observe(error);
+      return original.apply(this, event);
+    }
+    originals.set(emit, original);
+    return emit;
+  };
+  let [wrapper, isOwn] = [wrap(real.emit), Object.hasOwn(real, "emit")];
+  const get = (): Emit => wrapper;
+  const set = (emit: Emit): void => {
+    [wrapper, isOwn] = [originals.has(emit) ? emit : wrap(emit), true];
+  };
+  const restore = (): void => {
+    Reflect.deleteProperty(real, INTERCEPTION);
+    // Another library may have redefined the property since.
+    if (Object.getOwnPropertyDescriptor(real, "emit")?.get !== get) return;
+    Reflect.deleteProperty(real, "emit");
+    if (isOwn) Reflect.set(real, "emit", originals.get(wrapper));
+  };
+  const interception = { observers, restore };
+  Object.defineProperty(real, "emit", { get, set, configurable: true, enumerable: true });
+  Object.defineProperty(real, INTERCEPTION, { value: interception, configurable: true });
+  return interception;
 }
 
 /** A domain receives the rejections of its code in place of `process`. Returns undefined outside of a domain. */
