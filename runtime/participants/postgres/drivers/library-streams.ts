@@ -30,9 +30,12 @@ export async function* guardKyselyStream(
 /** postgres.js waits for `cursorFn` after each batch of rows, and closes the cursor if that fails. An iterator replaces it for each batch. */
 export function guardCursor(query: object, gate: Gate): void {
   let take: TakeRows | undefined = Reflect.get(query, "cursorFn");
-  const guarded: TakeRows = (rows) =>
-    new Promise((resolve, reject) => {
+  const guarded: TakeRows = (rows) => {
+    // Only the last batch has a command tag. The connection is free by then, and version 3 would leave a rejection unhandled.
+    if (Object(rows).command) return take?.(rows);
+    return new Promise((resolve, reject) => {
       Promise.resolve(take?.(rows)).finally(gate.streams.add(reject)).then(resolve, reject);
     });
+  };
   Object.defineProperty(query, "cursorFn", { get: () => take && guarded, set: (next: TakeRows) => (take = next) });
 }

@@ -186,3 +186,19 @@ for (const [kind, adapter, libraries, text] of SERVERS) {
     await Promise.all(checks);
   });
 }
+
+t.test("a function that has the last rows of a cursor commits", { skip: SKIP.PostgreSQL || skip }, async (t: Test) => {
+  const server = await startSqlServer(t, "PostgreSQL");
+  for (const connect of [load<Untyped>("postgres").default, oldest("postgres")]) {
+    const library = postgresJs((await server.database()).url, connect);
+    const app: Untyped = await join({ db: storeOf(postgres, library.db, true) }, { aborts: "throw", log: ignore });
+    const work = async (t: Transaction) => {
+      const rows = await library.stream(await t.join("db" as never), "select 1");
+      await rows[Symbol.asyncIterator]().next();
+      t.put("price", 1);
+    };
+    await t.resolves(app.transaction(work, { deadlineMs: 20_000 }));
+    await app.close();
+    await library.close();
+  }
+});
