@@ -31,9 +31,9 @@ export class Command extends PlainCommand {
     return new Command(name, this.#finish);
   }
 
-  override createOption(flags: string, description?: string): Option {
-    const option = super.createOption(flags, description);
-    return /<(file|folder)>/.test(flags) ? option.argParser(expandHome) : option;
+  override addOption(option: Option): this {
+    const isPath = !option.parseArg && /<(file|folder)>/.test(option.flags);
+    return super.addOption(isPath ? option.argParser(expandHome) : option);
   }
 
   /** Help opens with the summary, and keeps the columns of a list when it wraps a line. */

@@ -21,6 +21,8 @@ t.test("in an option, a variable and a settings file", async (t) => {
 
 t.test("the home of another user is refused", async (t) => {
   t.match(await config(["--data=~ann/shop"]), { code: 2, err: /does not expand ~ann/ });
+  const alias = await runAyes(project, ["participant", "--wal=~ann/shop"], { HOME });
+  t.match(alias, { code: 2, err: /does not expand ~ann/ }, "also after the other name of --data");
 });
 
 t.test("a folder that an earlier release has created under the literal name stays in use", async (t) => {
