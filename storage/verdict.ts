@@ -10,11 +10,17 @@ import { readText, writeDurably } from "./guard.js";
 export const VERDICT_FILE = "stale";
 
 export function writeVerdict(folder: string, reason: string): void {
-  writeDurably(folder, VERDICT_FILE, `${reason}\n`);
+  try {
+    writeDurably(folder, VERDICT_FILE, `${reason}\n`);
+  } catch {
+    // A full disk can still take an empty file.
+    writeDurably(folder, VERDICT_FILE, "");
+  }
 }
 
 /** Throws `Broken` (`stale-store`) with the reason of the verdict. */
 export function checkVerdict(folder: string): void {
-  const reason = readText(join(folder, VERDICT_FILE));
-  if (reason !== undefined) throw new Broken("stale-store", reason.trim());
+  const path = join(folder, VERDICT_FILE);
+  const reason = readText(path)?.trim();
+  if (reason !== undefined) throw new Broken("stale-store", `${reason || "the storage is not current"} (see ${path})`);
 }

@@ -31,7 +31,8 @@ export function* add(node: NodeId, layout: Layout): Procedure<Changed> {
 export function* remove(node: NodeId, layout: Layout): Procedure<Millis> {
   if (layout.replicas.length === 1)
     throw new Refusal("invalid", `${node} cannot be removed, because it is the last replica`, { node });
-  const survivors = yield* checked(node, layout);
+  // A replica that has restarted waits for the hung ones, and serves once they are stopped (VOUCH1).
+  const survivors = yield* checked(node, layout, true);
   // Two hung replicas could otherwise never be removed.
   yield* step("stopHung", without(layout.replicas, node, ...survivors));
   return yield* whileStopped(node, "being removed", () => expel(node, layout));
@@ -85,8 +86,8 @@ export function* repair(node: NodeId, layout: Layout, compare: boolean): Procedu
   }
 }
 
-function* checked(node: NodeId, { replicas }: Layout): Procedure<NodeId[]> {
-  const others = yield* requireOthers(node, replicas);
+function* checked(node: NodeId, { replicas }: Layout, excusesHung = false): Procedure<NodeId[]> {
+  const others = yield* requireOthers(node, replicas, excusesHung);
   yield* step("check", others);
   return others;
 }

@@ -50,9 +50,9 @@ export function* requireAbsent(node: NodeId, replicas: readonly NodeId[]): Proce
 }
 
 /** MEM5. The replicas that have all data when this one is gone. There must be one. */
-export function* requireOthers(node: NodeId, replicas: readonly NodeId[]): Procedure<NodeId[]> {
+export function* requireOthers(node: NodeId, replicas: readonly NodeId[], excusesHung = false): Procedure<NodeId[]> {
   const others = replicas.filter((other) => other !== node);
-  const lacks = yield* step("lacksOf", others);
+  const lacks = yield* step("lacksOf", others, excusesHung);
   const serving = others.filter((_, index) => lacks[index] === undefined);
   if (serving.length > 0) return serving;
   const why = others.length === 0 ? "" : ` (${lacks.join("; ")})`;

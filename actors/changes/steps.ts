@@ -52,8 +52,8 @@ export interface Steps {
   /** Throws if the disks, the files or the machines do not allow the change. `others` are the other replicas that serve. */
   check(others: readonly NodeId[]): void;
   isRunning(node: NodeId): boolean;
-  /** For each node, why it does not serve. Undefined for a node that has all data. */
-  lacksOf(nodes: readonly NodeId[]): (string | undefined)[];
+  /** For each node, why it does not serve. Undefined for a node that has all data. `excusesHung`: it may wait for hung witnesses. */
+  lacksOf(nodes: readonly NodeId[], excusesHung?: boolean): (string | undefined)[];
   /** Asks every node except `absent`. */
   survey(absent: NodeId | undefined): Sighting[];
   /** Whether no running node and no client waits for a vote, and all know that this node is down. */

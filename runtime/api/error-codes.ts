@@ -236,7 +236,7 @@ export const ERRORS = {
   ),
   "stale-store": broken(
     "a node's storage was replaced by an older copy",
-    `put the newer copy back if you have it. ${OR_MEND}`,
+    `if you have the newer copy, stop the cluster and replace the whole folder with it. ${OR_MEND}`,
   ),
   "foreign-store": broken(
     "a node's storage belongs to another node or cluster",

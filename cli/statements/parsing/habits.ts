@@ -40,7 +40,8 @@ const PHRASES: readonly (readonly [RegExp, string])[] = [
   [/^[^\s=]+ ?=( ?[^\s=]+)$/, "to set a key, type `put KEY VALUE`"],
 ];
 
-const SQL_DELETE = /^delete ((\*|low_priority|quick|ignore) )*from \S|^delete .+ where \S|^del from \S+ where \S/;
+const SQL_DELETE =
+  /^delete ((\*|low_priority|quick|ignore|top \S+( percent)?) )*from \S|^delete .+ where \S|^del from \S+ where \S/;
 const USE_DEL = "`del KEY` deletes a key, and `del PREFIX --prefix` a range of keys";
 
 /** The hint for a word that is no command here. It is empty if there is none. */

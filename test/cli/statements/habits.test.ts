@@ -20,6 +20,7 @@ t.test("a DELETE of SQL deletes nothing, at a prompt and in a script", async (t)
   for (const line of [
     "DELETE FROM stock WHERE id = 7;",
     "delete from stock",
+    "DELETE TOP (5) FROM stock",
     'DELETE FROM "stock"',
     "DELETE * FROM stock",
     "DELETE LOW_PRIORITY IGNORE FROM stock",

@@ -12,9 +12,9 @@ import { type Told, violationsOf } from "./ledger.js";
 const PROGRAM = new URL("./change-program.js", import.meta.url);
 /** `steps` is one more than the flushes of the change. */
 const CHANGES = [
-  { change: "remove", hosts: "processes", steps: 3 },
-  { change: "remove", hosts: "machines", steps: 3 },
-  { change: "add", hosts: "machines", steps: 7 },
+  { change: "remove", hosts: "processes", steps: 5 },
+  { change: "remove", hosts: "machines", steps: 5 },
+  { change: "add", hosts: "machines", steps: 9 },
 ];
 const CASES = CHANGES.flatMap((one) => Array.from({ length: one.steps }, (_, index) => ({ ...one, step: index + 1 })));
 

@@ -1,22 +1,24 @@
-/** POS8. The position to which the last change of members has raised the replicas. A replica that was down has not seen it. */
+/**
+ * POS8. The position to which the last change of members has raised the replicas. A replica that was down has not seen it. The
+ * position is in the name of an empty file, which a full disk can still take.
+ */
 
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Position } from "../../../../actors/transaction.js";
-import { readText } from "../../../../storage/guard.js";
-import { AyesError } from "../../../api/errors.js";
 import { writeBeside } from "./cluster-file.js";
 
-const FILE = "raised-position";
+const NAME = /^raised-(\d+)$/;
 
 export function readRaised(folder: string): Position {
-  const path = join(folder, FILE);
-  const position = Number(readText(path) ?? 0);
-  if (Number.isSafeInteger(position)) return position;
-  throw new AyesError("damaged-store", `${path} is damaged`, {
-    next: "delete the file, which only matters for watches that began before the last change of members",
-  });
+  return Math.max(0, ...positionsIn(folder));
 }
 
 export function writeRaised(folder: string, position: Position): void {
-  writeBeside(folder, FILE, `${position}\n`);
+  writeBeside(folder, `raised-${position}`, "");
+  for (const lower of positionsIn(folder).filter((other) => other < position)) rmSync(join(folder, `raised-${lower}`));
+}
+
+function positionsIn(folder: string): Position[] {
+  return readdirSync(folder).flatMap((name) => NAME.exec(name)?.slice(1).map(Number) ?? []);
 }

@@ -3,12 +3,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { Envelope } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile, readText } from "../../../../storage/guard.js";
 import { isFull } from "../../../../storage/lmdb/space.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 
@@ -126,4 +128,12 @@ function parse(path: string): Enrolment {
   const found = tryOr(null, () => JSON.parse(text) as Partial<Enrolment> | null);
   if (typeof found?.spec?.self === "string" && found.machines) return found as Enrolment;
   throw new AyesError("damaged-store", `${path} is damaged. Restore the file from a copy`);
+}
+
+/** The first message of the protocols shows that the coordinator has passed its own check, and may decide in this epoch. */
+export function withEpochOf(known: Enrolment, coordinator: NodeId, envelope: unknown): Enrolment {
+  const { epoch, source, bodies } = envelope as Envelope;
+  if (source !== coordinator || epoch <= (known.seen?.epoch ?? 0) || !isEnvelope(envelope)) return known;
+  const hasPassed = bodies.some(({ kind }) => !kind.startsWith("vouch"));
+  return hasPassed ? { ...known, seen: { epoch, since: known.since } } : known;
 }

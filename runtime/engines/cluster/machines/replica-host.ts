@@ -4,7 +4,6 @@
  */
 
 import { join } from "node:path";
-import type { Envelope } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { ALWAYS } from "../../../../actors/validator.js";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
@@ -20,7 +19,6 @@ import { startThread } from "../../../nodes/hosts/thread.js";
 import { type NodeSpec, ROUTER, targetOf } from "../../../nodes/node-spec.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { Epochs } from "../data-folder/epochs.js";
 import { lendExaminer } from "../examiner/distant.js";
 import { Examiners } from "../examiner/examiner.js";
@@ -32,6 +30,7 @@ import {
   requireFit,
   requireGeneration,
   requireSameMembers,
+  withEpochOf,
   writeEnrolment,
 } from "./enrolment.js";
 import { dialForCopy, type Wish } from "./greetings.js";
@@ -302,13 +301,9 @@ export class Post {
     throw new AyesError("stale-store", reason);
   }
 
-  /** The first message of the protocols shows that the coordinator has passed its own check, and may decide in this epoch. */
   #noteEpoch(source: NodeId, envelope: unknown): void {
-    const known = this.#enrolment as Enrolment;
-    const { epoch, source: sender, bodies } = envelope as Envelope;
-    if (sender !== source || epoch <= (known.seen?.epoch ?? 0) || !isEnvelope(envelope)) return;
-    if (bodies.some(({ kind }) => !kind.startsWith("vouch")))
-      this.#keep({ ...known, seen: { epoch, since: known.since } });
+    const known = withEpochOf(this.#enrolment as Enrolment, source, envelope);
+    if (known !== this.#enrolment) this.#keep(known);
   }
 
   /** Shows the coordinator that its node is up, or says why not. */

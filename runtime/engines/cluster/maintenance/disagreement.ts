@@ -27,7 +27,8 @@ export function noteComparison(folder: string, found: Verification): Map<NodeId,
   const { differences } = found;
   const right = rightIn(found);
   if (new Set(differences.flatMap(({ nodes }) => nodes)).size > right.length) {
-    writeBeside(folder, DISPUTE_FILE, `${disputeOf(found).message}\n`);
+    // The file is empty, so that a full disk can take it.
+    writeBeside(folder, DISPUTE_FILE, "");
     return new Map();
   }
   endDispute(folder);

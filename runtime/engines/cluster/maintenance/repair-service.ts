@@ -87,6 +87,7 @@ export class RepairService {
     if (!isDisputed(folder)) return;
     const isReadable = (node: NodeId): boolean => shape.machines === undefined || supervisor.host(node) !== undefined;
     const found = await this.#compare(shape.replicas.filter((node) => node !== except && isReadable(node)));
+    if (found.whole && found.nodes.length === shape.replicas.length) endDispute(folder);
     if (found.differences.length > 0 && !(canChoose && rightIn(found).length > 0)) throw disputeOf(found);
   }
 

@@ -24,7 +24,6 @@ import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf } from "../status/serving-replicas.js";
 import { requireLost } from "./coordinator-log.js";
 import { isDisputed } from "./disagreement.js";
-import { giveUpLast } from "./last-in-sync.js";
 import { requireVacant } from "./machine-changes.js";
 import { Site, type SiteParts } from "./site.js";
 import { requireContents } from "./survivors.js";
@@ -78,7 +77,6 @@ export async function repairHere(node: NodeId, force: boolean, around: RepairPar
     if (flawed) return mendAll(node, flawed, around);
   }
   requireDisk(supervisor.child(node).spec.folder);
-  if (force && parts.shape.membership === "up-set") await giveUpLast(node, supervisor);
   const check = async (sources: readonly NodeId[]): Promise<void> => {
     if (runs) await requireContents(node, sources, supervisor);
   };

@@ -105,7 +105,7 @@ export class Site {
       sleep: (ms) => sleep(ms),
       check: this.#errand.check ?? (() => undefined),
       isRunning: (node) => supervisor.host(node) !== undefined,
-      lacksOf: (nodes) => Promise.all(nodes.map((node) => lackOf(node, supervisor))),
+      lacksOf: (nodes, excusesHung) => Promise.all(nodes.map((node) => lackOf(node, supervisor, excusesHung))),
       survey: (absent) => Promise.all(others(absent).map((child) => sightingOf(child, absent))),
       restsWithout: async (node) => {
         const hosts = others(node).flatMap(({ spec }) => supervisor.host(spec.self) ?? []);

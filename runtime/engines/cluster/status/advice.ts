@@ -7,19 +7,15 @@ export type Helpers = {
   complete: boolean;
   /** Replicas that are held down and may have all data. */
   held?: readonly NodeId[];
-  /** Whether other in-sync replicas wait for this one, because it may have failed last. */
-  isAwaited?: boolean;
 };
 
 /** For a store that may not be read. Nothing says that it is damaged. */
 export const ADVICE_FOR_RIGHTS =
   "make the user that runs Ayes the owner of the node's folder (chown -R), then restart the node";
 
-export function adviceFor(node: NodeId, { complete, held = [], isAwaited = false }: Helpers): string {
+export function adviceFor(node: NodeId, { complete, held = [] }: Helpers): string {
   if (complete) return `run \`ayes repair ${node}\` to copy the data from a healthy replica`;
   if (held.length > 0) return `run \`ayes restart ${held[0]}\` first, because no running replica has all the data`;
-  if (isAwaited)
-    return `put the latest folder of ${node} back if you have it. Otherwise run \`ayes repair ${node} force\`, which gives up any write that only ${node} had`;
   return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, run \`ayes restore\` to create a new cluster from the latest backup`;
 }
 
@@ -32,7 +28,7 @@ export function adviceForOdd(node: NodeId, isKnown: boolean): string {
   return `no node remembers which values were committed last. Inspect the keys with \`ayes get KEY --replica ${node}\`, then write them again`;
 }
 
-/** For a replica on another machine that still runs: only there can its store be removed. */
+/** For a replica on another machine: only there can its store be removed. */
 export function adviceForAway(node: NodeId): string {
   return `stop ${node}, delete its data folder and start it again. Then run \`ayes repair ${node}\` to copy a replica that has the latest committed values`;
 }

@@ -86,8 +86,7 @@ function adviceForGivenUp(child: Child, restart: string, seen: Seen): string {
   if (code === "disk-full") return removalOr(`${freeSpace(child)} and ${restart}`, child, seen);
   if (isIrreplaceable(spec.self, seen.shape)) return adviceForCoordinator(spec.self);
   const complete = servingOthers(child, seen).length > 0;
-  const isAwaited = seen.reports.some((report) => report?.membership?.waitingFor.includes(spec.self));
-  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen), isAwaited });
+  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen) });
   // A repair writes to the same disk, so it is the first advice only if the data is at fault.
   if (!DAMAGES.has(code))
     return complete ? removalOr(`fix the cause and ${restart}, or ${advice}`, child, seen) : advice;
@@ -110,7 +109,9 @@ function freeSpace({ spec }: Child): string {
 function servingOthers(child: Child, { children, reports, shape }: Seen): (NodeReport | undefined)[] {
   const isOther = (other: Child | undefined): boolean =>
     other !== child && shape.replicas.includes(other?.spec.self ?? "");
-  return reports.filter((report, index) => isOther(children[index]) && isServing(report));
+  // VOUCH1. A replica that waits only for this node serves as soon as this node is stopped.
+  const isHeldUp = (report: NodeReport | undefined): boolean => report?.awaited?.join() === child.spec.self;
+  return reports.filter((report, index) => isOther(children[index]) && (isServing(report) || isHeldUp(report)));
 }
 
 function heldReplicas({ children, shape }: Seen): string[] {

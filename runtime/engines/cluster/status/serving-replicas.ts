@@ -41,13 +41,15 @@ export async function openServing(
   throw new AyesError("unavailable", `${node} does not have all the data at the moment`, { node });
 }
 
-/** Why a replica does not serve, in words; nothing when it does. */
-export async function lackOf(node: NodeId, supervisor: Supervisor): Promise<string | undefined> {
+/** Why a replica does not serve, in words; nothing when it does. `excusesHung`: it may be waiting for witnesses that hang. */
+export async function lackOf(node: NodeId, supervisor: Supervisor, excusesHung = false): Promise<string | undefined> {
   const child = supervisor.child(node);
   const report = await reportOf(child);
   if (!report) return `${node} is ${child.state === "up" ? "not responding" : child.state}`;
   const { membership, awaited } = report;
-  if (awaited) return `${node} is starting: ${vouchText(awaited)}`;
+  const witnesses = excusesHung ? (awaited ?? []).map((witness) => reportOf(supervisor.child(witness))) : [];
+  const isExcused = excusesHung && !(await Promise.all(witnesses)).some(Boolean);
+  if (awaited && !isExcused) return `${node} is starting: ${vouchText(awaited)}`;
   return membership?.serves === false ? `${node} is catching up: ${waitText(membership)}` : undefined;
 }
 

@@ -94,7 +94,7 @@ for (const lost of ["n1", "n2", "n3"]) {
   });
 }
 
-t.test("in-sync replicas wait for the lost one that has failed last, until an operator gives it up", async (t) => {
+t.test("in-sync replicas wait for the lost one that has failed last", async (t) => {
   const data = temporaryFolder(t);
   {
     await using cluster = await open({ data, membership: "up-set", chaos: true });
@@ -107,7 +107,17 @@ t.test("in-sync replicas wait for the lost one that has failed last, until an op
   rmSync(join(data, "nodes", "n1"), { recursive: true });
   await using cluster = await open({ data });
   await t.rejects(cluster.get("b", { deadlineMs: 500 }), { code: /unavailable|timeout/ }, "only n1 had the last write");
-  await t.rejects(cluster.repair("n1"), { code: "unavailable" });
-  await cluster.repair("n1", { force: true });
-  t.match(await cluster.get("a"), { value: 1 });
+  await t.rejects(cluster.repair("n1", { force: true }), { code: "unavailable" });
+});
+
+t.test("a hung replica is removed, although the other one has restarted and waits for it", async (t) => {
+  await using cluster = await open({ data: temporaryFolder(t), replicas: 2, hosts: "processes", chaos: true });
+  await cluster.put("a", 1);
+  await cluster.verify();
+  process.kill(Number(nodeOf(await cluster.status(), "n2").pid), "SIGSTOP");
+  await cluster.crash("n1");
+  await until("n1 waits", async () => /n2 to confirm/.test(nodeOf(await cluster.status(), "n1").reason ?? ""));
+  t.match(nodeOf(await cluster.status(), "n2"), { next: /ayes node remove n2/ });
+  await cluster.nodes.remove("n2");
+  t.match(await cluster.put("a", 2), { outcome: "committed" });
 });
