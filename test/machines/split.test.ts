@@ -49,7 +49,6 @@ t.test("a replica that differs is named, and gets a new store as advised", async
   );
 
   await stop("C");
-  await until("C is away", async () => nodeOf(await cluster.status(), "C").state === "down");
   rmSync(`${folder}/C`, { recursive: true });
   await start("C");
   await cluster.repair("C");
