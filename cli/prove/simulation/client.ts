@@ -341,6 +341,9 @@ export class SimulatedClient {
   }
 
   #hear({ txn, standing }: OutcomeReport): void {
+    // An application gets `unknown` if it sends an id again that a replica has forgotten.
+    const isRepeated = this.#history.transactions.get(txn)?.told === "committed";
+    if (standing.state === "aborted" && standing.why.code === "expired" && isRepeated) return;
     if (standing.state === "committed" || standing.state === "aborted") this.#history.tell(txn, standing.state);
   }
 
