@@ -1,7 +1,7 @@
 /** Runs seeds until one breaks a promise. Started in a copy of the compiled code, which may be a mutant. */
 
 import { parseArgs } from "node:util";
-import { type Mix, planOf } from "../../cli/prove/simulation/plan.js";
+import { type Mix, type Plan, planOf } from "../../cli/prove/simulation/plan.js";
 import { simulate } from "../../cli/prove/simulation/run.js";
 
 /** What a hunt ends with, as one line of JSON. `skipped`: why its test does not run on this machine. */
@@ -16,10 +16,21 @@ const { values } = parseArgs({
 });
 process.stdout.write(`${JSON.stringify(hunt(Number(values.seeds), values.protocol as Mix))}\n`);
 
+function planWith(faults: string | undefined, seed: number, protocol: Mix): Plan {
+  if (faults === "in-sync") return planOf(seed, "3pc", { operator: true, membership: "up-set" });
+  if (faults !== "repairs")
+    return planOf(seed, protocol, { restore: faults === "restore", operator: faults === "operator" });
+  const plan = planOf(seed, protocol, { operator: true });
+  const asRepair = (fault: Plan["faults"][number]): Plan["faults"] =>
+    fault.kind === "errand"
+      ? [{ ...fault, errand: { command: "repair", node: fault.errand.node, isRemote: false } }]
+      : [];
+  return { ...plan, faults: plan.faults.flatMap(asRepair) };
+}
+
 function hunt(most: number, protocol: Mix): Hunt {
-  const variant = { restore: values.faults === "restore", operator: values.faults === "operator" };
   for (let seed = 1; seed <= most; seed += 1) {
-    const [violation] = simulate(planOf(seed, protocol, variant)).violations;
+    const [violation] = simulate(planWith(values.faults, seed, protocol)).violations;
     if (violation) return { found: true, seeds: seed, by: `${violation.promise}: ${violation.says}` };
   }
   return { found: false, seeds: most, by: "" };

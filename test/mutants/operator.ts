@@ -12,8 +12,8 @@ function restored(name: string, file: string, find: string, put: string): Mutant
   return { name: `restored disk: ${name}`, faults: "restore", patches: [{ file, find, put }] };
 }
 
-function changed(name: string, file: string, find: string, put: string): Mutant {
-  return { name: `operator: ${name}`, faults: "operator", patches: [{ file, find, put }] };
+function changed(name: string, file: string, find: string, put: string, faults: Mutant["faults"] = "operator"): Mutant {
+  return { name: `operator: ${name}`, faults, patches: [{ file, find, put }] };
 }
 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
@@ -43,7 +43,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     patches: [{ file: STANDSTILL, find: "unrest.length + awaited.length === 0", put: "true" }],
   },
   changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
-  changed("MEM5, the last complete replica leaves", STANDSTILL, "lacks[index] === undefined", "true"),
-  changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";"),
+  changed("MEM5, the last complete replica leaves", STANDSTILL, "lacks[index] === undefined", "true", "in-sync"),
+  changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";", "repairs"),
   changed("MEM8, a new log lacks the outcomes", REBUILT_LOG, "ends: [...ends.values()]", "ends: []"),
 ];

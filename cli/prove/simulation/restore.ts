@@ -81,8 +81,14 @@ export class Restore {
       (input) => input.kind === "message" && input.body.kind === "read" && input.body.consistency === "committed",
     );
     if (isRead && records.length === 0 && messages.every(({ body }) => body.kind === "values")) return;
-    this.#phase = "acting";
     const down = inputs.flatMap((input) => (input.kind === "peer" && !input.up ? [input.node] : []));
+    this.acts(node, down);
+  }
+
+  /** Also to be called when an assertion fails at a node, because that turn leaves no line. */
+  acts(node: NodeId, down: readonly NodeId[] = []): void {
+    if (node !== this.#node || this.#phase !== "restored") return;
+    this.#phase = "acting";
     const reachable = this.#witnesses.filter(
       ({ node: other, epoch }) => !down.includes(other) && this.#cluster.actor(other).storage?.epoch === epoch,
     );

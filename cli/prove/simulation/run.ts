@@ -162,6 +162,7 @@ class Simulation {
   #onBroken(node: Address, error: unknown): void {
     const isAccused = error instanceof Broken && error.code === "stale-store";
     if (isAccused && this.#restore.accused(node)) return;
+    this.#restore.acts(node);
     this.#break(`${node}: ${messageOf(error)}`, isAccused ? "no healthy node is accused" : "no broken assumption");
   }
 
