@@ -45,5 +45,11 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
   changed("MEM5, the last complete replica leaves", STANDSTILL, "lacks[index] === undefined", "true", "in-sync"),
   changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";", "repairs"),
-  changed("MEM8, a new log lacks the outcomes", REBUILT_LOG, "ends: [...ends.values()]", "ends: []"),
+  changed("MEM8, a new log lacks the position", REBUILT_LOG, "clock = Math.max(clock, log.clock);", ""),
+  // The simulator runs one command at a time.
+  {
+    name: "operator: MEM7, two changes run together",
+    test: "test/actors/work.test.js",
+    patches: [{ file: "actors/changes/work.js", find: "changesMembers(other) || ", put: "" }],
+  },
 ];

@@ -99,7 +99,13 @@ export class Restore {
       this.#miss(`${node} acts, although it has lost its vote on ${proof}`);
     else {
       const isUnknown = (txn: TxnId): boolean => !reachable.some(({ outcomes }) => outcomes.has(txn));
-      this.#isBeyondLimit = this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
+      // VOUCH3. Only a replica that is in doubt knows that a coordinator has taken part in a three-phase commit.
+      const { replicas } = this.#cluster;
+      const isUnnamed =
+        !replicas.includes(node) &&
+        this.#lost.some(({ kind }) => kind === "precommitted") &&
+        replicas.some((replica) => !reachable.some((witness) => witness.node === replica));
+      this.#isBeyondLimit = isUnnamed || this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
     }
   }
 

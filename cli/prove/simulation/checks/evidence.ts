@@ -43,6 +43,8 @@ export class Evidence {
   readonly #found = new Map<Attempt, ReadWriters>();
   /** The keys and ranges of transactions that a replica was to decide alone. */
   readonly #asked = new Map<Attempt, Footprint>();
+  /** What an attempt was first prepared to write. The storage that has prepared it may have left. */
+  readonly #writes = new Map<Attempt, readonly Write[]>();
   /** Every key that was ever written. */
   readonly #keys = new Set<Key>();
   /** Last writers at a replica after the turn in which it answered, and before it; by the very object of the answer. */
@@ -154,12 +156,7 @@ export class Evidence {
 
   /** Writes of a transaction in the attempt that committed. */
   writesOf(txn: TxnId): readonly Write[] {
-    const name = nameOf(txn, this.#committed.get(txn) ?? 0);
-    for (const { promised } of this.#replicas.values()) {
-      const writes = promised.get(name);
-      if (writes) return writes;
-    }
-    return [];
+    return this.#writes.get(nameOf(txn, this.#committed.get(txn) ?? 0)) ?? [];
   }
 
   /** Keys that a committed transaction changed. To delete what is not there changes nothing. */
@@ -232,6 +229,7 @@ export class Evidence {
     if (!replica || replica.promised.has(name)) return;
     this.#compareWrites(node, { txn, attempt }, writes);
     replica.promised.set(name, writes);
+    if (!this.#writes.has(name)) this.#writes.set(name, writes);
     const change = writes.find(({ key }) => key === VIEW_KEY)?.value;
     if (change !== undefined) this.#admits(node, decodeView(change), name);
     const named = [...writes.map(({ key }) => key), ...reads].filter((key) => key !== VIEW_KEY);
@@ -304,12 +302,7 @@ export class Evidence {
 
   /** Whether this transaction put something under a key. */
   #leaves(writer: TxnId, key: Key): boolean {
-    const name = nameOf(writer, this.#committed.get(writer) ?? 0);
-    for (const { promised } of this.#replicas.values()) {
-      const write = promised.get(name)?.find((write) => write.key === key);
-      if (write) return write.value !== undefined;
-    }
-    return false;
+    return this.writesOf(writer).find((write) => write.key === key)?.value !== undefined;
   }
 
   #outcome(node: NodeId, end: { txn: TxnId; attempt: number; outcome: Outcome; why?: Why }): void {
