@@ -17,7 +17,6 @@ const { values } = parseArgs({
 process.stdout.write(`${JSON.stringify(hunt(Number(values.seeds), values.protocol as Mix))}\n`);
 
 function planWith(faults: string | undefined, seed: number, protocol: Mix): Plan {
-  if (faults === "in-sync") return planOf(seed, "3pc", { operator: true, membership: "up-set" });
   if (faults !== "repairs")
     return planOf(seed, protocol, { restore: faults === "restore", operator: faults === "operator" });
   const plan = planOf(seed, protocol, { operator: true });

@@ -14,8 +14,8 @@ export type Mutant = {
   test?: string;
   /** What the simulator runs, if not two-phase commits. */
   protocol?: Mix;
-  /** The faults that the simulator adds to its usual ones. `repairs`: an operator who only repairs. `in-sync`: an operator of in-sync replicas. */
-  faults?: "restore" | "operator" | "repairs" | "in-sync";
+  /** The faults that the simulator adds to its usual ones. `repairs`: an operator who only repairs. */
+  faults?: "restore" | "operator" | "repairs";
   /** Runs the job workload instead of the simulator. Only a violation of one of the `rules` counts. */
   workload?: Pick<Choice, "setup" | "faults" | "operations"> & { rules: string[] };
 };

@@ -6,6 +6,7 @@ const CHANGES = "actors/changes/changes.js";
 const STANDSTILL = "actors/changes/standstill.js";
 const REBUILT_LOG = "actors/changes/rebuilt-log.js";
 const BY_VOTES = "actors/two-phase/by-votes.js";
+const MAINTENANCE = "test/runtime/engines/cluster/maintenance";
 const VOUCHING = "actors/vouching/vouching.js";
 
 function restored(name: string, file: string, find: string, put: string): Mutant {
@@ -14,6 +15,10 @@ function restored(name: string, file: string, find: string, put: string): Mutant
 
 function changed(name: string, file: string, find: string, put: string, faults: Mutant["faults"] = "operator"): Mutant {
   return { name: `operator: ${name}`, faults, patches: [{ file, find, put }] };
+}
+
+function tested(name: string, test: string, file: string, find: string, put: string): Mutant {
+  return { name: `operator: ${name}`, test, patches: [{ file, find, put }] };
 }
 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
@@ -43,13 +48,27 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     patches: [{ file: STANDSTILL, find: "unrest.length + awaited.length === 0", put: "true" }],
   },
   changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
-  changed("MEM5, the last complete replica leaves", STANDSTILL, "lacks[index] === undefined", "true", "in-sync"),
   changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";", "repairs"),
-  changed("MEM8, a new log lacks the position", REBUILT_LOG, "clock = Math.max(clock, log.clock);", ""),
-  // The simulator runs one command at a time.
-  {
-    name: "operator: MEM7, two changes run together",
-    test: "test/actors/work.test.js",
-    patches: [{ file: "actors/changes/work.js", find: "changesMembers(other) || ", put: "" }],
-  },
+  // The simulator finds none of these, because it runs one command at a time, and the other two cause no wrong answer there.
+  tested(
+    "MEM5, the last complete replica leaves",
+    `${MAINTENANCE}/behind.long.test.js`,
+    STANDSTILL,
+    "lacks[index] === undefined",
+    "true",
+  ),
+  tested(
+    "MEM7, two changes run together",
+    "test/actors/work.test.js",
+    "actors/changes/work.js",
+    "changesMembers(other) || ",
+    "",
+  ),
+  tested(
+    "MEM8, a new log lacks the outcomes",
+    `${MAINTENANCE}/lost-coordinator.long.test.js`,
+    REBUILT_LOG,
+    "ends: [...ends.values()]",
+    "ends: []",
+  ),
 ];
