@@ -191,7 +191,7 @@ export class Actor {
   }
 
   restsWithout(node: NodeId): boolean {
-    return this.awaited.length === 0 && this.core?.restsWithout(node) === true;
+    return !(this.awaited.length > 0 && this.core?.serves) && this.core?.restsWithout(node) === true;
   }
 
   obey(order: Order): true {

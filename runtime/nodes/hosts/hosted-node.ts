@@ -241,7 +241,8 @@ export class HostedNode implements NodeControl {
 
   restsWithout(node: NodeId): boolean {
     this.#catchUp();
-    return !this.#parts.vouching.holds && this.#core.restsWithout(node);
+    // A node may begin the transactions that it holds back. An in-sync replica has to catch up first.
+    return !(this.#parts.vouching.holds && this.#core.serves) && this.#core.restsWithout(node);
   }
 
   settle(): InDoubt[] {

@@ -111,15 +111,15 @@ t.test("a replica is copied from one that is complete, though another one is up 
   await cluster.put("a", 1);
   await cluster.crash("n1", { restart: false });
   t.match(await cluster.put("d", LAST), { outcome: "committed" });
-  // It runs, and nobody can give it what it lacks.
-  for (const other of ["n2", "n3"]) await cluster.cut("n1", other);
+  // It runs, and its leader cannot give it what it lacks. Its link to n3 stays, because n3 waits for it after each start (VOUCH1).
+  await cluster.cut("n1", "n2");
   await cluster.restart("n1");
   t.match(nodeOf(await cluster.status(), "n1"), { state: "catching-up" });
   t.match((await cluster.verify()).nodes, [{ behind: "it is catching up" }, { whole: true }, { whole: true }]);
   t.match(await cluster.repair("n3", { force: true }), { source: "n2" });
   await until("n3 serves", async () => nodeOf(await cluster.status(), "n3").state === "up");
   t.match(await cluster.nodes.replace("n3"), { source: "n2", kept: /n3\.replaced-/ });
-  for (const other of ["n2", "n3"]) await cluster.cut("n1", other, false);
+  await cluster.cut("n1", "n2", false);
   await until("n1 serves", async () => nodeOf(await cluster.status(), "n1").state === "up");
   for (const replica of ["n1", "n2", "n3"]) t.match(await cluster.get("d", { replica }), { value: LAST });
 });
