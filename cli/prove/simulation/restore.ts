@@ -105,7 +105,9 @@ export class Restore {
         !replicas.includes(node) &&
         this.#lost.some(({ kind }) => kind === "precommitted") &&
         replicas.some((replica) => !reachable.some((witness) => witness.node === replica));
-      this.#isBeyondLimit = isUnnamed || this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
+      const isOnlyReplica = replicas.length === 1 && replicas.includes(node);
+      this.#isBeyondLimit =
+        isUnnamed || isOnlyReplica || this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
     }
   }
 
