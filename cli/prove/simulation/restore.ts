@@ -125,9 +125,14 @@ export class Restore {
   }
 
   /** Undefined if no disk was put back. */
-  fate(hasViolations: boolean): RestoreFate | undefined {
+  fate(violations: readonly { says: string }[]): RestoreFate | undefined {
     if (!this.#newer) return undefined;
-    if (hasViolations) return this.#isBeyondLimit ? "beyond a limit" : "missed";
+    // A replica that has lost no commit may still have lost a position that a watch has passed.
+    const isPositionLost =
+      this.#phase === "acting" &&
+      this.#lost.some(({ kind }) => kind === "prepared") &&
+      violations.every(({ says }) => says.startsWith("follower-"));
+    if (violations.length > 0) return this.#isBeyondLimit || isPositionLost ? "beyond a limit" : "missed";
     return this.#phase === "refused" ? "refused" : "harmless";
   }
 

@@ -149,7 +149,7 @@ class Simulation {
     }
     const seen = { history: this.#history, evidence: this.#evidence };
     const found = this.#broken.length > 0 ? this.#cause() : judge(this.#cluster, seen, this.#followers);
-    const restore = this.#restore.fate(found.length > 0);
+    const restore = this.#restore.fate(found);
     const violations = restore === "beyond a limit" ? [] : found;
     const transactions = [...this.#history.transactions.values()];
     const committed = transactions.filter(({ told }) => told === "committed").length;
