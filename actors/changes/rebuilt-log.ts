@@ -68,7 +68,7 @@ function undecided(node: NodeId, orphans: readonly Orphan[]): Refusal {
   const detail = `all replicas have prepared these transactions, and only the lost log of ${node} had their outcomes: ${listed(names, ", ")}. A client may have been told that they committed`;
   const ways = [
     `run \`ayes repair ${node} force\` to commit those that include no database`,
-    "To decide them one by one, inspect them with `ayes doubt` and run `ayes doubt resolve ID commit|abort --reason TEXT`",
+    "To decide them one by one, inspect them with `ayes doubt` and run `ayes doubt resolve ID commit|abort --reason TEXT`. Then run the repair again",
     "If a transaction includes databases, choose the outcome that it had in those databases",
   ];
   return new Refusal("in-doubt", detail, { node, next: ways.join(". ") });

@@ -44,7 +44,11 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
     const book = new LoadBook((await cluster.status()).data, () => cluster.status());
     load = book;
     // Statements have the rights of an admin: chaos only where the cluster allows it.
-    const seen = restricted(cluster, { grant: { role: "admin" }, chaos: options.chaos });
+    const seen = restricted(cluster, {
+      grant: { role: "admin" },
+      chaos: options.chaos,
+      heuristics: options.heuristics,
+    });
     await entrance.open(cluster, [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras]);
   };
   const close = async () =>

@@ -21,7 +21,7 @@ async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) 
   };
   const startAll = () => Promise.all(["B", "C"].map(start));
   const stopAll = () => Promise.all([...running.values()].map((participant) => participant.close()));
-  const opened = () => open({ data: `${folder}/A`, participants: places });
+  const opened = (more = {}) => open({ data: `${folder}/A`, participants: places, ...more });
   const session = async (work: (cluster: Cluster) => Promise<unknown>) => {
     await startAll();
     const cluster = await opened();
@@ -38,7 +38,7 @@ async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) 
   rmSync(`${folder}/${machine}`, { recursive: true });
   cpSync(`${folder}/snapshot`, `${folder}/${machine}`, { recursive: true });
   await startAll();
-  return { opened, stopAll };
+  return { opened, places, stopAll };
 }
 
 t.test("a participant serves no old value, and a repair ends the failure", async (t) => {
@@ -55,21 +55,23 @@ t.test("a participant serves no old value, and a repair ends the failure", async
   t.match(await cluster.put("balance", 1001), { outcome: "committed" });
 });
 
-t.test("a coordinator decides nothing at any start, until it is repaired", async (t) => {
+t.test("a coordinator is refused at each start, until it is rebuilt", async (t) => {
   const { opened, stopAll } = await restored(t, "A", (cluster) => cluster.verify());
-  await t.rejects(opened(), { code: "stale-store", message: /ayes repair \w+/ });
-  const cluster = await opened();
+  for (const start of ["first", "second"])
+    await t.rejects(opened(), { code: "stale-store", message: /--rebuild/ }, `the ${start} start`);
+  const cluster = await opened({ rebuild: true });
   t.teardown(() => cluster.close().then(stopAll));
-  const [coordinator] = (await cluster.status()).nodes;
-  t.match(coordinator, { state: "gave-up", next: /ayes repair/ });
-  t.not((await cluster.put("balance", 0, { deadlineMs: 1000 })).outcome, "committed");
-  await cluster.repair(coordinator?.id ?? "");
   t.match(await cluster.outcome("deposit"), { outcome: "committed" });
   t.match(await cluster.put("balance", 1001), { outcome: "committed" });
 });
 
-t.test("a coordinator with an outdated list of members serves nothing", async (t) => {
-  const { opened, stopAll } = await restored(t, "A", (cluster) => cluster.nodes.remove("C"));
-  t.teardown(stopAll);
-  for (const start of ["first", "second"]) await t.rejects(opened(), { code: "stale-store" }, `the ${start} start`);
+t.test("a coordinator with an outdated list of members serves nothing, until it is rebuilt", async (t) => {
+  const { opened, places, stopAll } = await restored(t, "A", (cluster) => cluster.nodes.remove("C"));
+  for (const start of ["first", "second"])
+    await t.rejects(opened(), { code: "stale-store", message: /--rebuild/ }, `the ${start} start`);
+  await t.rejects(opened({ rebuild: true }), { code: "wrong-cluster", message: /C is not a member/ });
+  const cluster = await opened({ rebuild: true, participants: { B: places.B ?? "" } });
+  t.teardown(() => cluster.close().then(stopAll));
+  t.match((await cluster.status()).nodes, [{ id: "c1" }, { id: "B" }]);
+  t.match(await cluster.put("balance", 1001), { outcome: "committed" });
 });

@@ -58,19 +58,23 @@ export class Service {
   }
 
   /** Resolves when it is ready. */
-  async start(name: string): Promise<void> {
+  async start(name: string, ...flags: string[]): Promise<void> {
     const participants = Object.entries(PLACES).map((place) => place.join("="));
     const own =
       name === "A"
         ? ["coordinator", "--participants", participants.join(","), ...COORDINATOR, ...this.#register]
         : ["participant", "--id", name, "--listen", PLACES[name] ?? ""];
-    const words = [...own, "--data", name.toLowerCase(), "--cert", `certs/${name}`];
+    const words = [...own, "--data", name.toLowerCase(), "--cert", `certs/${name}`, ...flags];
     const { within } = this.laboratory.machine(name);
     this.#servers.set(name, await startAyes(this.#folder, words, this.#settings, within));
   }
 
   async kill(name: string): Promise<void> {
     await this.#servers.get(name)?.kill();
+  }
+
+  async stop(name: string): Promise<void> {
+    await this.#servers.get(name)?.stop();
   }
 
   /** Waits until a transaction commits. */

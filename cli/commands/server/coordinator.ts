@@ -33,6 +33,10 @@ export function addCoordinator(program: Command): void {
     .option("--id <name>", "the coordinator's name (default: the name in its certificate, or c1)")
     .option("--cert <folder>", "certificate folder from `ayes cert`, required if a participant is on another computer")
     .option(
+      "--rebuild",
+      "rebuild the coordinator from the participants if its data folder is empty, damaged or outdated",
+    )
+    .option(
       "--delay-ms <n>",
       "wait this long between the phases of a commit, which leaves time to cause a failure by hand",
       none,
@@ -65,6 +69,6 @@ async function coordinate({ participants: listed, wal, ...given }: CoordinatorFl
   if (await storedParticipants(folder)) return up(flags);
   throw new Problem(
     `the data folder ${folder} has no list of participants. Pass their addresses with --participants ` +
-      "B=HOST:PORT,C=HOST:PORT",
+      "B=HOST:PORT,C=HOST:PORT. If the folder of an existing cluster's coordinator is lost, also pass --rebuild",
   );
 }

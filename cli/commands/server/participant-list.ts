@@ -11,7 +11,12 @@ import { Problem } from "../../terminal/problem.js";
 export type ListedParticipant = { name: string | undefined; address: string };
 
 /** The flags of `ayes coordinator` that matter for reaching the participants. */
-type Coordinator = { id?: string | undefined; cert?: string | undefined; folder: string };
+type Coordinator = {
+  id?: string | undefined;
+  cert?: string | undefined;
+  rebuild?: boolean | undefined;
+  folder: string;
+};
 
 /** Reads `B=10.0.0.2:8001,C=10.0.0.3:8001`. A name is optional, and an address can be a URL. */
 export function parseParticipants(text: string): ListedParticipant[] {
@@ -32,7 +37,7 @@ export async function resolveParticipants(
   listed: readonly ListedParticipant[],
   coordinator: Coordinator,
 ): Promise<Record<string, string>> {
-  const { machines = {}, left = {} } = (await storedShape(coordinator.folder)) ?? {};
+  const { machines = {}, left = {} } = (await storedShape(coordinator.folder, coordinator.rebuild)) ?? {};
   // The machine of a removed or replaced participant may never answer again.
   const former = Object.entries(left).flatMap(([name, addresses]) => addresses.map((at) => [name, at] as const));
   const known = [...Object.entries(machines), ...former];
@@ -54,7 +59,8 @@ export async function storedParticipants(folder: string): Promise<Readonly<Recor
   return (await storedShape(folder))?.machines;
 }
 
-async function storedShape(folder: string): Promise<Shape | undefined> {
+async function storedShape(folder: string, mayBeDamaged = false): Promise<Shape | undefined> {
+  if (mayBeDamaged) return (await import("../../../runtime/engines/cluster/machines/rebuild.js")).usedShape(folder);
   const { isFile } = await import("../../../storage/guard.js");
   const { readShape, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
   return isFile(resolve(folder, SHAPE_FILE)) ? readShape(folder, {}) : undefined;

@@ -100,7 +100,9 @@ export async function up(flags: UpFlags): Promise<number> {
   const { maxConnections: connections, maxConnectionsPerSource: connectionsPerSource, maxStreams: streams } = flags;
   const limits = compact({ connections, connectionsPerSource, streams });
   const onRoomRequest = showRequests ? (text: string) => showRequest(text, flags) : undefined;
-  const place = { ...placeIn(flags), chaos: options.chaos === true, log, limits, onRoomRequest };
+  // A rebuild may wait for the operator to decide the transactions in doubt.
+  const allowed = { chaos: options.chaos === true, heuristics: options.rebuild };
+  const place = { ...placeIn(flags), ...allowed, log, limits, onRoomRequest };
   const entrance = await listenFirst(place, folder, () => starting.reason);
   try {
     const recording = record === undefined ? undefined : await recordingIn(record);

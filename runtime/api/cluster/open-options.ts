@@ -42,6 +42,11 @@ export type OpenOptions = {
   /** With `participants`: the folder with this machine's certificate, as created by `ayes cert`. */
   cert?: string | undefined;
   /**
+   * With `participants`: rebuilds the coordinator from the participants if its data folder is empty, damaged or outdated.
+   * The participants refuse the old coordinator from then on. Default: false.
+   */
+  rebuild?: boolean | undefined;
+  /**
    * With `participants`: a pause between the phases of a commit, in milliseconds, for demonstrating failures. Default:
    * 0.
    */
@@ -121,6 +126,7 @@ export const OPEN_RULES: OptionRules<OpenOptions> = {
   participants: "checked",
   id: "text",
   cert: "text",
+  rebuild: "flag",
   delayMs: "number",
   tellDelayMs: "number",
   acceptUnsafe3pc: "flag",

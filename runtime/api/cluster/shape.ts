@@ -23,7 +23,8 @@ export type Shape = {
   left?: Record<NodeId, MachineAddress[]>;
   /**
    * How often a replica on another machine was added, removed or given new storage. Storage of an earlier generation is never
-   * accepted again, so the names of removed replicas stay. A missing name has generation 0.
+   * accepted again, so the names of removed replicas stay. A missing name has generation 0. A rebuild raises the generation of
+   * the coordinator.
    */
   generations?: Record<NodeId, number>;
   /** Whether a register keeps its decisions. Then no node decides without it. */

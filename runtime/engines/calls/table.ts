@@ -211,13 +211,13 @@ export function partsFrom(answer: (method: Method, args: unknown[]) => Promise<u
   return parts as Parts;
 }
 
-/** Grant of a caller, and whether its cluster allows faults. */
-export type Rights = { grant: Grant; chaos: boolean };
+/** Grant of a caller, and whether its cluster allows faults. `heuristics`: it allows heuristic decisions even without faults. */
+export type Rights = { grant: Grant; chaos: boolean; heuristics?: boolean | undefined };
 
 /** Returns what a caller lacks for a call, if anything. The dashboard uses it too, so nothing here may need Node. */
-export function lackFor({ grant, chaos }: Rights, call: Call): "chaos" | "role" | "keys" | undefined {
-  const need: Need = CALLS[call];
-  if (need.chaos && !chaos) return "chaos";
+export function lackFor({ grant, chaos, heuristics }: Rights, call: Call): "chaos" | "role" | "keys" | undefined {
+  const need: Need & Pick<CallRow, "part"> = CALLS[call];
+  if (need.chaos && !chaos && !(heuristics && need.part === "doubt")) return "chaos";
   if (!includes(grant.role, need.role)) return "role";
   return grant.prefixes === undefined || need.scoped ? undefined : "keys";
 }

@@ -37,7 +37,8 @@ import { Expirer } from "./expiry/expirer.js";
 import { FileService } from "./files/file-service.js";
 import { FolderService } from "./folders/folder-service.js";
 import { TurnService } from "./key-queues/turn-service.js";
-import { OutdatedCoordinator } from "./machines/outdated-coordinator.js";
+import { mayBeOverruled, OutdatedCoordinator } from "./machines/outdated-coordinator.js";
+import { rebuildLog } from "./machines/rebuild.js";
 import { scheduleScrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { resumeInSync, stopInSync } from "./maintenance/last-in-sync.js";
@@ -249,6 +250,7 @@ export class Assembly {
       spans: this.#spans,
       gate: this.#gate,
       expirer: () => this.#expirer,
+      mayBeOverruled: (why) => mayBeOverruled(why, this.supervisor),
     });
   }
 
@@ -325,7 +327,7 @@ export class Assembly {
 
   /** Resolves when every node serves, or enough of them that the others can be repaired. */
   async start(): Promise<void> {
-    const { folder, shape } = this.#parts;
+    const { folder, shape, isRebuilt = false, options } = this.#parts;
     if (this.#transport instanceof SocketTransport) await this.#transport.listen();
     finishPlacements(folder, nodesOf(shape));
     this.files.begin();
@@ -334,7 +336,7 @@ export class Assembly {
       this.tracing.begin();
       const specs = specsFor(this.#parts, this.#epochs.recall(), readRules(folder));
       stop = this.#epochs.lastCleanStop();
-      await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape));
+      await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape, isRebuilt));
       if (this.#outdated.error) await this.supervisor.stop().then(() => Promise.reject(this.#outdated.error));
     } catch (error) {
       this.router.close();
@@ -342,6 +344,7 @@ export class Assembly {
       throw this.#outdated.error ?? error;
     }
     if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop);
+    if (isRebuilt) await rebuildLog(shape.coordinators.join(), this.repairs, options.log);
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);
     const isNews = !shape.complete || shape.version !== VERSION;

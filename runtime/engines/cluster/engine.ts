@@ -15,6 +15,7 @@ import { Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
 import { pausesMs } from "./machines/options.js";
+import { ISOLATED, mayBeOverruled } from "./machines/outdated-coordinator.js";
 import type { Parts } from "./parts.js";
 import { lookUpOutcome } from "./routing/outcomes.js";
 import type { Runnable } from "./runner.js";
@@ -92,7 +93,11 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   async #outcome(txn: string): Promise<OutcomeAnswer> {
-    return lookUpOutcome(this.#opened.router, checkId(txn), DEFAULT_DEADLINE_MS).catch(refuse);
+    const { router, supervisor } = this.#opened;
+    const answer = await lookUpOutcome(router, checkId(txn), DEFAULT_DEADLINE_MS).catch(refuse);
+    if (answer.outcome === "aborted" && (await mayBeOverruled(answer.why, supervisor)))
+      throw new AyesError("unavailable", ISOLATED);
+    return answer;
   }
 
   close(): Promise<void> {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
 import { makeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
@@ -22,10 +22,32 @@ import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
 import { storedSpecsOf } from "./data-folder/specs.js";
 import { EmbeddedEngine } from "./engine.js";
 import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
+import { adoptCluster, isCoordinatorLost, usedShape, withRebuildAdvice } from "./machines/rebuild.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 
 export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine> {
+  if (options.temporary) return openFolder(options, options.rebuild === true);
+  const folder = dataFolder(options.data);
+  if (!options.rebuild) {
+    return openFolder(options).catch((error: unknown) => {
+      throw isCoordinatorLost(error, folder, options) ? withRebuildAdvice(error) : error;
+    });
+  }
+  if (!usedShape(folder)?.machines) return openFolder(options, true);
+  try {
+    const cluster = await openFolder(options);
+    const says = `nothing was rebuilt, because ${folder} is intact and no participant has found it outdated. Remove --rebuild, so that an unmounted disk is never rebuilt by mistake`;
+    options.log?.({ level: "warn", event: "rebuild-unneeded", says });
+    return cluster;
+  } catch (error) {
+    // An outdated folder may list other members than the options, and only the participants know which list is right.
+    if (asAyesError(error).code !== "wrong-cluster" && !isCoordinatorLost(error, folder, options)) throw error;
+    return openFolder(options, true);
+  }
+}
+
+async function openFolder(options: OpenOptions, isRebuilt = false): Promise<EmbeddedEngine> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {
     throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
   }
@@ -33,13 +55,14 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
   const register = registerPlace(options);
   const { id, certificates } = checkParticipants(options);
   const folder = options.temporary ? mkdtempSync(join(tmpdir(), "ayes-")) : dataFolder(options.data);
-  if (options.mustExist) requireMounted(folder);
+  if (options.mustExist && !isRebuilt) requireMounted(folder);
   const cleanUp: (() => void)[] = [];
   if (options.temporary) cleanUp.push(removalOf(folder));
   try {
     makeFolder(folder);
     cleanUp.unshift(lockFolder(folder));
-    await requireOneMoment(folder);
+    if (isRebuilt) await adoptCluster(folder, { ...options, id }, certificates);
+    else await requireOneMoment(folder);
     warnOf(folder, options.log);
     const shape = readShape(folder, { ...options, id });
     requireCurrent(shape);
@@ -50,7 +73,7 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => rmSync(sockets, { recursive: true, force: true }));
-    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, options, cleanUp });
+    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, options, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;

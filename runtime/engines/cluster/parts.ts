@@ -18,6 +18,8 @@ export type Parts = {
   sockets: string;
   /** For replicas on other machines. */
   distance?: Distance | undefined;
+  /** Whether the folder has just adopted the cluster, so that the coordinator still needs a new log. */
+  isRebuilt?: boolean;
   options: OpenOptions;
   cleanUp: (() => void)[];
 };

@@ -3,7 +3,7 @@
 import { mayExpire } from "../../../actors/data/expiry.js";
 import type { Operation as CoreOperation, ProtocolName, TxnId } from "../../../actors/transaction.js";
 import type { Shape } from "../../api/cluster/shape.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { Deadline } from "../../async/deadline.js";
@@ -22,6 +22,7 @@ import { withDecision } from "./decisions/decision-log.js";
 import type { Expirer } from "./expiry/expirer.js";
 import type { FileService } from "./files/file-service.js";
 import { pausesMs, requireSafe } from "./machines/options.js";
+import { ISOLATED } from "./machines/outdated-coordinator.js";
 import type { Router } from "./routing/router.js";
 import type { WriteGate } from "./write-gate.js";
 
@@ -40,6 +41,7 @@ export type RunnerOptions = {
   claims: Pick<StoreClaims, "begin" | "end">;
   /** Is told when something with a time to live was put, or may have been. */
   expirer(): Pick<Expirer, "stamp" | "note">;
+  mayBeOverruled(why: Why): Promise<boolean>;
 };
 
 export class Runner {
@@ -136,6 +138,9 @@ export class Runner {
       const about = { protocol: write.protocol, replicas: shape.replicas, operations: write.operations.length };
       result = await spans.during(write.txn, about, () => gate.commit(write, signal));
     }
+    // No other coordinator can have run a new id.
+    if (result.outcome === "aborted" && !write.hasNewId && (await this.#options.mayBeOverruled(result.why)))
+      result = { outcome: "unknown", txn: write.txn, why: { code: "unavailable", detail: ISOLATED } };
     tally.note(result, performance.now() - beganAt);
     return result;
   }

@@ -2,6 +2,7 @@
 
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Grant } from "../../engines/calls/roles.js";
+import type { Rights } from "../../engines/calls/table.js";
 import { restricted } from "../access/restricted.js";
 import { clusterApp } from "./cluster-app.js";
 import { Bodies } from "./protocol/body-stream.js";
@@ -17,14 +18,14 @@ const VIEWS_MOST = 64;
 
 export class Views {
   readonly #cluster: Cluster;
-  readonly #chaos: boolean;
+  readonly #allowed: Omit<Rights, "grant">;
   readonly #options: Shared;
   readonly #bodies: Bodies;
   readonly #views = new Map<string, View>();
 
-  constructor(cluster: Cluster, { chaos, ...options }: Shared & { chaos: boolean }) {
+  constructor(cluster: Cluster, { chaos, heuristics, ...options }: Shared & Omit<Rights, "grant">) {
     this.#cluster = cluster;
-    this.#chaos = chaos;
+    this.#allowed = { chaos, heuristics };
     this.#options = options;
     this.#bodies = new Bodies(options.patienceMs);
   }
@@ -42,7 +43,7 @@ export class Views {
   }
 
   #make(grant: Grant): View {
-    const rights = { grant, chaos: this.#chaos };
+    const rights = { grant, ...this.#allowed };
     const cluster = restricted(this.#cluster, rights);
     const { extras, ...shared } = this.#options;
     return { cluster, http: clusterApp({ cluster, rights, bodies: this.#bodies, ...shared }, extras) };

@@ -38,6 +38,9 @@ export const RESTORING_FILE = "restoring.json";
 export const PARTICIPANT_FILE = "participant.json";
 const EPOCHS_FILE = "epochs.json";
 export const MOST_NODES = 9;
+/** An older copy would bring a removed replica back. */
+const FROM_COPY =
+  "restore the file from a copy that was made after the last change of members. On several machines, start `ayes coordinator` with --rebuild instead";
 
 /** Whether the log of a node exists nowhere else. In an up-set every node holds the data, and is given what it lacks. */
 export function isIrreplaceable(node: NodeId, { membership, coordinators }: Shape): boolean {
@@ -83,7 +86,7 @@ export function readShape(folder: string, options: ShapeOptions): Shape {
   }
   if (existsSync(join(folder, "nodes"))) {
     throw new AyesError("damaged-store", `${path} is missing, but the folder contains node data`, {
-      next: "restore the file from a copy",
+      next: FROM_COPY,
     });
   }
   const shape = newShape(options);
@@ -91,7 +94,13 @@ export function readShape(folder: string, options: ShapeOptions): Shape {
   return shape;
 }
 
-function newShape({ membership = "all", participants: machines, id, register, ...options }: ShapeOptions): Shape {
+export function newShape({
+  membership = "all",
+  participants: machines,
+  id,
+  register,
+  ...options
+}: ShapeOptions): Shape {
   const replicas = machines ? Object.keys(machines) : names("n", options.replicas ?? 3);
   return {
     format: register === undefined && !machines ? 1 : 2,
@@ -133,7 +142,7 @@ export function writeOutdated(folder: string, reason: string): void {
 /** Throws `stale-store` if a participant has found the list of members to be an older copy. */
 export function requireCurrent(shape: Shape & { outdated?: string }): void {
   if (shape.outdated !== undefined)
-    throw new AyesError("stale-store", shape.outdated, { node: shape.coordinators.join(), next: "" });
+    throw new AyesError("stale-store", shape.outdated, { node: shape.coordinators.join() });
 }
 
 /**
@@ -210,7 +219,7 @@ function parse(path: string): Shape {
   const found = tryOr(null, () => JSON.parse(text) as Partial<Shape> | null);
   const whole = !isReadable(found) || (Array.isArray(found?.coordinators) && Array.isArray(found?.replicas));
   if (typeof found?.format === "number" && whole) return found as Shape;
-  throw new AyesError("damaged-store", `${path} is damaged`, { next: "restore the file from a copy" });
+  throw new AyesError("damaged-store", `${path} is damaged`, { next: FROM_COPY });
 }
 
 function isReadable(shape: Partial<Shape> | null): boolean {

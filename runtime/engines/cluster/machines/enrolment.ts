@@ -5,11 +5,13 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Envelope } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
+import type { Rule, Validator } from "../../../../actors/validator.js";
 import { isFile, readText } from "../../../../storage/guard.js";
 import { isFull } from "../../../../storage/lmdb/space.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import type { NodeSpec } from "../../../nodes/node-spec.js";
 import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
@@ -48,20 +50,27 @@ type Belonging = { id: NodeId; folder: string; known: Enrolment["spec"] | undefi
 /** Throws unless the participant `id` can belong to that cluster. `known`: what it belongs to already. */
 export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, known }: Belonging): void {
   if (known && known.cluster !== spec.cluster) {
-    const detail = `participant ${id} belongs to another cluster (${known.cluster}). Start the coordinator on that cluster's data folder. To start over instead, stop ${id} and move ${folder} aside. Do not delete the folder, because it may hold the only copy of the data`;
+    const detail = `participant ${id} belongs to another cluster (${known.cluster}). Start the coordinator on that cluster's data folder, or with --rebuild if that folder is lost. To start over instead, stop ${id} and move ${folder} aside. Do not delete the folder, because it may hold the only copy of the data`;
     throw new AyesError("foreign-store", detail);
   }
   if (!known && !spec.create && spec.copyFrom === undefined) {
     const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have it, or run \`ayes repair ${id}\` to copy it from another participant. To start a new, empty cluster instead, give the coordinator and every participant a new folder`;
     throw new AyesError("no-store", detail);
   }
-  const { coordinators } = known ?? spec;
-  if (!coordinators.includes(source)) {
-    throw new AyesError(
-      "foreign-store",
-      `the coordinator of participant ${id} is ${coordinators.join(", ")}, not ${source}`,
-    );
-  }
+  requireCoordinator(source, known ?? spec);
+}
+
+export function requireCoordinator(source: NodeId, { self, coordinators }: Enrolment["spec"]): void {
+  if (coordinators.includes(source)) return;
+  const detail = `the coordinator of participant ${self} is ${coordinators.join(", ")}, not ${source}`;
+  throw new AyesError("foreign-store", detail);
+}
+
+/** What the participant's node starts with. `epoch` is the node's last one, as this machine has noted it. */
+export function specOf({ spec }: Enrolment, folder: string, epoch = 0): NodeSpec {
+  const { machine: _machine, scrubbed: _scrubbed, copyFrom: _copyFrom, ...own } = spec;
+  const sinceEpoch = Math.max(spec.sinceEpoch ?? 0, epoch);
+  return { ...own, sinceEpoch, folder: join(folder, "nodes", spec.self), sockets: "" };
 }
 
 /**
@@ -76,14 +85,18 @@ export function refusalOfStart({ spec, since, seen }: Enrolment, node: NodeId, e
 
 type Generations = Pick<Enrolment, "generations">;
 
-function generationOf(node: NodeId, { generations }: Generations): number {
+export function generationOf(node: NodeId, { generations }: Generations): number {
   return generations?.[node] ?? 0;
 }
 
-/** The refusal of a coordinator that has missed a change of members. */
+/** The refusal of a coordinator that has missed a change of members, or that was rebuilt elsewhere (MEM10). */
 export function refusalOfMembers(told: Enrolment, known: Enrolment): AyesError | undefined {
   const { self, coordinators } = told.spec;
   const isBehind = (node: NodeId): boolean => generationOf(node, told) < generationOf(node, known);
+  if (coordinators.some(isBehind)) {
+    const detail = `coordinator ${coordinators.join()} was rebuilt on another data folder, so ${self} refuses this one`;
+    return new AyesError("stale-store", detail);
+  }
   if (!told.generations || !Object.keys(known.generations ?? {}).some(isBehind)) return undefined;
   const detail = `the data folder of coordinator ${coordinators.join()} is an outdated copy: ${self} has seen a later change of members`;
   return new AyesError("stale-store", detail);
@@ -128,6 +141,11 @@ function parse(path: string): Enrolment {
   const found = tryOr(null, () => JSON.parse(text) as Partial<Enrolment> | null);
   if (typeof found?.spec?.self === "string" && found.machines) return found as Enrolment;
   throw new AyesError("damaged-store", `${path} is damaged. Restore the file from a copy`);
+}
+
+/** The validator is kept only for a rebuild of the coordinator. A vote of no that is due once is not worth keeping. */
+export function withValidator(known: Enrolment, validator: Rule | Validator): Enrolment {
+  return validator.rule === "no-next" ? known : { ...known, spec: { ...known.spec, validator } };
 }
 
 /** The first message of the protocols shows that the coordinator has passed its own check, and may decide in this epoch. */

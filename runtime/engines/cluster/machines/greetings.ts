@@ -1,10 +1,12 @@
 /** What other machines can ask of a participant in the first frame of a connection. */
 
+import type { NodeId } from "../../../../actors/transaction.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Certificates } from "../../../network/certificates.js";
-import { dialOrExplain, type Greeting, type Line } from "../../../network/connection.js";
+import { type Dialled, dialOrExplain, type Greeting, type Line } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import { requireCoordinator } from "./enrolment.js";
 
 export type Wish = Greeting & {
   /** The coordinator takes control of the node. */
@@ -17,12 +19,54 @@ export type Wish = Greeting & {
   examine?: true;
   /** The coordinator was given only this participant's address. */
   asksName?: true;
+  /** A coordinator that is being rebuilt asks for the participant's `Membership`. */
+  asksMembership?: true;
   /** Another participant wants a copy of the data, which replaces its storage of this epoch. */
   copyAfter?: number;
   /** Another participant says where it is, and which changes of members it knows. */
   at?: MachineAddress;
   generations?: Enrolment["generations"];
 };
+
+export type Membership = { enrolment: Enrolment; hasCoordinator: boolean };
+
+/** The answer to `asksMembership`. Another participant does not get it. */
+export function membershipFor(source: NodeId, enrolment: Enrolment | undefined, hasCoordinator: boolean): Membership {
+  if (!enrolment) throw new AyesError("no-store", "its data folder is empty");
+  requireCoordinator(source, enrolment.spec);
+  return { enrolment, hasCoordinator };
+}
+
+/** The answer to `begins`. Throws unless the participant has a place for a replica of that cluster. */
+export function vacancyIn(
+  cluster: string,
+  { id, folder }: { id: NodeId; folder: string },
+  known: Enrolment | undefined,
+  hasData: boolean,
+): Pick<Wish, "begins"> {
+  if (!hasData && (known?.spec.cluster ?? cluster) === cluster) return { begins: true };
+  throw new AyesError("foreign-store", `participant ${id} already has data in ${folder}`);
+}
+
+type Reply = { answer?: unknown; refused?: { code: string; message: string } };
+
+const ANSWER_WITHIN_MS = 5000;
+
+/** Sends a greeting that a participant answers with one frame. A participant that does not answer in time counts as refusing. */
+export async function askMachine(dialled: Dialled): Promise<Reply> {
+  const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
+  const silence = `${dialled.greeting.target} did not respond at ${dialled.at}`;
+  const failure = (message: string): Reply => ({ refused: { code: "unavailable", message } });
+  const line = await dialOrExplain(dialled, signal, silence).catch((error: Error) => error);
+  if (line instanceof Error) return failure(line.message);
+  return new Promise<Reply>((resolve) => {
+    signal.addEventListener("abort", () => resolve(failure(silence)));
+    line.open({
+      hear: (answer) => resolve({ answer }),
+      end: (reason, refused) => resolve(refused ? { refused } : failure(reason)),
+    });
+  }).finally(() => line.end("the question was answered"));
+}
 
 /** Writes wait for the copy, so a source that this machine cannot reach must end the change. */
 const SOURCE_WITHIN_MS = 5000;

@@ -17,7 +17,7 @@ const UNSAFE =
 
 const UNSAFE_NEXT = "use two-phase commit, or restart the coordinator with --accept-unsafe-3pc if you accept that risk";
 
-const FIRST_COORDINATOR = "c1";
+export const FIRST_COORDINATOR = "c1";
 
 /** The certificates of this machine, and the name of its coordinator. Throws `invalid` before anything is made. */
 export function checkParticipants({ participants, id, cert, ...options }: OpenOptions): {

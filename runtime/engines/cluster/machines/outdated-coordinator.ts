@@ -1,21 +1,37 @@
 /** Stops a coordinator that a participant has found to be an older copy. Its list of members may name a removed machine. */
 
-import type { NodeId } from "../../../../actors/transaction.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, type Why } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import { handled } from "../../../async/handled-promises.js";
 import type { Outdated } from "../../../network/connection.js";
+import { callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import { writeOutdated } from "../data-folder/cluster-file.js";
 
-const ADVICE: Readonly<Record<Outdated, (node: NodeId) => string>> = {
-  log: (node) =>
-    `put the newer folder back. If it is lost, start the coordinator again and run \`ayes repair ${node}\``,
-  members: () =>
-    "put the newer folder back. If it is lost, run `ayes export` against that participant to save the data",
-};
+export const REBUILD_ADVICE =
+  "if another coordinator has taken over, leave this one stopped. If you have the coordinator's latest folder, put it back. Otherwise start `ayes coordinator` with --rebuild (`rebuild: true` in code)";
+
+/** The aborts that a coordinator decides without a participant's no vote. */
+const UNVOTED: ReadonlySet<Why["code"]> = new Set(["unavailable", "timeout", "abandoned"]);
+const CONFIRMED_WITHIN_MS = 1000;
+
+/**
+ * MEM10. Whether a successor may have committed an id that this coordinator has aborted. A rebuild needs all participants, so the
+ * answer of one proves that there is no successor.
+ */
+export async function mayBeOverruled(why: Why, supervisor: Supervisor): Promise<boolean> {
+  const participants = supervisor.children().filter(({ spec }) => spec.machine !== undefined);
+  if (participants.length === 0 || !UNVOTED.has(why.code)) return false;
+  const proofs = participants.map(async (child) => {
+    const answer = await callIfUp(child, (control) => control.restsWithout(child.spec.self), CONFIRMED_WITHIN_MS);
+    return answer === undefined && Promise.reject();
+  });
+  return Promise.any(proofs).catch(() => true);
+}
+
+export const ISOLATED = "the coordinator reaches no participant, so another coordinator may have run this id";
 
 export class OutdatedCoordinator {
   readonly #folder: string;
@@ -35,9 +51,9 @@ export class OutdatedCoordinator {
     const isKnown = what === "log" ? coordinator?.state !== "up" : participants.every(({ keeper }) => keeper);
     if (!coordinator || isKnown) return;
     const node = coordinator.spec.self;
-    this.error = new AyesError("stale-store", reason, { node, next: ADVICE[what](node) });
+    this.error = new AyesError("stale-store", reason, { node, next: REBUILD_ADVICE });
     try {
-      if (what === "members") writeOutdated(this.#folder, this.error.message);
+      if (what === "members") writeOutdated(this.#folder, reason);
       else writeVerdict(coordinator.spec.folder, reason);
     } catch (error) {
       const says = `cannot save that coordinator ${node} is outdated: ${messageOf(error)}`;
@@ -45,8 +61,6 @@ export class OutdatedCoordinator {
     }
     supervisor.giveUp(node, new AyesError("stale-store", reason));
     for (const { spec } of what === "members" ? participants : [])
-      void handled(
-        supervisor.fence(spec.self, "disconnected, because the coordinator has an outdated list of members"),
-      );
+      void handled(supervisor.fence(spec.self, "disconnected, because this coordinator is outdated or was replaced"));
   }
 }

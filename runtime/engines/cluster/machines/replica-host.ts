@@ -16,9 +16,10 @@ import { type Line, readGreeting } from "../../../network/connection.js";
 import { exposeControl, type NodeControl, type RemoteControl } from "../../../nodes/control.js";
 import { type Enrolment, olderRun, type Roster } from "../../../nodes/hosts/machine.js";
 import { startThread } from "../../../nodes/hosts/thread.js";
-import { type NodeSpec, ROUTER, targetOf } from "../../../nodes/node-spec.js";
+import { ROUTER, targetOf } from "../../../nodes/node-spec.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { Epochs } from "../data-folder/epochs.js";
 import { lendExaminer } from "../examiner/distant.js";
 import { Examiners } from "../examiner/examiner.js";
@@ -30,10 +31,12 @@ import {
   requireFit,
   requireGeneration,
   requireSameMembers,
+  specOf,
   withEpochOf,
+  withValidator,
   writeEnrolment,
 } from "./enrolment.js";
-import { dialForCopy, type Wish } from "./greetings.js";
+import { dialForCopy, membershipFor, vacancyIn, type Wish } from "./greetings.js";
 import { JournalRelay } from "./journal-relay.js";
 import { OwnReads, READER } from "./local-reads.js";
 import type { Witnesses } from "./membership-proof.js";
@@ -170,10 +173,11 @@ export class Post {
       throw new AyesError("invalid", `${source} presented the certificate of ${bearer}`);
     }
     if (target !== id) throw new AyesError("foreign-store", `the participant at this address is ${id}, not ${target}`);
-    const { enrolment, begins, contents, examine, copyAfter } = greeting;
+    const { enrolment, begins, asksMembership, contents, examine, copyAfter } = greeting;
     if (enrolment) return this.#serveCoordinator(line, source, enrolment);
-    if (begins) return this.#tellVacant(line, cluster);
     const known = this.#enrolment;
+    if (begins) return this.#answer(line, () => vacancyIn(cluster, this.#options, known, this.#hasData));
+    if (asksMembership) return this.#answer(line, () => membershipFor(source, known, this.#coordinator !== undefined));
     if (known?.spec.cluster !== cluster || ((contents || examine) && !known.spec.coordinators.includes(source))) {
       throw new AyesError("unavailable", `${id} is not a member of that cluster, or has not joined it yet`);
     }
@@ -183,16 +187,11 @@ export class Post {
     return copyAfter === undefined ? this.#neighbours.serve(line, source) : this.#offer(line, source, copyAfter);
   }
 
-  /** Says that there is a place for a replica, unless there is one already. */
-  #tellVacant(line: Line, cluster: string): Hear {
-    const tell = async () => {
-      await this.#started;
-      const { cluster: own = cluster } = this.#enrolment?.spec ?? {};
-      if (!this.#hasData && own === cluster) return line.send({ begins: true });
-      const { id, folder } = this.#options;
-      line.refuse(new AyesError("foreign-store", `participant ${id} already has data in ${folder}`));
-    };
-    void tell();
+  /** Answers a greeting that is a question, once the node has started or failed to. */
+  #answer(line: Line, answer: () => unknown): Hear {
+    void Promise.resolve(this.#started)
+      .then(() => line.send(answer()))
+      .catch((error: unknown) => line.refuse(asAyesError(error)));
     return () => undefined;
   }
 
@@ -239,6 +238,8 @@ export class Post {
     const { generations = this.#enrolment?.generations } = enrolment;
     this.#enrolment = this.#keep({ ...enrolment, spec, generations, seen: this.#enrolment?.seen });
     if (isNews) this.#belong(this.#enrolment);
+    // A coordinator that is being rebuilt cannot report its predecessor as down, because it does not know that epoch.
+    if (this.#coordinator) this.#switchboard.disconnect(this.#coordinator);
     this.#coordinator?.end("a newer connection replaced this one");
     this.#coordinator = line;
     this.#switchboard.connect([source, ROUTER], line);
@@ -307,13 +308,14 @@ export class Post {
   }
 
   /** Shows the coordinator that its node is up, or says why not. */
-  async #present(line: Line, { validator = ALWAYS, traceFilter }: Enrolment["spec"]): Promise<void> {
+  async #present(line: Line, { validator = ALWAYS, traceFilter, coordinators }: Enrolment["spec"]): Promise<void> {
     const { state, epoch, code = "unavailable", reason = "the participant's node is not running" } = this.#child ?? {};
     if (line !== this.#coordinator) return;
     if (state !== "up" || epoch === undefined) return line.refuse({ code, message: reason });
     this.#journal.listen(traceFilter);
     await this.#own((node) => node.call((control) => control.validate(validator))).catch(() => undefined);
-    line.send({ notice: "ready", epoch, vouches: true, seen: this.#enrolment?.seen?.epoch });
+    const seen = Math.max(this.#enrolment?.seen?.epoch ?? 0, this.#switchboard.epochOf(coordinators.join()));
+    line.send({ notice: "ready", epoch, vouches: true, seen });
     this.#journal.sendMissed(line);
   }
 
@@ -336,16 +338,11 @@ export class Post {
   #start(enrolment: Enrolment): Promise<void> {
     this.#started = (this.#started ?? Promise.resolve()).then(async () => {
       const known = this.#child;
-      if (!known) await this.supervisor.start([this.#specOf(enrolment)], () => true);
+      const { id, folder } = this.#options;
+      if (!known) await this.supervisor.start([specOf(enrolment, folder, this.#epochs.recall()[id])], () => true);
       else if (known.state !== "up") await this.supervisor.restart(known.spec.self).catch(() => undefined);
     });
     return this.#started;
-  }
-
-  #specOf({ spec }: Enrolment): NodeSpec {
-    const { machine: _machine, scrubbed: _scrubbed, copyFrom: _copyFrom, ...own } = spec;
-    const sinceEpoch = Math.max(spec.sinceEpoch ?? 0, this.#epochs.recall()[spec.self] ?? 0);
-    return { ...own, sinceEpoch, folder: join(this.#options.folder, "nodes", spec.self), sockets: "" };
   }
 
   #onUp(): void {
@@ -385,6 +382,11 @@ export class Post {
       stop: () => line.end("the coordinator closed the connection"),
       listen: (filter) => this.#journal.listen(filter),
       follow: (roster) => this.#follow(roster),
+      validate: (rule) => {
+        // On a full disk, the coordinator's copy of the rule has to do until the next connection.
+        tryOr(undefined, () => this.#keep(withValidator(this.#enrolment as Enrolment, rule)));
+        return this.#own((node) => node.call((control) => control.validate(rule)));
+      },
       peer: async (node, up, epoch, link) => {
         if (!this.#enrolment?.spec.coordinators.includes(node)) return;
         const refusal = up ? refusalOfStart(this.#enrolment, node, epoch) : undefined;

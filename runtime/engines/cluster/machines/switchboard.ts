@@ -8,6 +8,7 @@ import type { Life } from "../../../api/cluster/tracing.js";
 import { deferred } from "../../../async/deferred.js";
 import type { Line } from "../../../network/connection.js";
 import type { Host } from "../../../nodes/hosts/host.js";
+import { ROUTER } from "../../../nodes/node-spec.js";
 import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { hearFrom, PortSender } from "../../../nodes/transport/port.js";
 
@@ -25,12 +26,14 @@ export class Switchboard {
   readonly #up = new Map<NodeId, { epoch: number; link: Link | undefined }>();
   /** The last incarnation of each node elsewhere. */
   readonly #known = new Map<NodeId, number>();
+  readonly #highest = new Map<NodeId, number>();
   readonly #live: (life: Life) => void;
   readonly #introductions = new Map<Line, Introduction>();
   /** Resolves when the node has taken in the latest report. */
   #told: Promise<unknown> = Promise.resolve();
   #host: Host | undefined;
   #patience: NodeJS.Timeout | undefined;
+  #routerEpoch = 0;
 
   /** `live` is told when a node elsewhere comes or goes, as far as that can be seen from here. */
   constructor(live: (life: Life) => void) {
@@ -109,7 +112,13 @@ export class Switchboard {
     if (!isEnvelope(envelope) || this.#lines.get(envelope.source) !== line) return;
     const early = this.#introductions.get(line)?.early;
     if (early) early.push(envelope);
-    else this.#ports.get(envelope.source)?.send(envelope);
+    else this.#ports.get(envelope.source)?.send(envelope.source === ROUTER ? this.#ofLatestRouter(envelope) : envelope);
+  }
+
+  /** A router's epoch is its start time, and a node ignores earlier epochs. The clock of a new machine may be behind the old one. */
+  #ofLatestRouter(envelope: Envelope): Envelope {
+    this.#routerEpoch = Math.max(this.#routerEpoch, envelope.epoch);
+    return { ...envelope, epoch: this.#routerEpoch };
   }
 
   /** Notes that a node elsewhere is up or down, and reports it to ours. */
@@ -120,6 +129,7 @@ export class Switchboard {
     { reason, link }: { reason?: string; link?: Link | undefined } = {},
   ): void {
     if (epoch === undefined) return;
+    this.#highest.set(node, Math.max(epoch, this.epochOf(node)));
     if (this.isUp(node) !== up) this.#note(node, up, epoch, reason);
     if (up) this.#up.set(node, { epoch, link });
     else this.#up.delete(node);
@@ -129,6 +139,11 @@ export class Switchboard {
   /** Whether a node elsewhere is known to be up. */
   isUp(node: NodeId): boolean {
     return this.#up.has(node);
+  }
+
+  /** The highest epoch of a node elsewhere that was reported. The node here ignores lower ones. */
+  epochOf(node: NodeId): number {
+    return this.#highest.get(node) ?? 0;
   }
 
   #note(node: NodeId, up: boolean, epoch: number, why: string | undefined): void {

@@ -3,12 +3,10 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
-import { dialPatiently } from "../../../network/connection.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
-
-const ANSWER_WITHIN_MS = 5000;
+import { askMachine } from "../machines/greetings.js";
 
 /** Ends the copy that a machine is making, which fails the change that has asked for it. Returns whether there was one. */
 export function cancelCopy({ spec, state, host }: Child): boolean {
@@ -27,24 +25,9 @@ export async function requireVacant(
   const { self: source, certificates } = distance;
   endpointOf(at);
   requireProof(at, certificates !== undefined);
-  const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  let said = `${target} did not respond at ${at}`;
-  const failed = (reason: string) => {
-    said = reason;
-  };
-  const dialled = { at, greeting: { cluster, source, target, begins: true }, certificates };
-  try {
-    const line = await dialPatiently(dialled, { signal, failed });
-    const refused = await new Promise<string | undefined>((resolve) => {
-      signal.addEventListener("abort", () => resolve(said));
-      line.open({ hear: () => resolve(undefined), end: resolve });
-    });
-    line.end("the check has finished");
-    if (refused === undefined) return;
-    said = refused;
-  } catch {
-    // The last failure says why.
-  }
+  const greeting = { cluster, source, target, begins: true };
+  const { refused } = await askMachine({ at, greeting, certificates });
+  if (!refused) return;
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
-  throw new AyesError("unavailable", `${said}. Nothing was changed`, { node: target, next: way });
+  throw new AyesError("unavailable", `${refused.message}. Nothing was changed`, { node: target, next: way });
 }

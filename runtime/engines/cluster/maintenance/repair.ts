@@ -44,9 +44,9 @@ const WHOLE_FOLDER: ReadonlySet<ErrorCode> = new Set(["other-version", "disk-ful
 
 /**
  * Whether a cluster may open without these nodes: only what can be repaired may be missing. Without a coordinator it reads, and
- * can be saved.
+ * can be saved. `isRebuilt`: the log of the coordinator of several machines is about to be rebuilt.
  */
-export function canServeWithout(lacking: readonly Child[], shape: Shape): boolean {
+export function canServeWithout(lacking: readonly Child[], shape: Shape, isRebuilt: boolean): boolean {
   // Another machine may be away for long, and comes back by itself.
   const failed = lacking.filter(({ spec, state }) => spec.machine === undefined || state !== "down");
   if (failed.length === 0) return shape.complete;
@@ -54,9 +54,8 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape): boolea
   const isOwnFault = ({ spec, code }: Child): boolean =>
     !(code && WHOLE_FOLDER.has(code)) || (code === "disk-full" && hasOwnDisk(spec.folder));
   const damaged = failed.every((child) => child.state === "gave-up" && isOwnFault(child));
-  // With replicas on other machines, each of them reads by itself. An outdated coordinator needs its server for `repair`.
-  const isMissed = ({ spec, code }: Child): boolean => shape.coordinators.includes(spec.self) && code !== "stale-store";
-  const isServed = shape.machines === undefined || !lacking.some(isMissed);
+  // With replicas on other machines, each of them reads by itself.
+  const isServed = shape.machines === undefined || isRebuilt || !shape.coordinators.some((node) => away.has(node));
   return shape.complete && damaged && isServed && shape.replicas.some((node) => !away.has(node));
 }
 

@@ -168,6 +168,8 @@ export class Site {
       readLog: (replica) => readLog(supervisor.child(replica).spec, examinerOf(replica, parts, examiners)),
       draftLog: (node, log) => {
         const epoch = Math.max(log.epoch, ...supervisor.children().map(({ host }) => host?.seenEpoch ?? 0));
+        // POS8. The note of the last raise may have been lost with the log.
+        if (parts.distance) writeRaised(parts.folder, Math.max(log.clock, readRaised(parts.folder)));
         draftLog(supervisor.child(node).spec, parts.shape, { ...log, epoch });
       },
     } satisfies Partial<Carried>;

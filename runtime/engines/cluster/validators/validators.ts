@@ -152,7 +152,7 @@ export class Validators {
 }
 
 /** The part of a rule that outlives the program: no function does. */
-function lasting(validator: Validator): Validator {
+export function lasting(validator: Validator): Validator {
   if (validator.rule === "outside") return ALWAYS;
   if (validator.rule !== "no-next") return validator;
   const after = lasting(validator.after);
