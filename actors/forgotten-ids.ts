@@ -57,6 +57,13 @@ export function isForgotten(txn: TxnId, env: Pick<Env, "read">): boolean {
   return sumsIn(row, env).includes(sum);
 }
 
+/** Whether this id was certainly not forgotten. Only a full row drops a hash. */
+export function isNeverForgotten(txn: TxnId, env: Pick<Env, "read">): boolean {
+  const { row, sum } = placeOf(txn);
+  const sums = sumsIn(row, env);
+  return sums.length < SUMS_MOST && !sums.includes(sum);
+}
+
 /** The rows after these ids were added. */
 export function rowsWith(txns: readonly TxnId[], env: Pick<Env, "read">): Write[] {
   const rows = new Map<Key, Write>();

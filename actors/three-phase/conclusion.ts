@@ -1,7 +1,8 @@
 /** Ends a transaction at a process: the record, the data, and the answers to all that wait. */
 
+import { isNeverForgotten } from "../forgotten-ids.js";
 import type { Decide } from "../message.js";
-import { assert, type Outgoing } from "../protocol.js";
+import { assert, type Env, type Outgoing } from "../protocol.js";
 import type { Concluded } from "../record.js";
 import { type Address, effectsAt, type NodeId, type Outcome, type Position, type Why } from "../transaction.js";
 import { apply, type ProcessState, report, type Step, still } from "./state.js";
@@ -71,6 +72,16 @@ export function giveUp(state: ProcessState, source: Address, attempt: number): S
   const [aborted, { records }] = conclude({ ...state, attempt }, "aborted", why);
   const forced = records.map(({ record }) => ({ record, forced: true }));
   return [aborted, { records: forced, writes: [], messages: [tell(aborted, source)] }];
+}
+
+/**
+ * Answers a process in doubt about a transaction of which this log has no record. A rebuilt coordinator lacks the hashes of its
+ * old log, but no transaction of that log is in doubt (MEM8). An in-sync replica may have lost hashes while it caught up.
+ */
+export function answerUnknown(state: ProcessState, source: Address, attempt: number, env: Env): Step {
+  const { txn, memory } = state;
+  const isUnseen = memory === "unseen" || (memory === "unsure" && env.view === undefined && isNeverForgotten(txn, env));
+  return isUnseen ? giveUp(state, source, attempt) : still(state, { target: source, body: { kind: "undecided", txn } });
 }
 
 /** The outcome for another process. Another attempt lacks the vote of this process, so it is aborted. */

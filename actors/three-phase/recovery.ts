@@ -9,7 +9,7 @@
 import type { Consult, Recovering, Undecided } from "../message.js";
 import type { Env, Outgoing } from "../protocol.js";
 import type { NodeId } from "../transaction.js";
-import { giveUp, positionIn, tell } from "./conclusion.js";
+import { answerUnknown, positionIn, tell } from "./conclusion.js";
 import { elect, onDown } from "./election.js";
 import {
   andThen,
@@ -31,11 +31,15 @@ export function consultAll(state: ProcessState, env: Env): Step {
   return andThen(formIfLast(state, env), (trying) => {
     const waiting: ProcessState = { ...trying, alarmAt: env.now + env.settings.inquireAfterMs };
     if (stage(trying) !== "open" || trying.duty.is !== "recovering") return still(trying);
-    return still(
-      waiting,
-      ...processesOf(state).flatMap((node) => (node === env.self ? [] : consult(state, node, true))),
-    );
+    return still(waiting, ...informants(state, env).map((node) => consult(state, node, true)));
   });
+}
+
+/** MEM1. Processes may have left the cluster while this one was down. A replica that has joined since is a copy of one of them. */
+function informants(state: ProcessState, { self, nodes, replicas, view }: Env): readonly NodeId[] {
+  const processes = processesOf(state);
+  const hasLost = view === undefined && processes.some((node) => !nodes.includes(node));
+  return without(hasLost ? [...new Set([...processes, ...replicas])] : processes, self);
 }
 
 export function consult(state: ProcessState, target: NodeId, recovering: boolean): Outgoing {
@@ -50,9 +54,7 @@ export function processesOf({ coordinator, participants }: ProcessState): NodeId
 export function onConsult(state: ProcessState, source: NodeId, consult: Consult, env: Env): Step {
   const { txn, attempt, recovering } = consult;
   const undecided: Outgoing = { target: source, body: { kind: "undecided", txn } };
-  if (state.phase === "blank") {
-    return state.memory === "unseen" ? giveUp(state, source, attempt) : still(state, undecided);
-  }
+  if (state.phase === "blank") return answerUnknown(state, source, attempt, env);
   if (stage(state) === "finished" || state.attempt !== attempt) return still(state, tell(state, source, attempt));
   if (!isOperational(state)) {
     const isBusy = recovering && state.duty.is === "forming";

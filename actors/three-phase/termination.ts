@@ -9,7 +9,7 @@
 import type { StateReport, StateRequest } from "../message.js";
 import type { Env, Outgoing } from "../protocol.js";
 import type { NodeId } from "../transaction.js";
-import { conclude, giveUp, positionIn, tell } from "./conclusion.js";
+import { answerUnknown, conclude, positionIn, tell } from "./conclusion.js";
 import { precommit, unavailable } from "./coordinator.js";
 import {
   andThen,
@@ -48,9 +48,7 @@ export function sendRequests(state: ProcessState): Step {
 export function onStateRequest(state: ProcessState, source: NodeId, request: StateRequest, env: Env): Step {
   const { txn, attempt, round } = request;
   const undecided: Outgoing = { target: source, body: { kind: "undecided", txn } };
-  if (state.phase === "blank") {
-    return state.memory === "unseen" ? giveUp(state, source, attempt) : still(state, undecided);
-  }
+  if (state.phase === "blank") return answerUnknown(state, source, attempt, env);
   if (stage(state) === "finished" || state.attempt !== attempt) return still(state, tell(state, source, attempt));
   if (round > state.round) return isOperational(state) ? still(state, undecided) : agree(state, source, request, env);
   if (round < state.round) return still(state, isOperational(state) ? undecided : confess(state, source));
