@@ -6,7 +6,6 @@ const CHANGES = "actors/changes/changes.js";
 const STANDSTILL = "actors/changes/standstill.js";
 const REBUILT_LOG = "actors/changes/rebuilt-log.js";
 const BY_VOTES = "actors/two-phase/by-votes.js";
-const MAINTENANCE = "test/runtime/engines/cluster/maintenance";
 const VOUCHING = "actors/vouching/vouching.js";
 
 function restored(name: string, file: string, find: string, put: string): Mutant {
@@ -15,10 +14,6 @@ function restored(name: string, file: string, find: string, put: string): Mutant
 
 function changed(name: string, file: string, find: string, put: string, faults: Mutant["faults"] = "operator"): Mutant {
   return { name: `operator: ${name}`, faults, patches: [{ file, find, put }] };
-}
-
-function tested(name: string, test: string, file: string, find: string, put: string): Mutant {
-  return { name: `operator: ${name}`, test, patches: [{ file, find, put }] };
 }
 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
@@ -49,26 +44,19 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   },
   changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
   changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";", "repairs"),
-  // The simulator finds none of these, because it runs one command at a time, and the other two cause no wrong answer there.
-  tested(
-    "MEM5, the last complete replica leaves",
-    `${MAINTENANCE}/behind.long.test.js`,
-    STANDSTILL,
-    "lacks[index] === undefined",
-    "true",
-  ),
-  tested(
-    "MEM7, two changes run together",
-    "test/actors/work.test.js",
-    "actors/changes/work.js",
-    "changesMembers(other) || ",
-    "",
-  ),
-  tested(
+  {
+    name: "operator: MEM5, the last complete replica leaves",
+    faults: "operator",
+    patches: [
+      { file: STANDSTILL, find: "lacks[index] === undefined", put: "true" },
+      { file: CHANGES, find: "raised.length === 0", put: "false" },
+    ],
+  },
+  changed("MEM7, two changes run together", "actors/changes/work.js", "changesMembers(other) || ", "false && "),
+  changed(
     "MEM8, a new log lacks the outcomes",
-    `${MAINTENANCE}/lost-coordinator.long.test.js`,
     REBUILT_LOG,
-    "ends: [...ends.values()]",
-    "ends: []",
+    "ends: [...ends.values()], horizon",
+    "ends: [], horizon: null",
   ),
 ];

@@ -37,6 +37,8 @@ type Replica = {
 export class Evidence {
   /** Each outcome of an attempt that a node recorded durably or reported, with the first node that did. */
   readonly #outcomes = new Map<Attempt, Map<Outcome, NodeId>>();
+  /** The nodes that have logged the abort of a transaction whose client counts the votes. */
+  readonly #vetoes = new Map<Attempt, Set<NodeId>>();
   /** Transactions that committed, and in which attempt. */
   readonly #committed = new Map<TxnId, number>();
   /** Writers that a transaction found on its keys and in its ranges when it was first promised. */
@@ -78,10 +80,22 @@ export class Evidence {
       if (record.kind === "prepared") this.#note(node, record);
       else if (isEnd(record)) {
         this.#outcome(node, record);
+        if (record.outcome === "aborted" && record.attempt === COUNTED)
+          this.#noteVeto(node, nameOf(record.txn, COUNTED));
         if (record.kind === "concluded" && record.outcome === "committed") this.#commit(node, record, writes);
       }
     }
     for (const write of writes) this.#wrote(node, write);
+  }
+
+  #noteVeto(node: NodeId, name: Attempt): void {
+    this.#vetoes.set(name, (this.#vetoes.get(name) ?? new Set<NodeId>()).add(node));
+  }
+
+  /** MEM1. A missing vote counts as yes, so an abort that only this storage has logged no longer binds. What clients were told does. */
+  storageLeaves(node: NodeId): void {
+    for (const [name, nodes] of this.#vetoes)
+      if (nodes.delete(node) && nodes.size === 0) this.#outcomes.get(name)?.delete("aborted");
   }
 
   /** Also what a replica was copied by another one. A deletion does not say there whose it was. */

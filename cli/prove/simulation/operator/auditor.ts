@@ -39,7 +39,7 @@ export class Auditor {
     this.#isOver = true;
   }
 
-  /** A committed transaction is also sent again, as by a client that has lost the answer. */
+  /** A committed transaction is also sent again or settled, as by a client that has lost the answer. */
   #audit(): void {
     if (this.#isOver) return;
     this.#cluster.agenda.after(EVERY_MS, () => this.#audit());
@@ -51,9 +51,9 @@ export class Auditor {
     const protocol = this.#protocols.get(txn) ?? "2pc";
     const about = { request: ++this.#requests, txn, protocol };
     const body: Message =
-      outcome === "committed" && this.#random.chance(0.7)
+      outcome === "committed" && this.#random.chance(0.5)
         ? { kind: "begin", ...about, operations, checks, date, deadlineMs: this.#deadlineMs, onePhase: true }
-        : { kind: "ask", ...about, settle: false };
+        : { kind: "ask", ...about, settle: outcome === "committed" };
     const { coordinators, replicas } = this.#cluster;
     this.#questions.send(homeOf(txn, protocol === "2pc" || body.kind === "begin" ? coordinators : replicas), body);
   }

@@ -6,7 +6,7 @@ import type { Random } from "../random.js";
 
 export type Command = "add" | "remove" | "replace" | "repair" | "rebuild";
 
-/** One command of the operator. It waits for the command before it. */
+/** One command of the operator. It waits for the command before it, unless it `isImpatient`. */
 export type Errand = {
   command: Command;
   /** The node, if it is a member by then. Otherwise the last replica takes its place, which is the newest after an addition. */
@@ -19,11 +19,14 @@ export type Errand = {
   mishap?: { afterSteps: number; victim: NodeId | "server"; downMs: Millis };
   /** The command is carried out as on several machines. */
   isRemote: boolean;
+  isImpatient?: true;
 };
 
 type Setting = { coordinators: readonly NodeId[]; replicas: readonly NodeId[]; endMs: Millis; mayBeRemote: boolean };
 
 const STEPS_MOST = 12;
+/** What a second operator runs at the same time. */
+const RIVALS: readonly Command[] = ["add", "remove", "replace", "repair"];
 
 export function drawErrands(random: Random, setting: Setting): Fault[] {
   const { coordinators, replicas, endMs } = setting;
@@ -31,7 +34,7 @@ export function drawErrands(random: Random, setting: Setting): Fault[] {
   const apart = coordinators.filter((node) => !replicas.includes(node));
   const isRemote = setting.mayBeRemote && random.chance(0.3);
   const commands: Command[] = ["add", "add", "remove", "remove", "remove", "replace", "repair"];
-  if (apart.length > 0) commands.push("rebuild");
+  if (apart.length > 0) commands.push("rebuild", "rebuild");
   return Array.from({ length: random.whole(1, 8) }).flatMap((): Fault[] => {
     const [at, command] = [random.whole(0, endMs), random.pick(commands)];
     const node = random.pick(command === "rebuild" ? apart : replicas);
@@ -40,6 +43,9 @@ export function drawErrands(random: Random, setting: Setting): Fault[] {
     const prelude = random.chance(0.4) ? drawFullDisks(random, at, [node, ...sharing]) : [];
     const isRegretted = (command === "add" || command === "replace") && random.chance(0.3);
     const errands = isRegretted ? drawRegret(random, { command, node, isRemote }, endMs) : [errand];
+    const rival = { command: random.pick(RIVALS), node: random.pick(replicas), isRemote, isImpatient: true } as const;
+    if (!isRemote && random.chance(0.25))
+      errands.push({ ...rival, afterMs: (errand.lostForMs ?? 0) + random.skewed(1, 50) });
     return [...prelude, ...errands.map((one): Fault => ({ at, kind: "errand", errand: one }))];
   });
 }

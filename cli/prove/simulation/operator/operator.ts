@@ -1,8 +1,9 @@
-/** A simulated operator, who runs the product's procedures for changes of members, one after the other. */
+/** A simulated operator, who runs the product's procedures for changes of members. */
 
 import { add, remove, repair, replace } from "../../../../actors/changes/changes.js";
 import { rebuildLog } from "../../../../actors/changes/rebuilt-log.js";
 import { type Layout, type Procedure, Refusal, type Step } from "../../../../actors/changes/steps.js";
+import { obstacleTo, type Work } from "../../../../actors/changes/work.js";
 import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import type { SimulatedCluster } from "../cluster.js";
 import type { Plan } from "../plan.js";
@@ -24,7 +25,8 @@ export class Operator {
   readonly #folder: DataFolder;
   readonly #membership: Plan["membership"];
   readonly #waiting: Errand[] = [];
-  #running: Waiting<void> | undefined;
+  readonly #running = new Set<Waiting<void>>();
+  readonly #works = new Set<Work & { node: NodeId }>();
   #isHealed = false;
 
   constructor(plan: Plan, around: Omit<Surroundings, "folder">) {
@@ -42,7 +44,7 @@ export class Operator {
   }
 
   get isIdle(): boolean {
-    return this.#running === undefined;
+    return this.#running.size === 0;
   }
 
   /** No command begins from now on, and the lost disks are found again once the last command has ended. */
@@ -54,28 +56,30 @@ export class Operator {
 
   #take(errand: Errand): void {
     if (this.#isHealed) return;
+    if (errand.isImpatient) return this.#begin(this.#carryOut(errand));
     this.#waiting.push(errand);
     if (this.isIdle) this.#end();
   }
 
   /** Lets the nodes that a command has kept down start again, and begins the next command. */
   #end(): void {
-    this.#running = undefined;
     this.#cluster.gate.isShut = false;
     if (this.#isHealed) this.#folder.lost.clear();
     for (const node of this.#cluster.keptDown) if (!this.#folder.lost.has(node)) this.#cluster.release(node);
     const errand = this.#waiting.shift();
-    if (!errand) return;
-    this.#running = this.#carryOut(errand);
-    this.#resume(this.#running);
+    if (errand) this.#begin(this.#carryOut(errand));
+  }
+
+  #begin(running: Waiting<void>): void {
+    this.#running.add(running);
+    this.#resume(running);
   }
 
   #resume(running: Waiting<void>): void {
-    if (running !== this.#running) return;
+    if (!this.#running.has(running)) return;
     const next = running.next();
-    if (running !== this.#running) return;
-    if (next.done) this.#end();
-    else this.#cluster.agenda.after(next.value, () => this.#resume(running));
+    if (!next.done) this.#cluster.agenda.after(next.value, () => this.#resume(running));
+    else if (this.#running.delete(running) && this.isIdle) this.#end();
   }
 
   *#carryOut(errand: Errand): Waiting<void> {
@@ -90,7 +94,18 @@ export class Operator {
       this.#cluster.keepDown(node);
       yield lostForMs ?? 0;
     }
+    yield* this.#attempt(errand, node);
+  }
+
+  *#attempt(errand: Errand, node: NodeId): Waiting<void> {
+    const { command, isRemote } = errand;
+    const work = { kind: command === "rebuild" ? "repair" : command, node } as const;
+    const works = [...this.#works];
+    // Another command may have removed the node meanwhile, or may be keeping it down.
+    const isTaken = works.some((other) => other.node === node) || this.#nodeOf(errand) !== node;
+    if (isTaken || obstacleTo(work, works)) return this.#cluster.note(`${command} ${node} is refused`);
     this.#cluster.note(`the operator runs: ${command} ${node}`);
+    this.#works.add(work);
     try {
       const layout = { ...this.#folder.members, membership: this.#membership, isRemote };
       yield* this.#run(procedureOf(command, node, layout), errand);
@@ -100,6 +115,7 @@ export class Operator {
       if (!(error instanceof Refusal || error instanceof StepFailure)) throw error;
       this.#cluster.note(`${command} ${node} has failed: ${error.message}`);
     }
+    this.#works.delete(work);
   }
 
   #nodeOf({ command, node }: Errand): NodeId | undefined {
@@ -139,11 +155,14 @@ export class Operator {
   #crash(downMs: Millis): void {
     this.#cluster.note("the server crashes");
     this.#cluster.crash(this.#folder.members);
-    this.#running = (function* (): Waiting<void> {
-      yield downMs;
-    })();
-    this.#resume(this.#running);
+    this.#running.clear();
+    this.#works.clear();
+    this.#begin(pause(downMs));
   }
+}
+
+function* pause(ms: Millis): Waiting<void> {
+  yield ms;
 }
 
 function procedureOf(command: Command, node: NodeId, layout: Layout): Procedure<unknown> {

@@ -202,6 +202,7 @@ export class SimulatedSite {
   #forgetAbortsOf(node: NodeId): void {
     const { replicas } = this.#around.folder.members;
     if (!replicas.includes(node)) return;
+    this.#around.evidence.storageLeaves(node);
     const elsewhere = new Set(replicas.flatMap((other) => (other === node ? [] : this.#abortsAt(other))));
     this.#around.history.forgetAborts(this.#abortsAt(node).filter((txn) => !elsewhere.has(txn)));
   }
