@@ -1,7 +1,7 @@
 /** The file of tokens in the data folder: readable by its owner only, and replaced as a whole. */
 
-import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, fchmodSync, fstatSync, openSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../api/composite-keys.js";
 import { AyesError } from "../../api/errors.js";
@@ -83,6 +83,7 @@ function readPrivately(path: string): string | undefined {
     throw new AyesError("not-writable", `cannot read the token file: ${message}`);
   }
   try {
+    undoVolumeGroup(file, path);
     const mode = fstatSync(file).mode & 0o777;
     if ((mode & 0o077) === 0 || process.platform === "win32") return readFileSync(file, "utf8");
     const detail = `other users can access the token file ${path} (mode 0${mode.toString(8)}). Run \`chmod 600 ${path}\``;
@@ -90,6 +91,18 @@ function readPrivately(path: string): string | undefined {
   } finally {
     closeSync(file);
   }
+}
+
+/**
+ * With `fsGroup`, Kubernetes gives a group read and write access to all files at each start of a pod, and sets the setgid bit of
+ * all folders. A `chmod` by the operator would not last, so the file is made private again here.
+ */
+function undoVolumeGroup(file: number, path: string): void {
+  const { mode, gid } = fstatSync(file);
+  if ((mode & 0o777) !== 0o660) return;
+  const folder = statSync(dirname(path));
+  // If the file belongs to another user, the caller reports its mode.
+  if ((folder.mode & 0o2000) !== 0 && folder.gid === gid) tryOr(undefined, () => fchmodSync(file, 0o600));
 }
 
 function isToken(token: unknown): token is Token {

@@ -1,6 +1,6 @@
 /** Tokens over HTTP: authentication, the calls of each role, and changes of the file, which take effect at once. */
 
-import { chmodSync } from "node:fs";
+import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
@@ -97,6 +97,19 @@ t.test("a file of tokens that others may read makes all tokens invalid", async (
   t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401);
   chmodSync(path, 0o600);
   t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 200);
+});
+
+t.test("a file of tokens that Kubernetes has opened to the volume's group is made private again", async (t) => {
+  const path = join(folder, "tokens.json");
+  chmodSync(path, 0o660);
+  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not in an ordinary folder");
+  chmodSync(folder, 0o2770);
+  t.teardown(() => chmodSync(folder, 0o700));
+  chmodSync(path, 0o664);
+  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not if everybody may read it");
+  chmodSync(path, 0o660);
+  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 200);
+  t.equal(statSync(path).mode & 0o777, 0o600);
 });
 
 t.test("too many wrong tokens are answered with 429, and right ones are served meanwhile", async (t) => {
