@@ -8,6 +8,7 @@ import type { LabDesk } from "../lab/lab-desk.js";
 import type { PlaygroundDesk } from "../lab/playground-desk.js";
 import type { LoadBook } from "../statements/load-book.js";
 import { open } from "../terminal/engine.js";
+import { announceNested } from "../terminal/nested-servers.js";
 
 export type { Entrance, Serving };
 
@@ -28,6 +29,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
   let labs: Pick<LabDesk, "close"> | undefined;
   let playgrounds: Pick<PlaygroundDesk, "close"> | undefined;
   let load: Pick<LoadBook, "close"> | undefined;
+  let withdraw: (() => void) | undefined;
   const moveIn = async (cluster: Cluster) => {
     const [{ restricted }, desk, lab, { PlaygroundDesk }, { LoadBook }] = await Promise.all([
       import("../../runtime/server/access/restricted.js"),
@@ -37,6 +39,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
       import("../statements/load-book.js"),
     ]);
     (await import("../../runtime/engines/cluster/data-folder/lock-file.js")).noteUrl(folder, entrance.url);
+    withdraw = announceNested(folder);
     const made = new lab.LabDesk({ open });
     labs = made;
     const playing = new PlaygroundDesk();
@@ -47,8 +50,10 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
     const seen = restricted(cluster, { grant: { role: "admin" }, chaos: options.chaos });
     await entrance.open(cluster, [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras]);
   };
-  const close = async () =>
-    void (await Promise.all([entrance.close(), labs?.close(), playgrounds?.close(), load?.close()]));
+  const close = async () => {
+    withdraw?.();
+    await Promise.all([entrance.close(), labs?.close(), playgrounds?.close(), load?.close()]);
+  };
   return { ...entrance, open: moveIn, close };
 }
 

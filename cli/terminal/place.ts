@@ -5,6 +5,7 @@ import { AyesError } from "../../runtime/api/errors.js";
 import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
+import { nestedFolders } from "./nested-servers.js";
 import { Problem } from "./problem.js";
 import { requireSchemaFits } from "./schema.js";
 import { clientSetting } from "./settings-file.js";
@@ -23,7 +24,7 @@ export function isFile(place: string | undefined): place is string {
   return place === "-" || statSync(place, { throwIfNoEntry: false })?.isDirectory() === false;
 }
 
-/** Finds the cluster in the configured data folder, or else a server that was started here with `--data SUBFOLDER`. */
+/** Finds the cluster in the configured data folder, or else a server that was started here with its data in or below this folder. */
 function localUrl(): string {
   const data = clientSetting("data")?.value ?? "ayes-data";
   const own = liveNoteIn(data);
@@ -33,8 +34,8 @@ function localUrl(): string {
   }
   if (own) return own.url ?? DEFAULT_URL;
   const folders = tryOr([], () => readdirSync(".", { withFileTypes: true })).filter((entry) => entry.isDirectory());
-  const notes = folders.map(({ name }) => liveNoteIn(name));
-  const urls = notes.flatMap((note) => (note?.url && note.cwd === process.cwd() ? [note.url] : []));
+  const notes = [".", ...folders.map(({ name }) => name), ...nestedFolders()].map((folder) => liveNoteIn(folder));
+  const urls = [...new Set(notes.flatMap((note) => (note?.url && note.cwd === process.cwd() ? [note.url] : [])))];
   if (urls.length === 0 || urls.includes(DEFAULT_URL)) return DEFAULT_URL;
   if (urls.length === 1) return urls[0] as string;
   throw new Problem(`several clusters run in this folder: ${urls.join(", ")}. Choose one with --url`);

@@ -79,6 +79,18 @@ t.test("commands without a URL reach the cluster of this folder", async (t) => {
   t.ok((await bash("ayes -e status")).said.includes(`ayes repl ${url}`));
 });
 
+t.test("a server is found with its data in this folder, or deep below it", async (t) => {
+  for (const data of [".", "var/lib/db"]) {
+    const here = temporaryFolder(t);
+    const started = await startAyes(here, [...UP, "--port", "0", "--data", data]);
+    t.teardown(started.kill);
+    t.equal(placeIn(here), urlOf(started), data);
+    t.equal(placeIn(temporaryFolder(t)), "http://127.0.0.1:7411", "but not from another folder");
+    await started.stop();
+    t.equal(placeIn(here), "http://127.0.0.1:7411");
+  }
+});
+
 t.test("only a running server counts, and a choice is refused", async (t) => {
   const other = temporaryFolder(t);
   mkdirSync(join(other, "ayes-data"));
