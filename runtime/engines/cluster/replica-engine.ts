@@ -67,7 +67,7 @@ class View {
     const tasks = new Tasks();
     const expiryClock = reads?.expiryClock ?? new ExpiryClock();
     const parts = { folder, shape: this.#shape, supervisor, examiners, tasks, expiryClock };
-    const keeping = new BackupService({ ...parts, checkOpen: ignore });
+    const keeping = new BackupService({ ...parts, checkOpen: ignore, lacksCoordinator: this.#lacksCoordinator });
     const inspection = new Inspection(supervisor, [self], ignore, examiners);
     const faults = new FaultInjector(supervisor, this.#shape, ignore);
     const readLog = inspection.storedLog.bind(inspection);
@@ -102,6 +102,10 @@ class View {
     };
     return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
   }
+
+  /** An external decision log resolves transactions without the coordinator. */
+  readonly #lacksCoordinator = (): boolean =>
+    !this.#enrolment.spec.register && !this.#shape.coordinators.some((node) => this.#post.sees(node));
 
   /** Reads files whose bytes are here. */
   get #files(): SomeCalls {

@@ -22,6 +22,7 @@ export type BackupServiceOptions = {
   expiryClock: ExpiryClock;
   /** Absent at a participant, which has only its own data. */
   repairs?: { requireAgreement(): Promise<void> };
+  lacksCoordinator?: () => boolean;
   /** Throws when the cluster is closed. */
   checkOpen(): void;
 };

@@ -19,7 +19,14 @@ import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
 import type { Examiner, Examiners } from "../../examiner/examiner.js";
 import { openServing, requireServing } from "../../status/serving-replicas.js";
 
-export type MomentParts = { shape: Shape; supervisor: Supervisor; contents: KeptContents; examiners: Examiners };
+export type MomentParts = {
+  shape: Shape;
+  supervisor: Supervisor;
+  contents: KeptContents;
+  examiners: Examiners;
+  /** At a participant: whether nobody who could decide a transaction is connected. */
+  lacksCoordinator?: () => boolean;
+};
 
 export type Moment = {
   /** The replica whose store it is. */
@@ -38,6 +45,8 @@ export type Moment = {
 
 /** A node that was killed is back sooner, and a transaction that waits for votes ends at its deadline. */
 const DECIDED_WITHIN_MS = 60_000;
+/** Enough for a coordinator to restart, and for the other participants to report an outcome that they know. */
+const COORDINATOR_WITHIN_MS = 5000;
 const ASK_EVERY_MS = 20;
 /** Moments that are tried: a replica may have forgotten an end before it is asked. */
 const TRIES = 10;
@@ -75,7 +84,7 @@ async function momentOf(source: NodeId, parts: MomentParts): Promise<Moment> {
     await Promise.all([examiner.ready, kept]);
     const takenAt = Date.now();
     const { size, clock } = await openServing(source, examiner, supervisor);
-    const committed = await committedOf(await examiner.promised(), source, supervisor);
+    const committed = await committedOf(await examiner.promised(), source, parts);
     return { source, examiner, size, clock, takenAt, committed, close };
   } catch (error) {
     await close();
@@ -84,7 +93,9 @@ async function momentOf(source: NodeId, parts: MomentParts): Promise<Moment> {
 }
 
 /** Waits until the replica knows how each of them ended. One that is killed meanwhile is asked when it is back. */
-async function committedOf(promised: readonly TxnId[], node: NodeId, supervisor: Supervisor): Promise<TxnId[]> {
+async function committedOf(promised: readonly TxnId[], node: NodeId, parts: MomentParts): Promise<TxnId[]> {
+  const { supervisor, lacksCoordinator } = parts;
+  let connectedAt = performance.now();
   const committed: TxnId[] = [];
   let open = [...promised];
   for (const end = performance.now() + DECIDED_WITHIN_MS; open.length > 0; await sleep(ASK_EVERY_MS)) {
@@ -93,6 +104,12 @@ async function committedOf(promised: readonly TxnId[], node: NodeId, supervisor:
     const ends = new Map(told?.map((testimony) => [testimony.txn, endIn(testimony)]));
     committed.push(...asked.filter((txn) => ends.get(txn) === "committed"));
     open = open.filter((txn) => ends.get(txn) === undefined);
+    if (open.length === 0) break;
+    if (!lacksCoordinator?.()) connectedAt = performance.now();
+    if (performance.now() > connectedAt + COORDINATOR_WITHIN_MS) {
+      const detail = `${node} cannot reach its coordinator, and has transactions in doubt (${open.length}, including ${open[0]})`;
+      throw new AyesError("blocked", detail, { next: "start the coordinator, or decide them with `ayes doubt`", node });
+    }
     if (performance.now() < end) continue;
     const detail = `the backup timed out waiting for undecided transactions (${open.length}, including ${open[0]})`;
     const next = "run `ayes doubt` to see what they are waiting for";
