@@ -15,7 +15,7 @@ export type Wish = Greeting & {
   contents?: true;
   /** The coordinator wants to verify the storage. */
   examine?: true;
-  /** The coordinator was given only this participant's address. */
+  /** The coordinator was given only this participant's address, or another participant asks whether it was removed. */
   asksName?: true;
   /** Another participant wants a copy of the data, which replaces its storage of this epoch. */
   copyAfter?: number;

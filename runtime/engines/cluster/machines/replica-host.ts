@@ -124,7 +124,8 @@ export class Post {
         // A line that comes after the others were ended would never end.
         if (this.#ending.signal.aborted) throw new AyesError("unavailable", `${this.#options.id} is shutting down`);
         const greeting: Wish = readGreeting(frame);
-        if (greeting.asksName) line.send({ name: this.#options.id });
+        const { spec, generations } = this.#enrolment ?? {};
+        if (greeting.asksName) line.send({ name: this.#options.id, cluster: spec?.cluster, generations });
         else hear = this.#greet(line, bearer, greeting);
       } catch (error) {
         line.refuse(asAyesError(error));
