@@ -2,7 +2,11 @@
 
 import { dirname, resolve } from "node:path";
 import type { ConnectOptions } from "../../runtime/api/connect-options.js";
-import { readCertificates } from "../../runtime/network/certificates.js";
+import type { Log } from "../../runtime/api/log.js";
+import { Endings } from "../../runtime/diagnostics/endings.js";
+import { printable } from "../../runtime/diagnostics/warnings.js";
+import { endingsOf, parseCertificates, renewableCertificates } from "../../runtime/network/certificates.js";
+import { Renewal } from "../../runtime/network/renewal.js";
 import type { Command } from "./command.js";
 import { readOptionFile } from "./input.js";
 import { orProblem, Problem } from "./problem.js";
@@ -43,14 +47,23 @@ export function withCertificates(command: Command): Command {
     });
 }
 
-/** Finds token and certificates for a cluster. */
+/** Finds token and certificates for a cluster. The certificates follow their files, so a copy of the result goes stale. */
 export function credentialsFor(url: string): ConnectOptions {
   const token = tokenFor(url);
-  const [ca, own] = [clientSetting("ca"), clientSetting("cert")];
+  const [ca, cert] = [clientSetting("ca"), clientSetting("cert")];
+  const own = cert && followed(resolve(folderOf(cert), cert.value), certificatesIn);
+  const trusted = ca && followed(ca.value === "-" ? "-" : resolve(folderOf(ca), ca.value), authorityIn);
   return {
     ...(token !== undefined && { token }),
-    ...(own !== undefined && certificatesIn(resolve(folderOf(own), own.value))),
-    ...(ca !== undefined && { ca: certificateIn(ca.value === "-" ? "-" : resolve(folderOf(ca), ca.value)) }),
+    get ca() {
+      return trusted?.cert ?? own?.ca;
+    },
+    get cert() {
+      return own?.cert;
+    },
+    get key() {
+      return own?.key;
+    },
   };
 }
 
@@ -103,7 +116,34 @@ export function certificateIn(path: string): string {
   return orProblem(what, () => readOptionFile(path).toString(), reason);
 }
 
-function certificatesIn(folder: string): ConnectOptions {
-  const { ca, cert, key } = readCertificates(folder);
-  return { ca, cert, key };
+type Loaded = { cert: string; ca?: string; key?: string };
+
+/** A process follows each path once, however many connections it makes. */
+const loaded = new Map<string, Loaded>();
+
+function followed(path: string, load: (path: string) => Loaded): Loaded {
+  const key = `${load.name} ${path}`;
+  if (!loaded.has(key)) loaded.set(key, load(path));
+  return loaded.get(key) as Loaded;
+}
+
+const warn: Log = ({ level, says }) => {
+  if (level !== "info") process.stderr.write(`warning: ${printable(says)}\n`);
+};
+
+function certificatesIn(folder: string): Loaded {
+  const renewal = renewableCertificates(folder);
+  renewal.follow(warn);
+  new Endings(() => endingsOf(renewal.current), warn).follow();
+  return renewal.current;
+}
+
+function authorityIn(path: string): Loaded {
+  const renewal = new Renewal([path], (isRenewal) => {
+    const cert = certificateIn(path);
+    if (isRenewal) parseCertificates(cert, path);
+    return { cert };
+  });
+  renewal.follow(warn);
+  return renewal.current;
 }

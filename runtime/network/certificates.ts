@@ -2,28 +2,77 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { AyesError } from "../api/errors.js";
+import type { Ending } from "../diagnostics/endings.js";
+import { Renewal } from "./renewal.js";
 
 /** PEM texts, and the node that they are for. */
 export type Certificates = { name: string; ca: string; cert: string; key: string };
 
+const FILES = ["ca.pem", "cert.pem", "key.pem"];
+
+/** Whether files that are outside their period of validity are refused. */
+type Dates = "checked" | "ignored";
+
+/** The certificates of a running process. A renewal must be valid now, and must be for the same node. */
+export function renewableCertificates(
+  folder: string,
+  node?: string,
+  atStart: Dates = "checked",
+): Renewal<Certificates> {
+  // The process may change its working folder later.
+  const absolute = resolve(folder);
+  const renewal: Renewal<Certificates> = new Renewal(
+    FILES.map((file) => join(absolute, file)),
+    (isRenewal) =>
+      isRenewal ? readCertificates(absolute, renewal.current.name) : readCertificates(folder, node, atStart),
+  );
+  return renewal;
+}
+
 /** Throws `invalid` for files that are missing, over, do not belong together, or are for another node than `node`. */
-export function readCertificates(folder: string, node?: string): Certificates {
+export function readCertificates(folder: string, node?: string, dates: Dates = "checked"): Certificates {
   const at = (file: string) => join(folder, file);
-  const [ca, cert, key] = [at("ca.pem"), at("cert.pem"), at("key.pem")].map(read) as [string, string, string];
-  const [authority, own] = [parse(ca, at("ca.pem")), parse(cert, at("cert.pem"))];
+  const [ca, cert, key] = FILES.map(at).map(read) as [string, string, string];
+  const [authorities, [own]] = [parseCertificates(ca, at("ca.pem")), parseCertificates(cert, at("cert.pem"))];
   requireKey(own, key, folder);
-  if (!own.checkIssued(authority) || !own.verify(authority.publicKey)) {
-    throw refusal(`${at("cert.pem")} was not signed by the certificate authority in ${at("ca.pem")}`);
+  const authority = issuerOf(own, authorities);
+  if (!authority) throw refusal(`${at("cert.pem")} was not signed by the certificate authority in ${at("ca.pem")}`);
+  if (dates === "checked") {
+    requireDate(
+      authority,
+      at("ca.pem"),
+      "Create a new authority, and certificates for all machines, with `ayes cert --out FOLDER`",
+    );
+    requireDate(own, at("cert.pem"), "Renew it with `ayes cert --renew`, and copy the new folder to this machine");
   }
-  requireDate(authority, at("ca.pem"));
-  requireDate(own, at("cert.pem"));
   const name = /^CN=(.+)$/m.exec(own.subject)?.[1];
   if (name === undefined) throw refusal(`${at("cert.pem")} does not name a node: its subject has no common name (CN)`);
   if (node !== undefined && name !== node)
     throw refusal(`${at("cert.pem")} was issued for node ${name}, not for ${node}`);
   return { name, ca, cert, key };
+}
+
+/** When the certificate of a machine expires, and the authority that has signed it. */
+export function endingsOf({ name, ca, cert }: Certificates): Ending[] {
+  const own = new X509Certificate(cert);
+  const authority = issuerOf(own, parseCertificates(ca, "ca.pem")) as X509Certificate;
+  return [
+    endingOf("certificate", own, name),
+    endingOf("authority", authority, authority.subject.replaceAll("\n", ", ")),
+  ];
+}
+
+export function endingOf(is: Ending["is"], { validFrom, validTo }: X509Certificate, name: string): Ending {
+  return { is, name, since: Date.parse(validFrom), until: Date.parse(validTo) };
+}
+
+/** While an authority is being replaced, `ca.pem` lists both. If one was extended with its old key, the later date counts. */
+function issuerOf(own: X509Certificate, authorities: readonly X509Certificate[]): X509Certificate | undefined {
+  return authorities
+    .filter((authority) => own.checkIssued(authority) && own.verify(authority.publicKey))
+    .sort((one, other) => Date.parse(other.validTo) - Date.parse(one.validTo))[0];
 }
 
 function read(path: string): string {
@@ -38,9 +87,11 @@ function read(path: string): string {
   }
 }
 
-function parse(text: string, path: string): X509Certificate {
+/** Reads all certificates of a PEM text. Throws if one is cut off, because TLS would silently leave it out. */
+export function parseCertificates(text: string, path: string): [X509Certificate, ...X509Certificate[]] {
+  const [first = "", ...others] = text.match(/-----BEGIN [A-Z0-9 ]*CERTIFICATE.*?(?=-----BEGIN|$)/gs) ?? [];
   try {
-    return new X509Certificate(text);
+    return [new X509Certificate(first), ...others.map((other) => new X509Certificate(other))];
   } catch {
     throw refusal(`${path} is not a certificate in PEM format`);
   }
@@ -57,14 +108,10 @@ function requireKey(own: X509Certificate, key: string, folder: string): void {
   if (!isPair) throw refusal(`the private key ${path} does not match the certificate ${join(folder, "cert.pem")}`);
 }
 
-function requireDate({ validFrom, validTo }: X509Certificate, path: string): void {
+export function requireDate({ validFrom, validTo }: X509Certificate, path: string, remedy: string): void {
   const now = Date.now();
   const day = (text: string) => new Date(text).toISOString().slice(0, 10);
-  if (now > Date.parse(validTo)) {
-    throw refusal(
-      `${path} expired on ${day(validTo)}. Delete this machine's certificate folder and create it again with \`ayes cert\``,
-    );
-  }
+  if (now > Date.parse(validTo)) throw refusal(`${path} expired on ${day(validTo)}. ${remedy}`);
   if (now < Date.parse(validFrom)) {
     throw refusal(`${path} is not valid before ${day(validFrom)}. Check the clock of this machine`);
   }

@@ -13,9 +13,11 @@ import type { Millis, NodeId } from "../../actors/transaction.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
+import { withAdvice } from "../support/text.js";
 import { messageOf } from "../support/thrown-values.js";
 import { VERSION as RELEASE } from "../support/version.js";
 import { endpointOf } from "../validation/machine-addresses.js";
+import { type CertificateFailure, failureOf, ownFailure, rejectionOf } from "./certificate-failures.js";
 import type { Certificates } from "./certificates.js";
 import { encodeFrame, FrameReader } from "./frames.js";
 
@@ -176,10 +178,13 @@ export type Dialled = {
   certificates: Certificates | undefined;
 };
 
-/** Dials until there is an answer, or `signal` ends it. A function is asked each time: the other end may move. */
+/**
+ * Dials until there is an answer, or `signal` ends it. A function is asked each time: the other end may move. `failed` gets
+ * a remedy if the cause is a certificate.
+ */
 export async function dialPatiently(
   asked: Dialled | (() => Dialled),
-  { signal, failed }: { signal: AbortSignal; failed?(reason: string): void },
+  { signal, failed }: { signal: AbortSignal; failed?(reason: string, remedy?: string): void },
 ): Promise<Line> {
   for (let failures = 1; ; failures += 1) {
     const dialled = typeof asked === "function" ? asked() : asked;
@@ -187,7 +192,8 @@ export async function dialPatiently(
       return await dialLine(dialled, signal);
     } catch (error) {
       signal.throwIfAborted();
-      failed?.(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reasonOf(error)}`);
+      const { reason = reasonOf(error), next } = certificateFailure(error, dialled) ?? {};
+      failed?.(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reason}`, next);
       await sleep(backoffMs(BACKOFF, failures), undefined, { signal });
     }
   }
@@ -196,11 +202,15 @@ export async function dialPatiently(
 /** Like `dialPatiently`. The message of the rejection is the last failure, or `fallback` if no attempt has failed. */
 export function dialOrExplain(dialled: Dialled, signal: AbortSignal, fallback: string): Promise<Line> {
   let reason = fallback;
-  const dialling = dialPatiently(dialled, { signal, failed: (latest) => (reason = latest) });
+  const dialling = dialPatiently(dialled, {
+    signal,
+    failed: (latest, remedy) => (reason = withAdvice(latest, remedy)),
+  });
   return dialling.catch(() => Promise.reject(new Error(reason)));
 }
 
-function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal): Promise<Line> {
+/** Dials once. */
+export function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal): Promise<Line> {
   const { host, port } = endpointOf(at);
   return new Promise((resolve, reject) => {
     const attempt = (certificates ? requestTls : requestPlain)({
@@ -222,7 +232,8 @@ function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal):
     });
     attempt.once("response", (response) => {
       response.destroy();
-      reject(new Error(`the server at that address is not an Ayes participant (HTTP status ${response.statusCode})`));
+      const message = `the server at that address is not an Ayes participant (HTTP status ${response.statusCode})`;
+      reject(Object.assign(new Error(message), { code: `HTTP_${response.statusCode}` }));
     });
     attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
     attempt.on("error", reject);
@@ -274,14 +285,18 @@ function explained(frame: Refusal): Refusal["refused"] {
   return { code, message: `${cause}. ${SAME_RELEASE}. Its answer was: ${message}` };
 }
 
+function certificateFailure(error: unknown, { certificates, greeting }: Dialled): CertificateFailure | undefined {
+  if (!certificates) return undefined;
+  const { code = "" } = error as NodeJS.ErrnoException;
+  const theirs = code === "HTTP_401" ? rejectionOf(certificates, greeting.target) : failureOf(code, greeting.target);
+  return theirs && (ownFailure(certificates) ?? theirs);
+}
+
 function reasonOf(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException;
   if (code === "ECONNREFUSED") return "nothing is listening there (connection refused)";
   if (code === "ECONNRESET" || code === "EPROTO")
     return `${message}. Check that both machines were started with --cert, or both without it`;
-  if (/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code ?? "")) {
-    return "its certificate was signed by a different certificate authority. The --cert folders of all machines must come from the same authority";
-  }
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
   return message || first?.message || "the connection failed";
 }

@@ -21,8 +21,9 @@ import { recordsOf } from "../engines/cluster/reads/inspection.js";
 import { viewOf } from "../engines/cluster/replica-engine.js";
 import { OperatorLog } from "../engines/cluster/tracing/operator-log.js";
 import { TraceBook } from "../engines/cluster/tracing/trace-book.js";
-import { type Certificates, readCertificates } from "../network/certificates.js";
+import { type Certificates, renewableCertificates } from "../network/certificates.js";
 import type { Line } from "../network/connection.js";
+import type { Renewal } from "../network/renewal.js";
 import type { Enrolment } from "../nodes/hosts/machine.js";
 import { ClusterStore } from "../transactions/cluster-store.js";
 import { endpointOf, requireProof } from "../validation/machine-addresses.js";
@@ -51,7 +52,8 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
   const { listen, cert, log } = options;
   const id = checkNodeId(options.id);
   requireProof(listen, cert !== undefined);
-  const certificates = cert === undefined ? undefined : readCertificates(cert, id);
+  // A participant that listens with an expired certificate shows the coordinator the cause, and recovers when it is renewed.
+  const tls = cert === undefined ? undefined : renewableCertificates(cert, id, "ignored");
   const folder = resolvePath(options.data);
   makeFolder(folder);
   const unlock = lockFolder(folder);
@@ -59,7 +61,7 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
     readEnrolment(folder, id);
     requireRoomForUpgrade([join(folder, "nodes", id)]);
     warnOf(folder, log);
-    const { url, close } = await serve({ ...options, folder, certificates });
+    const { url, close } = await serve({ ...options, folder, tls });
     return { url, close: () => close().finally(unlock) };
   } catch (error) {
     unlock();
@@ -67,10 +69,10 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
   }
 }
 
-type Checked = ParticipantOptions & { folder: string; certificates: Certificates | undefined };
+type Checked = ParticipantOptions & { folder: string; tls: Renewal<Certificates> | undefined };
 
 async function serve(options: Checked): Promise<RunningParticipant> {
-  const { id, listen, cert, folder, certificates, chaos = false, log } = options;
+  const { id, listen, folder, tls, chaos = false, log } = options;
   let view: Cluster | undefined;
   let spec: Enrolment["spec"] | undefined;
   // Lines that are lost have events of their own.
@@ -83,7 +85,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
   });
   const contents = new ContentPost(id, join(folder, "nodes", id));
   const post: Post = new Post({
-    ...{ id, folder, certificates, log, traces, offerCopy, fetchCopy },
+    ...{ id, folder, certificates: tls?.current, log, traces, offerCopy, fetchCopy },
     serveContents: (line) => contents.accept(line),
     enrolled: (enrolment) => {
       spec = enrolment.spec;
@@ -98,9 +100,8 @@ async function serve(options: Checked): Promise<RunningParticipant> {
       operator?.life(life);
     },
   });
-  const tls = cert === undefined ? {} : { tls: filesIn(cert) };
   const reason = () => `participant ${id} is waiting for its coordinator to connect`;
-  const place = { ...endpointOf(listen), ...tls, chaos, ...(log && { log }) };
+  const place = { ...endpointOf(listen), tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
   const obstacle = async (): Promise<string | undefined> => {
     const [own] = post.supervisor.children();
@@ -118,8 +119,4 @@ async function serve(options: Checked): Promise<RunningParticipant> {
     await entrance.close();
   };
   return { url: entrance.url, close };
-}
-
-function filesIn(folder: string) {
-  return { cert: join(folder, "cert.pem"), key: join(folder, "key.pem"), ca: join(folder, "ca.pem") };
 }

@@ -59,7 +59,7 @@ t.test("what was staged over a line that is lost alone is staged again", async (
   const dialled = { at: places.B ?? "", greeting, certificates: undefined };
   const { signal } = new AbortController();
   // A participant serves the latest line of its coordinator, and ends the one before.
-  const other = await dialPatiently(dialled, { signal, failed: t.fail });
+  const other = await dialPatiently(dialled, { signal, failed: (reason) => t.fail(reason) });
   await new Promise((resolve) => other.open({ hear: () => undefined, end: resolve }));
   await until("it is there again", () => filesOf("B", "staged").includes(name ?? ""));
   t.match(await cluster.files.write("c.bin", content), { outcome: "committed" });

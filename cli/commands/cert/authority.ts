@@ -1,6 +1,6 @@
 /** Makes certificates: an authority, and what it signs for single machines. */
 
-import { generateKeyPairSync, randomBytes } from "node:crypto";
+import { createPublicKey, generateKeyPairSync, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import forge from "node-forge";
 
@@ -15,7 +15,8 @@ const EARLIER_MS = 86_400_000;
 const [DNS, IP] = [2, 7];
 
 export function newAuthority(until: Date): Signed {
-  const { cert, key } = unsigned(until, 3072);
+  const key = newKey(3072);
+  const cert = unsigned(until, key);
   // Two authorities must not have one name: a certificate of the other one would seem to be damaged.
   const subject = [{ name: "commonName", value: `Ayes authority ${randomBytes(4).toString("hex")}` }];
   cert.setSubject(subject);
@@ -28,10 +29,10 @@ export function newAuthority(until: Date): Signed {
   return sign(cert, key, key);
 }
 
-/** Signs what a machine shows as a server and as a client. Its own shell finds it as `localhost`. */
-export function certify({ name, addresses }: Machine, authority: Signed, until: Date): Signed {
+/** Signs what a machine shows as a server and as a client. Its own shell finds it as `localhost`. A renewal passes its old `key`. */
+export function certify({ name, addresses }: Machine, authority: Signed, until: Date, key = newKey(2048)): Signed {
   const issuer = forge.pki.certificateFromPem(authority.cert);
-  const { cert, key } = unsigned(until, 2048);
+  const cert = unsigned(until, key);
   const names = [...new Set([...addresses, "localhost", "127.0.0.1"])];
   cert.setSubject([{ name: "commonName", value: name }]);
   cert.setIssuer(issuer.subject.attributes);
@@ -48,19 +49,20 @@ export function certify({ name, addresses }: Machine, authority: Signed, until: 
   return sign(cert, key, authority.key);
 }
 
-function unsigned(until: Date, bits: number): { cert: forge.pki.Certificate; key: string } {
-  const { publicKey, privateKey } = generateKeyPairSync("rsa", {
-    modulusLength: bits,
-    publicKeyEncoding: { type: "spki", format: "pem" },
-    privateKeyEncoding: { type: "pkcs8", format: "pem" },
-  });
+function newKey(bits: number): string {
+  return generateKeyPairSync("rsa", { modulusLength: bits })
+    .privateKey.export({ type: "pkcs8", format: "pem" })
+    .toString();
+}
+
+function unsigned(until: Date, key: string): forge.pki.Certificate {
   const cert = forge.pki.createCertificate();
-  cert.publicKey = forge.pki.publicKeyFromPem(publicKey);
+  cert.publicKey = forge.pki.publicKeyFromPem(createPublicKey(key).export({ type: "spki", format: "pem" }).toString());
   // A first digit of 1 to 7 keeps it positive.
   cert.serialNumber = `1${randomBytes(16).toString("hex").slice(1)}`;
   cert.validity.notBefore = new Date(Date.now() - EARLIER_MS);
   cert.validity.notAfter = until;
-  return { cert, key: privateKey };
+  return cert;
 }
 
 function sign(cert: forge.pki.Certificate, key: string, signer: string): Signed {

@@ -1,10 +1,20 @@
-/** The folder of `ayes cert`: an authority, and a folder for each machine. Nothing in it is overwritten. */
+/** The folder of `ayes cert`: an authority, and a folder for each machine. Only a renewal overwrites a file. */
 
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { readCertificates } from "../../../runtime/network/certificates.js";
+import { parseCertificates, readCertificates } from "../../../runtime/network/certificates.js";
 import { Problem } from "../../terminal/problem.js";
 import { reason } from "../../terminal/values.js";
 import { certify, type Machine, newAuthority, type Signed } from "./authority.js";
@@ -16,14 +26,12 @@ const HOLDS_MS = 730 * DAY_MS;
 /** Longer than all that it signs in its first ten years. */
 const AUTHORITY_HOLDS_MS = 7300 * DAY_MS;
 const AUTHORITY = "authority";
+const NEW_AUTHORITY =
+  "create a new authority with `ayes cert --out FOLDER`, append its ca.pem to that of every machine, and then replace their certificates";
 
 /** Makes what is missing. Throws a `Problem`, before anything is made, for a machine that has another certificate. */
 export function certifyAll(out: string, machines: readonly Machine[], holdsMs = HOLDS_MS): CertifiedMachine[] {
-  const reserved = machines.find(({ name }) => name.toLowerCase() === AUTHORITY);
-  if (reserved)
-    throw new Problem(
-      `a machine cannot be named ${reserved.name}: that folder is reserved for the certificate authority`,
-    );
+  requireFreeNames(machines);
   const kept = machines.map((machine) => keptIn(out, machine));
   const until = new Date(Date.now() + holdsMs);
   let authority: Signed | undefined;
@@ -37,6 +45,64 @@ export function certifyAll(out: string, machines: readonly Machine[], holdsMs = 
   });
 }
 
+/**
+ * Replaces `cert.pem` of each machine. The private key stays, so the folder is valid at every moment of a copy, also for a process
+ * that starts just then. A machine whose folder is not here gets a new one.
+ */
+export function renewAll(out: string, machines: readonly Machine[], holdsMs = HOLDS_MS): CertifiedMachine[] {
+  requireFreeNames(machines);
+  const home = join(out, AUTHORITY);
+  if (!existsSync(home))
+    throw new Problem(
+      `${home} does not exist. No certificates were renewed. Put it back, or name its parent with --out. If it is lost, ${NEW_AUTHORITY}`,
+    );
+  const until = new Date(Date.now() + holdsMs);
+  const authority = authorityIn(home, until);
+  const keys = machines.map(({ name }) => keyToKeep(join(out, name), name, authority));
+  return machines.map((machine, index) => {
+    const folder = join(out, machine.name);
+    const signed = certify(machine, authority, until, keys[index]);
+    if (keys[index] === undefined) writeWhole(folder, { "ca.pem": authority.cert, ...filesOf(signed) });
+    else {
+      const path = join(folder, "cert.pem");
+      writeFileSync(`${path}.new`, signed.cert, { flush: true });
+      // The command may run as another user, or with a stricter umask, than the process that reads the file.
+      chmodSync(`${path}.new`, 0o644);
+      renameSync(`${path}.new`, path);
+    }
+    return { ...machine, folder, expiresAt: until, isNew: true };
+  });
+}
+
+/** The warning for a new authority next to the folders of an earlier one, whose machines would refuse the new certificates. */
+export function lostAuthorityIn(out: string): string | undefined {
+  if (!existsSync(out) || existsSync(join(out, AUTHORITY))) return undefined;
+  const other = readdirSync(out).find((name) => existsSync(join(out, name, "ca.pem")));
+  return (
+    other &&
+    `${join(out, AUTHORITY)} was missing, so the new certificates have a new authority. ${other} does not trust them until you append their ca.pem to its own`
+  );
+}
+
+function keyToKeep(folder: string, name: string, authority: Signed): string | undefined {
+  if (!existsSync(folder)) return undefined;
+  const { ca, key } = readCertificates(folder, name, "ignored");
+  const { raw } = new X509Certificate(authority.cert);
+  if (parseCertificates(ca, folder).some((trusted) => trusted.raw.equals(raw))) return key;
+  throw new Problem(
+    `${join(folder, "ca.pem")} does not list the authority next to that folder. No certificates were renewed. ` +
+      "If you have replaced the authority, name the new one's parent folder with --out",
+  );
+}
+
+function requireFreeNames(machines: readonly Machine[]): void {
+  const reserved = machines.find(({ name }) => name.toLowerCase() === AUTHORITY);
+  if (reserved)
+    throw new Problem(
+      `a machine cannot be named ${reserved.name}: that folder is reserved for the certificate authority`,
+    );
+}
+
 function keptIn(out: string, machine: Machine): CertifiedMachine | undefined {
   const folder = join(out, machine.name);
   if (!existsSync(folder)) return undefined;
@@ -48,7 +114,7 @@ function keptIn(out: string, machine: Machine): CertifiedMachine | undefined {
   if (missing.length === 0) return { ...machine, folder, expiresAt: new Date(shown.validTo), isNew: false };
   throw new Problem(
     `the existing certificate in ${folder} does not cover ${missing.join(", ")}. No certificates were created. ` +
-      "Remove that folder, run the command again, and copy the new folder to its machine",
+      "Run the command with --renew, and copy the folder to its machine",
   );
 }
 
@@ -65,7 +131,7 @@ function authorityIn(folder: string, until: Date): Signed {
   const day = endsAt.toISOString().slice(0, 10);
   throw new Problem(
     `the certificate authority in ${folder} expires on ${day}, before the new certificates would. ` +
-      "Use a shorter --expires, or create new certificates for all machines in another folder",
+      `Use a shorter --expires, or ${NEW_AUTHORITY}`,
   );
 }
 

@@ -118,7 +118,7 @@ async function doorTo(url: string, share: Address | true): Promise<Door> {
   }
   const { openDoor } = await import("../../../runtime/server/http/room-door.js");
   const asked = share === true ? undefined : share.port;
-  const at = (port: number) => openDoor({ target: { url, ...credentialsFor(url) }, host, port });
+  const at = (port: number) => openDoor({ target: Object.assign(credentialsFor(url), { url }), host, port });
   return at(asked ?? SHARED_PORT).catch((error: unknown) => {
     if (asked !== undefined || asAyesError(error).code !== "port-taken") throw error;
     return at(0);

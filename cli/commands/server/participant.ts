@@ -96,7 +96,7 @@ async function addressOf({ id, listen, port, cert }: ParticipantFlags): Promise<
 
 async function certifiedHost(folder: string, id: string): Promise<string> {
   const { readCertificates } = await import("../../../runtime/network/certificates.js");
-  const { subjectAltName = "" } = new X509Certificate(readCertificates(folder, id).cert);
+  const { subjectAltName = "" } = new X509Certificate(readCertificates(folder, id, "ignored").cert);
   const [, host] = /(?:^|, )(?:DNS|IP Address):([^,]+)/.exec(subjectAltName) ?? [];
   if (host === undefined)
     throw new Problem(`the certificate in ${folder} has no address. Use --listen HOST:PORT instead of --port`);

@@ -2,8 +2,10 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Status } from "../../api/cluster/status.js";
-import { scrape } from "../../diagnostics/scrape.js";
+import { ENDINGS_TABLE } from "../../diagnostics/endings.js";
+import { format, scrape } from "../../diagnostics/scrape.js";
 import { clusterStatsReader, queueMetrics } from "../../jobs/metrics.js";
+import { endingsOf } from "../../network/certificates.js";
 import { checkForce, checkNode } from "../../validation/requests.js";
 import type { ClusterAdmin } from "../engine.js";
 import type { Assembly } from "./assembly.js";
@@ -29,7 +31,9 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
     status,
     async metrics() {
       const text = await opened().metrics.text(await status());
-      return `${text}\n${await scrape({ jobs: queueMetrics(queues) })}`;
+      const own = parts.distance?.certificates;
+      const expiries = own ? `${await format(ENDINGS_TABLE, endingsOf(own))}\n` : "";
+      return `${text}\n${expiries}${await scrape({ jobs: queueMetrics(queues) })}`;
     },
     share: () => assembly.sharing.share(),
     locks: () => inspection.locks(),

@@ -21,7 +21,7 @@ import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
 import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
 import { storedSpecsOf } from "./data-folder/specs.js";
 import { EmbeddedEngine } from "./engine.js";
-import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
+import { checkParticipants, distanceOf, followCertificates, requireSafe } from "./machines/options.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 
@@ -46,7 +46,8 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
     checkRegister(folder, shape, options);
     requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
     if (register) await prepareRegister(register, shape);
-    const distance = distanceOf(shape, certificates, options);
+    const distance = distanceOf(shape, certificates?.current, options);
+    if (certificates) cleanUp.push(...followCertificates(certificates, options.log));
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => rmSync(sockets, { recursive: true, force: true }));

@@ -38,8 +38,8 @@ export type Notice =
 export type HostEvents = {
   ready(epoch: number): void;
   exit(exit: Exit): void;
-  /** The machine of the node cannot be reached. It is tried again. */
-  away?(reason: string): void;
+  /** The machine of the node cannot be reached. It is tried again. A `remedy` means that the node may be healthy. */
+  away?(reason: string, remedy?: string): void;
   report(report: Report): void;
 };
 

@@ -95,7 +95,7 @@ class DistantHost implements Host {
     const { cluster, self: target } = spec;
     const enrolment: Enrolment = { spec, machines, generations, since };
     const dialled = { at: machines[target] ?? "", greeting: { cluster, source, target, enrolment }, certificates };
-    const failed = (reason: string) => events.away?.(reason);
+    const failed = (reason: string, remedy?: string) => events.away?.(reason, remedy);
     try {
       const line = await dialPatiently(dialled, { signal: this.#ending.signal, failed });
       this.#line = line;

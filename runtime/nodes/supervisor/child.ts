@@ -22,6 +22,8 @@ export type Child = {
   restarts: number;
   reason: string | undefined;
   code: ErrorCode | undefined;
+  /** What to do if a certificate is why its machine cannot be reached. */
+  remedy?: string | undefined;
   /** The work for which it is held down: only the end of that brings it back. */
   keeper?: string | undefined;
   /** The crash to come, and the incarnation that was told. */

@@ -267,7 +267,7 @@ export class Supervisor {
       {
         ready: (epoch) => this.#onReady(child, epoch),
         exit: (exit) => this.#onExit(child, exit),
-        away: (reason) => this.#onAway(child, reason),
+        away: (reason, remedy) => this.#onAway(child, reason, remedy),
         report: (report) => this.#options.report?.(report, child.spec.self),
       },
     );
@@ -275,9 +275,9 @@ export class Supervisor {
   }
 
   /** The machine of a node does not answer yet. Nobody waits for it, unless its store has still to be made. */
-  #onAway(child: ChildRecord, reason: string): void {
+  #onAway(child: ChildRecord, reason: string, remedy: string | undefined): void {
     const isNews = child.state !== "down";
-    Object.assign(child, { state: "down", reason });
+    Object.assign(child, { state: "down", reason, remedy });
     if (isNews) this.#detector.reportDown(child, this.children());
     if (isNews) this.#options.life?.(lifeOf(child));
     if (isOptional(child)) child.settled.wakeAll();
@@ -290,7 +290,7 @@ export class Supervisor {
     // There is a store now. If it is missing later, promises are lost, and it must not be made anew.
     const spec = { ...child.spec, create: false, sinceEpoch: epoch };
     const reason = returnOf(child, epoch);
-    Object.assign(child, { spec, epoch, state: "up", reason: undefined, code: undefined });
+    Object.assign(child, { spec, epoch, state: "up", reason: undefined, code: undefined, remedy: undefined });
     this.#options.epoch?.(spec.self, epoch);
     this.#options.life?.(lifeOf({ ...child, reason }));
     if (!host) return;

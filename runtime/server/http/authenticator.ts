@@ -4,6 +4,8 @@ import type { IncomingMessage, Server } from "node:http";
 import { TLSSocket } from "node:tls";
 import type { Log } from "../../api/log.js";
 import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
+import { clientFailure } from "../../network/certificate-failures.js";
+import { withAdvice } from "../../support/text.js";
 import { Sessions } from "../access/sessions.js";
 import type { Token } from "../access/token-file.js";
 import type { Tokens } from "../access/tokens.js";
@@ -53,10 +55,10 @@ export class Authenticator {
   /** Programs send a token; a page has a cookie once its user has signed in. Throws as `clientWith`. */
   authenticate(incoming: IncomingMessage): Client {
     if (this.#isMutual) {
-      if (incoming.socket instanceof TLSSocket && incoming.socket.authorized) return { grant: EVERYTHING };
-      throw unauthenticated(
-        "the client did not present a certificate from the cluster's certificate authority. Pass a certificate folder with --cert",
-      );
+      const socket = incoming.socket instanceof TLSSocket ? incoming.socket : undefined;
+      if (socket?.authorized) return { grant: EVERYTHING };
+      const { reason, next } = clientFailure(socket);
+      throw unauthenticated(withAdvice(reason, next));
     }
     if (this.#isOpen) return { grant: EVERYTHING };
     const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];

@@ -1,57 +1,61 @@
 /** Reads the certificate of a server from two files, and again when they are replaced. */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import type { Server as HttpServer } from "node:http";
 import type { Server } from "node:https";
 import { isIP } from "node:net";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { createSecureContext, type SecureContextOptions } from "node:tls";
+import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { type Ending, Endings } from "../../diagnostics/endings.js";
+import { type Certificates, endingOf, endingsOf, requireDate } from "../../network/certificates.js";
+import { Renewal } from "../../network/renewal.js";
 import { messageOf } from "../../support/thrown-values.js";
-import type { Ending } from "./endings.js";
+import type { Tokens } from "../access/tokens.js";
 import type { Names } from "./protocol/guard.js";
 
-/**
- * Paths of PEM files: the certificate with its chain, and its key. With `ca`, clients prove who they are by a certificate
- * of that authority.
- */
+/** Paths of PEM files: the certificate with its chain, and its key. */
 export type TlsFiles = {
   cert: string;
   key: string;
-  ca?: string;
   /** The files are read again when one changes. A caller that allows pipes must remember their contents. */
   readFile?: (path: string) => Buffer;
 };
 
-type Pair = { cert: Buffer; key: Buffer; ca?: Buffer; shown: X509Certificate };
+/** With the certificates of a machine, clients prove who they are by a certificate of its authority. */
+export type TlsSource = TlsFiles | Renewal<Certificates>;
 
-const LOOK_EVERY_MS = 1000;
+type Pair = { cert: string; key: string };
 
 export class Certificate implements Names {
-  readonly #files: TlsFiles;
-  #pair: Pair;
-  #stamp: string;
+  readonly #renewal: Renewal<Pair> | Renewal<Certificates>;
+  #shown: X509Certificate;
 
   /** Throws `invalid` for files that cannot be read, or do not belong together. */
-  constructor(files: TlsFiles) {
-    this.#files = files;
-    this.#stamp = stampOf(files);
-    this.#pair = read(files);
+  constructor(source: TlsSource) {
+    this.#renewal =
+      source instanceof Renewal
+        ? source
+        : new Renewal([source.cert, source.key], (isRenewal) => read(source, isRenewal));
+    this.#shown = new X509Certificate(this.#renewal.current.cert);
   }
 
-  get pair(): Omit<Pair, "shown"> {
-    const { shown: _, ...pair } = this.#pair;
-    return pair;
+  /** `setSecureContext` resets what it is not given, so the minimum version belongs here. */
+  get pair(): SecureContextOptions {
+    const { current } = this.#renewal;
+    const { cert, key } = current;
+    return { cert, key, ...("ca" in current && { ca: current.ca, minVersion: "TLSv1.3" }) };
   }
 
   /** Whether clients have to show a certificate. */
   get isMutual(): boolean {
-    return this.#files.ca !== undefined;
+    return "ca" in this.#renewal.current;
   }
 
   /** Whether the certificate is for this name, also by a wildcard. */
   isOurs(name: string): boolean {
-    const { shown } = this.#pair;
-    return (isIP(name) ? shown.checkIP(name) : shown.checkHost(name)) !== undefined;
+    return (isIP(name) ? this.#shown.checkIP(name) : this.#shown.checkHost(name)) !== undefined;
   }
 
   get known(): string {
@@ -59,52 +63,48 @@ export class Certificate implements Names {
   }
 
   get names(): string[] {
-    const found = (this.#pair.shown.subjectAltName ?? "").matchAll(/(?:DNS|IP Address):([^,\s]+)/g);
+    const found = (this.#shown.subjectAltName ?? "").matchAll(/(?:DNS|IP Address):([^,\s]+)/g);
     return [...found].map(([, name = ""]) => name);
   }
 
   /** When the certificate ends, and its authority. */
   get endings(): Ending[] {
-    const { shown, ca } = this.#pair;
-    const authority = ca && new X509Certificate(ca);
-    return [
-      endingOf("certificate", shown, this.known),
-      ...(authority ? [endingOf("authority", authority, authority.subject.replaceAll("\n", ", "))] : []),
-    ];
+    const { current } = this.#renewal;
+    return "ca" in current ? endingsOf(current) : [endingOf("certificate", this.#shown, this.known)];
   }
 
   /** Gives a server new files as soon as they are there. While they do not belong together, it keeps the old certificate. */
   follow(server: Server, log?: Log): void {
-    const look = () => {
-      const stamp = stampOf(this.#files);
-      if (stamp === this.#stamp) return;
-      this.#stamp = stamp;
-      try {
-        this.#pair = read(this.#files);
-        server.setSecureContext(this.pair);
-        const says = `the server now uses the new TLS certificate, which is valid until ${this.#pair.shown.validTo}`;
-        log?.({ level: "info", event: "certificate-replaced", says });
-      } catch (error) {
-        const says = `the server keeps using the old TLS certificate: ${asAyesError(error).message}`;
-        log?.({ level: "warn", event: "certificate-unusable", says });
-      }
-    };
-    const timer = setInterval(look, LOOK_EVERY_MS).unref();
-    server.once("close", () => clearInterval(timer));
+    const stop = this.#renewal.follow(log, () => {
+      server.setSecureContext(this.pair);
+      this.#shown = new X509Certificate(this.#renewal.current.cert);
+    });
+    server.once("close", stop);
   }
 }
 
-function endingOf(is: Ending["is"], { validFrom, validTo }: X509Certificate, name: string): Ending {
-  return { is, name, since: Date.parse(validFrom), until: Date.parse(validTo) };
+/** Watches the expiry of a server's certificates and tokens, until the server closes. */
+export function followEndings(
+  server: HttpServer,
+  certificate: Certificate | undefined,
+  tokens: Tokens,
+  log: Log | undefined,
+): Endings {
+  const ofTokens = (): Ending[] => tokens.ending.map((ending) => ({ is: "token", ...ending }));
+  const endings = new Endings(() => [...(certificate?.endings ?? []), ...ofTokens()], log);
+  server.once("close", endings.follow());
+  return endings;
 }
 
-function read(files: TlsFiles): Pair {
+function read(files: TlsFiles, isRenewal: boolean): Pair {
   const [cert, key] = [textOf("certificate", files.cert, files), textOf("key", files.key, files)];
   let isPair = false;
   let shown: X509Certificate;
   try {
     shown = new X509Certificate(cert);
     isPair = shown.checkPrivateKey(createPrivateKey(key));
+    // This finds a chain that is cut off.
+    if (isPair) createSecureContext({ cert, key });
   } catch (error) {
     throw new AyesError(
       "invalid",
@@ -113,20 +113,14 @@ function read(files: TlsFiles): Pair {
   }
   if (!isPair)
     throw new AyesError("invalid", `the private key ${files.key} does not match the certificate ${files.cert}`);
-  return { cert, key, shown, ...(files.ca !== undefined && { ca: textOf("authority", files.ca, files) }) };
+  if (isRenewal) requireDate(shown, files.cert, "Renew it");
+  return { cert, key };
 }
 
-function textOf(what: string, path: string, { readFile = readFileSync }: TlsFiles): Buffer {
+function textOf(what: string, path: string, { readFile = readFileSync }: TlsFiles): string {
   try {
-    return readFile(path);
+    return readFile(path).toString();
   } catch (error) {
     throw new AyesError("invalid", `cannot read the TLS ${what} file: ${messageOf(error)}`);
   }
-}
-
-function stampOf({ cert, key, ca }: TlsFiles): string {
-  return [cert, key, ...(ca === undefined ? [] : [ca])]
-    .map((path) => statSync(path, { throwIfNoEntry: false }))
-    .map((found) => found && [found.ino, found.size, found.mtimeMs, found.ctimeMs].join(" "))
-    .join(", ");
 }

@@ -3,8 +3,8 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../../api/log.js";
 import { SharedRuns } from "../../async/shared-runs.js";
+import { ENDINGS_TABLE, type Endings } from "../../diagnostics/endings.js";
 import type { Metric } from "../../diagnostics/prometheus.js";
-import { ENDINGS_TABLE, type Endings } from "./endings.js";
 import { Refusals } from "./refusals.js";
 
 type Counted = { route: string; status: number; count: number };

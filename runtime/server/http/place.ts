@@ -5,7 +5,7 @@ import { isLoopback } from "../../support/loopback.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { readTokens } from "../access/token-file.js";
-import { Certificate, type TlsFiles } from "./certificate.js";
+import { Certificate, type TlsSource } from "./certificate.js";
 import { LOOPBACK_NAMES, type Names } from "./protocol/guard.js";
 
 export type Place = {
@@ -14,7 +14,7 @@ export type Place = {
   /** 127.0.0.1 unless told. Any other than a loopback address needs `tls`, and a token in the data folder. */
   host?: string | undefined;
   /** With these, only `https://` is served. */
-  tls?: TlsFiles | undefined;
+  tls?: TlsSource | undefined;
 };
 
 export type CheckedPlace = { port: number; host: string; certificate: Certificate | undefined };

@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../actors/transaction.js";
 import { CLIENT_HEADER, LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
+import { clientFailure } from "../../network/certificate-failures.js";
 import { LINE_NAME, Line } from "../../network/connection.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
@@ -72,14 +73,8 @@ export function acceptLinks(
 function acceptLine({ socket: source }: IncomingMessage, socket: Duplex, head: Buffer, onLine: OnLine): void {
   const isSecured = source instanceof TLSSocket;
   if (isSecured && !source.authorized) {
-    return answerRaw(
-      socket,
-      refusal(
-        401,
-        "the client did not present a certificate from the cluster's certificate authority",
-        "start both machines with --cert",
-      ),
-    );
+    const { reason, next } = clientFailure(source);
+    return answerRaw(socket, refusal(401, reason, next));
   }
   socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINE_NAME}\r\n\r\n`);
   source.setNoDelay(true);

@@ -7,7 +7,7 @@ import { createServer as createHttps } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer, connect as dial, type TLSSocket } from "node:tls";
-import { certifyAll } from "../../../cli/commands/cert/certificate-folder.js";
+import { certifyAll, renewAll } from "../../../cli/commands/cert/certificate-folder.js";
 import { machinesIn } from "../../../cli/commands/cert/machine.js";
 import { readCertificates } from "../../../runtime/network/certificates.js";
 import { newAuthority } from "../../contract/certificates.js";
@@ -100,6 +100,22 @@ t.test("run again, it adds machines under the same authority and overwrites noth
   t.same(readdirSync(certs), names);
 });
 
+t.test("a renewal replaces only the certificate, and needs the authority that the machine trusts", async (t) => {
+  const out = join(temporaryFolder(t), "certs");
+  cpSync(certs, out, { recursive: true });
+  const before = readCertificates(join(out, "B"));
+  renewAll(out, machinesIn(["B=127.0.0.3"]), -1);
+  t.match(await runAyes(folder, ["cert", "--renew", "--out", out, "B=10.9.9.9"]), { code: 0, err: "" });
+  const after = readCertificates(join(out, "B"));
+  t.same({ ...after, cert: before.cert }, before);
+  t.ok(new X509Certificate(after.cert).checkIP("10.9.9.9"));
+  rmSync(join(out, "authority"), { recursive: true });
+  t.throws(() => renewAll(out, machinesIn(["B=10.9.9.9"])), { message: /If it is lost, create a new authority/ });
+  t.match(await runAyes(folder, ["cert", "--out", out, "E=10.9.9.8"]), { code: 0, err: /A does not trust them/ });
+  t.throws(() => renewAll(out, machinesIn(["B=10.9.9.9"])), { message: /does not list the authority/ });
+  t.same(readCertificates(join(out, "B")), after);
+});
+
 t.test("wrong machines are refused by name", async (t) => {
   const refused: readonly [string[], RegExp][] = [
     [["B"], /invalid machine "B"\. Use .* B=10\.0\.0\.2/],
@@ -137,7 +153,7 @@ t.test("a folder that is wrong is refused with the file and the reason", async (
   }
   t.throws(() => readCertificates(join(certs, "B"), "C"), { message: /was issued for node B, not for C/ });
   certifyAll(certs, machinesIn(["Old=127.0.0.6"]), -1);
-  t.throws(() => readCertificates(join(certs, "Old")), { message: /cert\.pem expired on .* create it again/ });
+  t.throws(() => readCertificates(join(certs, "Old")), { message: /cert\.pem expired on .* `ayes cert --renew`/ });
   const copy = copyOfB(t);
   writeFileSync(join(copy, "ca.pem"), (await newAuthority("another")).certificate);
   t.throws(() => readCertificates(copy), { message: /was not signed by the certificate authority in/ });

@@ -7,7 +7,9 @@ import type { Certificates } from "../../../network/certificates.js";
 import { dialPatiently, type Line, type LineEvents } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
+import { withAdvice } from "../../../support/text.js";
 import { hasSameMembers } from "./enrolment.js";
+import { watchForRemoval } from "./removal-notice.js";
 import type { Switchboard } from "./switchboard.js";
 
 export type NeighbourOptions = {
@@ -33,17 +35,18 @@ export class Neighbours {
   readonly #lines = new Map<Line, NodeId>();
   /** Ends the dialling of each participant. */
   readonly #dialled = new Map<NodeId, AbortController>();
-  #isClosed = false;
+  readonly #closing = new AbortController();
 
   constructor(options: NeighbourOptions) {
     this.#options = options;
+    void watchForRemoval(options, this.#closing.signal).catch(() => undefined);
   }
 
   /** Of two participants the one whose name comes first dials the other. */
   dial(): void {
     const { id, enrolment } = this.#options;
     for (const node of enrolment()?.spec.replicas ?? []) {
-      if (node <= id || this.#dialled.has(node) || this.#isClosed) continue;
+      if (node <= id || this.#dialled.has(node) || this.#closing.signal.aborted) continue;
       const ending = new AbortController();
       this.#dialled.set(node, ending);
       void this.#keepLine(node, ending.signal).catch(() => undefined);
@@ -87,7 +90,7 @@ export class Neighbours {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#disconnect("the participant was stopped");
   }
 
@@ -104,8 +107,19 @@ export class Neighbours {
       const greeting = { cluster: spec.cluster, source, target, at: machines[source], generations };
       return { at: machines[target] ?? "", greeting, certificates };
     };
+    let reported: string | undefined;
+    const failed = (reason: string, remedy?: string): void => {
+      if (remedy !== undefined && remedy !== reported)
+        this.#options.log?.({
+          level: "warn",
+          event: "neighbour-refuses",
+          says: withAdvice(reason, remedy),
+          node: target,
+        });
+      reported = remedy;
+    };
     for (let refusals = 0; !signal.aborted; await sleep(PAUSE_MS, undefined, { signal })) {
-      const line = await dialPatiently(dialled, { signal });
+      const line = await dialPatiently(dialled, { signal, failed });
       const refused = await this.#untilLost(line, target);
       refusals = refused === undefined ? 0 : refusals + 1;
       if (refusals === REFUSALS_TOLD) this.#tellRefusal(target, `${refused}`);

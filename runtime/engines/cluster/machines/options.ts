@@ -5,7 +5,10 @@ import type { Millis, NodeId, ProtocolName } from "../../../../actors/transactio
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
-import { type Certificates, readCertificates } from "../../../network/certificates.js";
+import type { Log } from "../../../api/log.js";
+import { Endings } from "../../../diagnostics/endings.js";
+import { type Certificates, endingsOf, renewableCertificates } from "../../../network/certificates.js";
+import type { Renewal } from "../../../network/renewal.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
 import { checkNodeId } from "../../../validation/names.js";
@@ -22,12 +25,12 @@ const FIRST_COORDINATOR = "c1";
 /** The certificates of this machine, and the name of its coordinator. Throws `invalid` before anything is made. */
 export function checkParticipants({ participants, id, cert, ...options }: OpenOptions): {
   id: NodeId | undefined;
-  certificates: Certificates | undefined;
+  certificates: Renewal<Certificates> | undefined;
 } {
   if (id !== undefined) checkNodeId(id);
-  const certificates = cert === undefined ? undefined : readCertificates(cert, id);
+  const certificates = cert === undefined ? undefined : renewableCertificates(cert, id);
   if (!participants) return { id, certificates };
-  const own = id ?? certificates?.name ?? FIRST_COORDINATOR;
+  const own = id ?? certificates?.current.name ?? FIRST_COORDINATOR;
   const names = Object.keys(participants).map(checkNodeId);
   if (names.length === 0 || names.length > MOST_NODES) {
     throw new AyesError("invalid", `a cluster needs 1 to ${MOST_NODES} participants, not ${names.length}`);
@@ -48,6 +51,11 @@ export function checkParticipants({ participants, id, cert, ...options }: OpenOp
     );
   }
   return { id: own, certificates };
+}
+
+/** Loads the coordinator's renewed certificates and warns of their expiry. Returns the functions that end both. */
+export function followCertificates(certificates: Renewal<Certificates>, log: Log | undefined): (() => void)[] {
+  return [certificates.follow(log), new Endings(() => endingsOf(certificates.current), log).follow()];
 }
 
 /** Undefined for a cluster on one machine, which the options must then be for. */

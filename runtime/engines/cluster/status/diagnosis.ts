@@ -74,6 +74,7 @@ function adviceForDown(child: Child, seen: Seen): string | undefined {
   if (state === "held") return restart;
   if (state === "gave-up") return adviceForGivenUp(child, restart, seen);
   if (state === "stopped") return undefined;
+  if (child.remedy !== undefined) return child.remedy;
   if (code === "disk-full") return removalOr(freeSpace(child), child, seen);
   if (code === "storage-failed") return removalOr("fix its disk", child, seen);
   const isAway = state === "down" && spec.machine !== undefined;

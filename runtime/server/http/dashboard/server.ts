@@ -6,7 +6,7 @@ import type { Grant } from "../../../engines/calls/roles.js";
 import { Tokens } from "../../access/tokens.js";
 import { publicApp } from "../app.js";
 import { Authenticator } from "../authenticator.js";
-import { followEndings } from "../endings.js";
+import { followEndings } from "../certificate.js";
 import { cached, HEALTH_PATHS } from "../health.js";
 import { HttpTraffic } from "../http-traffic.js";
 import { logIncidents } from "../incidents.js";

@@ -1,5 +1,6 @@
 /** The route for Prometheus: all figures of the cluster and of the server in front of it. */
 
+import { joinMetrics } from "../../../diagnostics/endings.js";
 import { queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
@@ -12,7 +13,7 @@ export const metricRoutes: readonly Route[] = [
     path: "/metrics",
     async answer(request, { cluster, traffic }) {
       queryOf(request, []);
-      const text = `${await cluster.metrics()}\n${await traffic.text()}`;
+      const text = joinMetrics(await cluster.metrics(), await traffic.text());
       return new Response(text, { headers: { "content-type": CONTENT_TYPE, "cache-control": "no-store" } });
     },
   },

@@ -1,7 +1,7 @@
 /** Certificates and tokens that end are told of before they do. */
 
 import type { LogEntry } from "../../../../runtime/api/log.js";
-import { Endings } from "../../../../runtime/server/http/endings.js";
+import { Endings } from "../../../../runtime/diagnostics/endings.js";
 import { t } from "../../../tap.js";
 
 const DAY = 24 * 60 * 60 * 1000;

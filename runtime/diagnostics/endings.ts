@@ -1,9 +1,7 @@
 /** Tells of certificates and tokens that will end: days before in the log, and always as a metric. */
 
-import type { Server } from "node:http";
-import type { Log } from "../../api/log.js";
-import type { Metric } from "../../diagnostics/prometheus.js";
-import type { Tokens } from "../access/tokens.js";
+import type { Log } from "../api/log.js";
+import type { Metric } from "./prometheus.js";
 
 /** Something that is good until an instant, in milliseconds since 1970. */
 export type Ending = { is: "certificate" | "authority" | "token"; name: string; since: number; until: number };
@@ -14,23 +12,11 @@ const SOON_MS = 14 * DAY_MS;
 const LOOK_EVERY_MS = 60_000;
 
 const REMEDIES: Readonly<Record<Ending["is"], string>> = {
-  certificate: "Renew it. The server loads the new file without a restart",
-  authority: "Create a new certificate authority, and new certificates for all machines",
+  certificate: "Renew it at its issuer, or with `ayes cert --renew`. Ayes loads the new files without a restart",
+  authority:
+    "Create a new one with `ayes cert --out FOLDER`. Append its ca.pem to that of every machine, and then replace their certificates",
   token: "Create a new token with `ayes token add`",
 };
-
-/** Watches the expiry of a server's certificates and tokens, until the server closes. */
-export function followEndings(
-  server: Server,
-  certificate: { endings: readonly Ending[] } | undefined,
-  tokens: Tokens,
-  log: Log | undefined,
-): Endings {
-  const ofTokens = (): Ending[] => tokens.ending.map((ending) => ({ is: "token", ...ending }));
-  const endings = new Endings(() => [...(certificate?.endings ?? []), ...ofTokens()], log);
-  endings.follow(server);
-  return endings;
-}
 
 export class Endings {
   readonly all: () => readonly Ending[];
@@ -43,11 +29,11 @@ export class Endings {
     this.#log = log;
   }
 
-  /** Looks now, and every minute until the server closes. */
-  follow(server: Server): void {
+  /** Checks now, and every minute until the returned function is called. */
+  follow(): () => void {
     this.look();
     const timer = setInterval(() => this.look(), LOOK_EVERY_MS).unref();
-    server.once("close", () => clearInterval(timer));
+    return () => clearInterval(timer);
   }
 
   look(now = Date.now()): void {
@@ -66,9 +52,18 @@ export class Endings {
   }
 }
 
+const METRIC = "ayes_expiry_timestamp_seconds";
+
+/** Joins the metrics of a coordinator and of its server. Both report expiries, and Prometheus allows one block for each metric. */
+export function joinMetrics(...texts: string[]): string {
+  const lines = texts.join("\n").split("\n");
+  const expiries = new Set(lines.filter((line) => line.replace(/^# \w+ /, "").startsWith(METRIC)));
+  return `${[...lines.filter((line) => !expiries.has(line)), ...expiries].join("\n")}\n`;
+}
+
 export const ENDINGS_TABLE: readonly Metric<readonly Ending[]>[] = [
   {
-    name: "ayes_expiry_timestamp_seconds",
+    name: METRIC,
     help: "Expiry time of a certificate or token, in seconds since the Unix epoch.",
     type: "gauge",
     samples: (endings) => endings.map(({ is, name, until }) => ({ labels: { is, name }, value: until / 1000 })),
