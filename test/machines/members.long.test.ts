@@ -9,15 +9,17 @@ import { Ledger, violationsOf } from "../crash/replicas/ledger.js";
 import { connect, open } from "../fixture.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { temporaryFolder } from "../storage/folder.js";
-import { type Test, t } from "../tap.js";
+import { contains, type Test, t } from "../tap.js";
 import { Laboratory, NO_MACHINES } from "./laboratory.js";
 
 const UNCONFIRMED = { code: "unavailable", message: /may have been removed/ };
 
 async function machine(t: Test, id: string) {
-  const { url, close } = await startParticipant({ id, listen: "127.0.0.1:0", data: temporaryFolder(t) });
+  const events: string[] = [];
+  const log = ({ event }: { event: string }) => void events.push(event);
+  const { url, close } = await startParticipant({ id, listen: "127.0.0.1:0", data: temporaryFolder(t), log });
   t.teardown(close);
-  return { url, at: new URL(url).host, port: Number(new URL(url).port) };
+  return { url, events, at: new URL(url).host, port: Number(new URL(url).port) };
 }
 
 async function checkRetired(t: Test, url: string): Promise<void> {
@@ -92,6 +94,47 @@ t.test("a replaced machine that returns at the same address does not vote", asyn
   await moveTo(old.port);
   t.match(nodeOf(await cluster.status(), "C"), { reason: /from before C was replaced/ });
   await checkRetired(t, old.url);
+  await until("the old machine knows", () => old.events.includes("participant-removed"));
+});
+
+t.test("a machine keeps its data at a new address, and logs its removal", async (t) => {
+  const [b, c] = await Promise.all([machine(t, "B"), machine(t, "C")]);
+  const before = await FaultProxy.to(c.port);
+  const data = temporaryFolder(t);
+  const cluster = await open({ data, participants: { B: b.at, C: new URL(before.url).host } });
+  t.teardown(() => cluster.close());
+  await cluster.put("a", "old");
+  await before.close();
+  await until("C is down", async () => nodeOf(await cluster.status(), "C").state === "down");
+  const advice = contains(`keep its data folder, and restart the coordinator with C=${c.at} in --participants`);
+  await t.rejects(cluster.nodes.replace("C", { at: c.at }), { message: advice });
+  await cluster.close();
+  const again = await open({ data, participants: { B: b.at, C: c.at } });
+  t.teardown(() => again.close());
+  t.match(await again.get("a", { replica: "C" }), { value: "old" });
+  t.notOk(c.events.includes("participant-removed"));
+  await again.nodes.remove("C");
+  await until("C knows", () => c.events.includes("participant-removed"));
+  t.notOk(b.events.includes("participant-removed"));
+});
+
+t.test("an export does not wait a minute for a coordinator that is down", async (t) => {
+  const [b, folder] = [await machine(t, "B"), temporaryFolder(t)];
+  const c = await machine(t, "C");
+  const words = `coordinator --port 0 --participants B=${b.at},C=${c.at} --delay-ms 60000`;
+  const coordinator = await startAyes(folder, words.split(" "));
+  t.teardown(coordinator.kill);
+  const [app, ...views] = await Promise.all(
+    [coordinator.ready.trim().slice(6), b.url, c.url].map((url) => connect(url)),
+  );
+  t.teardown(() => Promise.all([app, ...views].map((client) => client?.close())));
+  const written = app?.put("a", 1).then(({ outcome }) => outcome, String);
+  for (const view of views) await until("it is prepared", async () => (await view.locks()).length > 0);
+  await coordinator.kill();
+  const { err } = await runAyes(folder, ["export", b.url]);
+  t.match(err, /B cannot reach its coordinator, and has transactions in doubt \(1,.*ayes doubt/s);
+  await app?.close();
+  t.not(await written, "committed");
 });
 
 t.test(

@@ -29,8 +29,9 @@ export async function requireVacant(
   requireProof(at, certificates !== undefined);
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
   let said = `${target} did not respond at ${at}`;
-  const failed = (reason: string) => {
-    said = reason;
+  let remedy: string | undefined;
+  const failed = (reason: string, next?: string) => {
+    [said, remedy] = [reason, next];
   };
   const dialled = { at, greeting: { cluster, source, target, begins: true }, certificates };
   try {
@@ -41,10 +42,13 @@ export async function requireVacant(
     });
     line.end("the check has finished");
     if (refused === undefined) return;
-    said = refused;
+    [said, remedy] = [refused, undefined];
   } catch {
     // The last failure says why.
   }
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
-  throw new AyesError("unavailable", `${said}. Nothing was changed`, { node: target, next: way });
+  const hasMoved = (distance.machines[target] ?? at) !== at;
+  const move = `if ${target} has only changed its address, keep its data folder, and restart the coordinator with ${target}=${at} in --participants. For a new machine, `;
+  const next = remedy ?? (hasMoved ? move + way : way);
+  throw new AyesError("unavailable", `${said}. Nothing was changed`, { node: target, next });
 }
