@@ -36,7 +36,8 @@ const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scena
   .split(/^(?:## A laboratory|### 1\.|### On one computer)/m);
 
 t.test("a cluster on several machines", { skip }, async (t) => {
-  await follow(t, commandsIn(textOf("docs/operations/machines.md")));
+  const last = typed("A", "ayes start LAST 2PC SET balance 900", "committed  LAST");
+  await follow(t, [...commandsIn(textOf("docs/operations/machines.md")), last]);
 });
 
 t.test("the laboratory on three computers, and a fresh start", { skip }, async (t) => {
