@@ -35,10 +35,10 @@ export async function takeCensus(
   const generations = latestGenerations(enrolments);
   // A participant that was removed need not answer, so a wrong list is reported first.
   if (enrolments.length > 0) requireMembers(machines, enrolments, { generations });
-  for (const { node, at, refused } of results) {
+  for (const { node, at, refused, remedy } of results) {
     if (!refused) continue;
     const code = isErrorCode(refused.code) ? refused.code : "unavailable";
-    const next = `a rebuild needs every participant, with this release of Ayes. ${EXPORT}`;
+    const next = remedy ?? `a rebuild needs every participant, with this release of Ayes. ${EXPORT}`;
     throw new AyesError(code, `cannot ask ${node} at ${at}: ${refused.message}. Nothing was changed`, { node, next });
   }
   return { answers, generations };

@@ -4,7 +4,7 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Certificates } from "../../../network/certificates.js";
-import { type Dialled, dialOrExplain, type Greeting, type Line } from "../../../network/connection.js";
+import { type Dialled, dialOrExplain, dialPatiently, type Greeting, type Line } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import { requireCoordinator } from "./enrolment.js";
 
@@ -17,7 +17,7 @@ export type Wish = Greeting & {
   contents?: true;
   /** The coordinator wants to verify the storage. */
   examine?: true;
-  /** The coordinator was given only this participant's address. */
+  /** The coordinator was given only this participant's address, or another participant asks whether it was removed. */
   asksName?: true;
   /** A coordinator that is being rebuilt asks for the participant's `Membership`. */
   asksMembership?: true;
@@ -48,7 +48,8 @@ export function vacancyIn(
   throw new AyesError("foreign-store", `participant ${id} already has data in ${folder}`);
 }
 
-type Reply = { answer?: unknown; refused?: { code: string; message: string } };
+/** `remedy`: the advice, if a certificate is at fault. */
+type Reply = { answer?: unknown; refused?: { code: string; message: string }; remedy?: string | undefined };
 
 const ANSWER_WITHIN_MS = 5000;
 
@@ -57,8 +58,12 @@ export async function askMachine(dialled: Dialled): Promise<Reply> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
   const silence = `${dialled.greeting.target} did not respond at ${dialled.at}`;
   const failure = (message: string): Reply => ({ refused: { code: "unavailable", message } });
-  const line = await dialOrExplain(dialled, signal, silence).catch((error: Error) => error);
-  if (line instanceof Error) return failure(line.message);
+  let unreached = failure(silence);
+  const failed = (reason: string, remedy?: string): void => {
+    unreached = { ...failure(reason), remedy };
+  };
+  const line = await dialPatiently(dialled, { signal, failed }).catch(() => undefined);
+  if (!line) return unreached;
   return new Promise<Reply>((resolve) => {
     signal.addEventListener("abort", () => resolve(failure(silence)));
     line.open({

@@ -26,8 +26,11 @@ export async function requireVacant(
   endpointOf(at);
   requireProof(at, certificates !== undefined);
   const greeting = { cluster, source, target, begins: true };
-  const { refused } = await askMachine({ at, greeting, certificates });
+  const { refused, remedy } = await askMachine({ at, greeting, certificates });
   if (!refused) return;
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
-  throw new AyesError("unavailable", `${refused.message}. Nothing was changed`, { node: target, next: way });
+  const hasMoved = (distance.machines[target] ?? at) !== at;
+  const move = `if ${target} has only changed its address, keep its data folder, and restart the coordinator with ${target}=${at} in --participants. For a new machine, `;
+  const next = remedy ?? (hasMoved ? move + way : way);
+  throw new AyesError("unavailable", `${refused.message}. Nothing was changed`, { node: target, next });
 }
