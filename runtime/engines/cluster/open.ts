@@ -48,9 +48,7 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
 }
 
 async function openFolder(options: OpenOptions, isRebuilt = false): Promise<EmbeddedEngine> {
-  if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {
-    throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
-  }
+  checkDetour(options);
   checkShapeOptions(options);
   const register = registerPlace(options);
   const { id, certificates } = checkParticipants(options);
@@ -83,6 +81,11 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     for (const work of cleanUp) work();
     throw named;
   }
+}
+
+function checkDetour({ detour, chaos, hosts }: OpenOptions): void {
+  if (detour !== undefined && !(chaos && hosts === "processes"))
+    throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
 }
 
 function dataFolder(data = "ayes-data"): string {
