@@ -70,7 +70,8 @@ export class Certificate implements Names {
   /** When the certificate ends, and its authority. */
   get endings(): Ending[] {
     const { current } = this.#renewal;
-    return "ca" in current ? endingsOf(current) : [endingOf("certificate", this.#shown, this.known)];
+    const authorities = "ca" in current ? endingsOf(current).filter(({ is }) => is === "authority") : [];
+    return [endingOf("certificate", this.#shown, this.known), ...authorities];
   }
 
   /** Gives a server new files as soon as they are there. While they do not belong together, it keeps the old certificate. */
