@@ -1,7 +1,6 @@
 /** Runs a node in a worker thread of this process. */
 
 import { fileURLToPath } from "node:url";
-import { setFlagsFromString } from "node:v8";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
@@ -10,7 +9,7 @@ import { programOf } from "../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { SharedSignReader } from "../state/slow-disks.js";
-import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
+import { type Host, type HostEvents, type Notice, NoticeBoard, YOUNG_MB } from "./host.js";
 import { storageSlots } from "./storage-slots.js";
 import type { ThreadData } from "./thread-entry.js";
 import { guardExit, WriteGate } from "./write-gate.js";
@@ -66,7 +65,7 @@ function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string
     env: nodeEnvironment(),
     name: data.spec.self,
   };
-  const worker = roomy(() => new Worker(program, options));
+  const worker = new Worker(program, options);
   worker.on("message", (notice: Notice) => {
     if (hasAnyField(notice, "notice")) board.take(notice);
   });
@@ -83,34 +82,4 @@ function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string
 function end(worker: Worker, gate: WriteGate): void {
   if (gate.tryShut()) void worker.terminate();
   else setTimeout(() => end(worker, gate), GATE_RETRY_MS);
-}
-
-/** Threads whose memory is being made with `ROOMY`. */
-const beginning = new Set<Worker>();
-/** How often to look whether V8 has begun to make it, and how long that takes at most. */
-const LOOK_MS = 1;
-const MADE_WITHIN_MS = 3;
-
-/**
- * Makes a thread that begins with more memory for new objects. V8 has only a flag of the whole process for that, and reads
- * it when it makes the thread's memory. It is set only until then: what Node has compiled ahead counts for the usual flags
- * alone, and to compile it anew doubles the start of a thread. Not set at all if the program has sizes of its own.
- */
-export function roomy(make: () => Worker): Worker {
-  const { execArgv, env } = process;
-  if ([...execArgv, env.NODE_OPTIONS].some((option) => option?.includes("semi-space"))) return make();
-  setFlagsFromString(ROOMY);
-  const worker = make();
-  beginning.add(worker);
-  const begun = () => {
-    beginning.delete(worker);
-    if (beginning.size === 0) setFlagsFromString("--min-semi-space-size=0");
-  };
-  const look = setInterval(() => {
-    // Node fills in the other limits right before.
-    if (worker.resourceLimits?.maxOldGenerationSizeMb === -1) return;
-    clearInterval(look);
-    setTimeout(begun, MADE_WITHIN_MS);
-  }, LOOK_MS);
-  return worker;
 }
