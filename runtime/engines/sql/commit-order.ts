@@ -114,11 +114,11 @@ export class CommitOrder {
   /** `isFirst` says that no change was deleted before this one: deleting always leaves an expired change in front. */
   async oldest(
     ask: Ask = (texts) => this.#tables.ask(texts),
-  ): Promise<{ number: number; isFirst: boolean } | undefined> {
+  ): Promise<{ number: number; ageMs: number; isFirst: boolean } | undefined> {
     const { asText, now, onPrimary } = this.#tables.dialect;
     const columns = `${asText("number")} as place, ${asText(`(${now} - made)`)} as age`;
     const [row] = await ask(onPrimary(`select ${columns} from ${this.#table} order by number limit 1`));
-    return row && { number: Number(row[0]), isFirst: Number(row[1]) < KEPT_MS };
+    return row && { number: Number(row[0]), ageMs: Number(row[1]), isFirst: Number(row[1]) < KEPT_MS };
   }
 
   /** Has the database find the runs, since it may have millions of changes. */

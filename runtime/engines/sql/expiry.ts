@@ -8,6 +8,8 @@ import { CHANGES_TABLE, KEPT_MS, KEYS_TABLE, keyIn } from "../../participants/da
 /** The most keys, and the most changes, that one statement deletes. */
 const KEYS_MOST = 100;
 const CHANGES_MOST = 5000;
+/** Less than a full batch stays this long, so that watches and lookups of outcomes usually survive a long outage. */
+const LAST_BATCH_MS = 24 * 60 * 60 * 1000;
 /** The longest time between two rounds. */
 const ROUND_MS = 5000;
 
@@ -87,11 +89,14 @@ export class KeyMaintenance {
     };
   }
 
-  /** Selects the number of the change that follows a full batch, if that change is old enough to delete. */
+  /** Selects the number below which changes can be deleted, or null. That change is old too, and stays for the watches that have reached it. */
   #oldChange(table: string): string {
     const { now, asText } = this.#parts.tables.dialect;
-    return `select ${asText("number")} as number from (select number, made from ${table} order by number limit 1 offset ${CHANGES_MOST}) c
-      where made < ${now} - ${KEPT_MS}`;
+    const newest = (rows: string, ageMs: number): string =>
+      `(select max(number) from (select number, made from ${table} order by number ${rows}) c where made < ${now} - ${ageMs})`;
+    const afterFullBatch = newest(`limit 1 offset ${CHANGES_MOST}`, KEPT_MS);
+    const inLastBatch = newest(`limit ${CHANGES_MOST} offset 1`, LAST_BATCH_MS);
+    return `select ${asText(`coalesce(${afterFullBatch}, ${inLastBatch})`)} as number`;
   }
 
   async #refresh(state: string | undefined): Promise<number> {
@@ -121,9 +126,9 @@ export class KeyMaintenance {
   async #trim(): Promise<number> {
     const { tables } = this.#parts;
     const table = (await tables.make()) + CHANGES_TABLE;
-    const [row] = await tables.ask([this.#oldChange(table)]);
-    if (!row) return ROUND_MS;
-    const first = Number(row[0]);
+    const [[number = null] = []] = await tables.ask([this.#oldChange(table)]);
+    if (number === null) return ROUND_MS;
+    const first = Number(number);
     await tables.ask([`delete from ${table} where number < ${first}`]);
     // A delete that a trigger or a policy has ignored must not be repeated without a pause.
     const left = await tables.ask([`select 1 as one from ${table} where number < ${first} limit 1`]);

@@ -10,6 +10,7 @@ import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { timeOf } from "../../encoding/ids.js";
 import type { JobChange } from "../../jobs/job-store.js";
 import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
 import { jobEntries } from "../../jobs/upgrade/export.js";
@@ -142,7 +143,8 @@ export class SqlKeys {
 
   async #transact({ id, deadlineMs, ...checked }: CheckedTransaction, named: { txn: string }): Promise<Result> {
     const until = performance.now() + deadlineMs;
-    if (id !== undefined && (await this.#hasCommittedUnnamed(id))) return { outcome: "committed", txn: id };
+    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id);
+    if (earlier) return earlier;
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
       const own = this.#coordinator.newTxn();
@@ -160,8 +162,11 @@ export class SqlKeys {
   }
 
   /** A write without an `id` leaves no idempotency record. So if it ended as unknown, a repetition under its id asks for the outcome. */
-  async #hasCommittedUnnamed(txn: string): Promise<boolean> {
-    return this.#unknown.get(txn)?.includes(txn) === true && (await this.outcome(txn)).outcome === "committed";
+  async #earlierUnnamed(txn: string): Promise<Result | undefined> {
+    if (!this.#unknown.get(txn)?.includes(txn)) return undefined;
+    const { outcome } = await this.outcome(txn);
+    if (outcome === "expired") return { outcome: "unknown", txn, why: { code: "expired" } };
+    return outcome === "committed" ? { outcome, txn } : undefined;
   }
 
   /** Commits the keys and the jobs of a transaction function together with the rows of its branches. */
@@ -218,7 +223,7 @@ export class SqlKeys {
     return this.#during((home) => this.#outcome(txn, home));
   }
 
-  async #outcome(txn: string, { tables, member, reader }: Home): Promise<OutcomeAnswer> {
+  async #outcome(txn: string, { tables, member, reader, order }: Home): Promise<OutcomeAnswer> {
     const { moment: _, values } = await reader.read({ keys: [sqlRecord.keyOf(txn)], ranges: [], checks: [] });
     const said = tables.dialect.text(txn);
     const table = (await tables.make()) + CHANGES_TABLE;
@@ -231,6 +236,10 @@ export class SqlKeys {
     const { asDecider } = this.#coordinator.defaultDecider ?? member;
     const endings = await Promise.all(attempts.map((attempt) => asDecider.verdict(attempt)));
     if (endings.includes("committed")) return { outcome: "committed", txn };
+    // A missing change proves an abort only if the remaining changes reach back to the time before the first attempt.
+    const oldest = await order.oldest();
+    const ageMs = Date.now() - (timeOf(attempts[0] ?? "") ?? 0);
+    if (oldest && !oldest.isFirst && oldest.ageMs <= ageMs) return { outcome: "expired", txn };
     return { outcome: "aborted", txn, why: { code: "abandoned" } };
   }
 

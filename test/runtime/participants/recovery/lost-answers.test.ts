@@ -49,6 +49,31 @@ t.test(
   },
 );
 
+t.test(
+  "with join, a commit whose change was deleted is neither denied nor repeated",
+  { skip: NO_POSTGRES },
+  async (t) => {
+    const { pool, withLostAnswer } = await database(t);
+    await using app = await join({ db: postgres(pool) });
+    await app.put("balance", 0);
+    const operations = [{ op: "add", key: "balance", delta: 50 }] as const;
+    const { outcome, txn } = await withLostAnswer(() => app.transact(operations, { deadlineMs: 2000 }));
+    t.equal(outcome, "unknown");
+    await app.put("later", 1);
+
+    // Two days pass, in which the change and the decision are deleted.
+    const [now, passedMs] = [Date.now, 2 * 86_400_000];
+    await pool.query(`update ayes_changes set made = made - ${passedMs - 60_000};
+    delete from ayes_changes where number < (select max(number) from ayes_changes);
+    delete from ayes_decisions where txn = '${txn}'`);
+    Date.now = () => now() + passedMs;
+    t.teardown(() => void Object.assign(Date, { now }));
+    t.same(await app.outcome(txn), { outcome: "expired", txn });
+    t.match(await app.transact(operations, { id: txn }), { outcome: "unknown", why: { code: "expired" } });
+    t.equal((await app.get("balance")).value, 50);
+  },
+);
+
 t.test("a cluster does not deny a transaction that wrote only to its database", { skip: NO_POSTGRES }, async (t) => {
   const { pool, withLostAnswer } = await database(t);
   await using app = await open({ temporary: true, replicas: 1, stores: { db: postgres(pool) } });
