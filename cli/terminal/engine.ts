@@ -19,7 +19,12 @@ import { requireSchemaFits, schemaFor } from "./schema.js";
 export type { OpenOptions };
 
 /** Opens a cluster in this process. `registerCa` is a file here, and the flags of a command may be among the options. */
-export async function open({ registerCa: file, ...flags }: OpenOptions): Promise<Cluster> {
+export async function open({
+  registerCa: file,
+  retainChanges,
+  ...flags
+}: OpenOptions & { retainChanges?: number }): Promise<Cluster> {
+  if (retainChanges !== undefined) flags.settings = { ...flags.settings, retainedChanges: retainChanges };
   const trusted = file === undefined ? {} : { registerCa: certificateIn(file) };
   const options = Object.fromEntries(Object.entries(flags).filter(([name]) => Object.hasOwn(OPEN_RULES, name)));
   return (await import("../../runtime/client.js")).open({ ...options, ...trusted });

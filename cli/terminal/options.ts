@@ -13,6 +13,9 @@ export const MEMBERSHIP =
 /** The help of `--chaos`. */
 export const CHAOS = "allow fault injection (crash, pause, cut and similar commands) and heuristic decisions";
 
+/** The help of `--retain-changes`. */
+export const RETAIN_CHANGES = "number of commits that each replica retains for watches, up to 64 MiB (default: 100000)";
+
 /** Adds the options of a command that opens a cluster. */
 export function clusterOptions(command: Command): Command {
   const sized = command
@@ -33,6 +36,7 @@ export function clusterOptions(command: Command): Command {
       ),
     )
     .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
+    .option("--retain-changes <n>", RETAIN_CHANGES, count)
     .option("--chaos", CHAOS);
   return withRegister(sized);
 }
