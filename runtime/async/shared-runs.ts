@@ -1,31 +1,60 @@
-/** Lets a crowd of callers share the runs of a read that has no arguments. No caller gets a result from before its call. */
+/**
+ * Lets a crowd of callers share the runs of a read. Callers that come while several runs are in progress wait for one of them to
+ * end, and then share the next run. So no caller gets a result from before its call.
+ */
 
-/** Up to here each caller gets a run of its own, so that one slow run delays nobody else. */
+/** This many runs can be in progress, so that one slow run does not delay all later callers. */
 const CONCURRENCY = 4;
 
+/** `partOf` selects a caller's part of the result, by the range of its keys among the keys of the run. */
+type Batching<T> = { maxKeys: number; partOf(result: T, start: number, end: number): T };
+type Waiting<T> = { keys: readonly string[]; resolve(result: T): void; reject(error: unknown): void };
+
 export class SharedRuns<T> {
-  readonly #read: () => Promise<T>;
-  readonly #running = new Set<Promise<unknown>>();
-  #next: Promise<T> | undefined;
+  readonly #read: (keys: readonly string[]) => Promise<T>;
+  readonly #batching: Batching<T> | undefined;
+  readonly #waiting: Waiting<T>[] = [];
+  #running = 0;
 
-  constructor(read: () => Promise<T>) {
+  /** `read` gets the keys of all callers that share the run. Without `batching`, each caller gets the whole result. */
+  constructor(read: (keys: readonly string[]) => Promise<T>, batching?: Batching<T>) {
     this.#read = read;
+    this.#batching = batching;
   }
 
-  run(): Promise<T> {
-    if (!this.#next && this.#running.size < CONCURRENCY) return this.#start();
-    this.#next ??= Promise.race(this.#running).then(() => {
-      this.#next = undefined;
-      return this.#start();
+  run(keys: readonly string[] = []): Promise<T> {
+    return new Promise((resolve, reject) => {
+      // Calls that are made together also share a run.
+      if (this.#waiting.push({ keys, resolve, reject }) === 1) queueMicrotask(() => this.#start());
     });
-    return this.#next;
   }
 
-  #start(): Promise<T> {
-    const result = this.#read();
-    const forget = (): boolean => this.#running.delete(ended);
-    const ended: Promise<unknown> = result.then(forget, forget);
-    this.#running.add(ended);
-    return result;
+  #start(): void {
+    const maxKeys = this.#batching?.maxKeys ?? Number.POSITIVE_INFINITY;
+    while (this.#running < CONCURRENCY && this.#waiting.length > 0) {
+      let size = 0;
+      const next = this.#waiting.findIndex(({ keys }, index) => {
+        size += keys.length;
+        return index > 0 && size > maxKeys;
+      });
+      this.#running += 1;
+      void this.#answer(this.#waiting.splice(0, next < 0 ? this.#waiting.length : next)).finally(() => {
+        this.#running -= 1;
+        this.#start();
+      });
+    }
+  }
+
+  async #answer(callers: readonly Waiting<T>[]): Promise<void> {
+    try {
+      const result = await this.#read(callers.flatMap(({ keys }) => keys));
+      let start = 0;
+      for (const { keys, resolve } of callers) {
+        resolve(this.#batching ? this.#batching.partOf(result, start, start + keys.length) : result);
+        start += keys.length;
+      }
+    } catch (error) {
+      for (const { reject } of callers) reject(error);
+    }
   }
 }

@@ -6,12 +6,12 @@ import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
+import { SharedRuns } from "../../async/shared-runs.js";
 import type { Ask, Dialect, KeyTables, Row } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
-import { SharedReads } from "./shared-reads.js";
 
 /** The size of a list that fills a page in any case, and that of a whole answer. */
 const PAGE_BYTES = 8 * 1024 * 1024;
@@ -41,7 +41,11 @@ export class KeyReader {
   readonly #tables: KeyTables;
   readonly #elsewhere: Ask;
   readonly #order: CommitOrder;
-  readonly #shared = new SharedReads(FEW, (keys) => this.#read({ keys, ranges: [], checks: [] }));
+  /** A statement for many keys takes a database little longer than a statement for a single key. */
+  readonly #shared = new SharedRuns((keys) => this.#read({ keys, ranges: [], checks: [] }), {
+    maxKeys: FEW,
+    partOf: (seen, start, end) => ({ ...seen, values: seen.values.slice(start, end) }),
+  });
 
   /** `elsewhere` asks for a transaction that keeps its own connection. */
   constructor(tables: KeyTables, order: CommitOrder, elsewhere: Ask) {
@@ -52,7 +56,7 @@ export class KeyReader {
 
   /** With `branch`, over a connection that has a transaction already: there may be no other one. */
   read(question: Question, branch?: Ask): Promise<Seen> {
-    return !branch && mayShare(question) ? this.#shared.read(question.keys) : this.#read(question, branch);
+    return !branch && mayShare(question) ? this.#shared.run(question.keys) : this.#read(question, branch);
   }
 
   async #read(question: Question, branch?: Ask): Promise<Seen> {

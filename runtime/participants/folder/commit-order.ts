@@ -1,6 +1,7 @@
 /** Orders the commits of one attached folder, and tells a transaction whether the commits before it have touched its files. */
 
 import { ServiceTime } from "../../async/deadline.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { FolderDraft } from "./draft.js";
 import type { Step } from "./intent.js";
 import { parentsOf } from "./plain-file.js";
@@ -12,8 +13,7 @@ export class CommitOrder {
   /** How long a turn takes at present. */
   readonly serviceTime = new ServiceTime();
   #revision: Revision = {};
-  #afterAll: Promise<unknown> = Promise.resolve();
-  #afterWriters: Promise<unknown> = Promise.resolve();
+  readonly #queue = new KeyedQueue();
 
   get revision(): Revision {
     return this.#revision;
@@ -27,10 +27,9 @@ export class CommitOrder {
   }
 
   /** Resolves when it is this transaction's turn, which lasts until `ended`. Transactions that only read share their turns. */
-  enter(isWriter: boolean, ended: Promise<void>): Promise<unknown> {
-    const turn = isWriter ? this.#afterAll : this.#afterWriters;
-    this.#afterAll = this.#afterAll.then(() => ended);
-    if (isWriter) this.#afterWriters = this.#afterAll;
+  enter(isWriter: boolean, ended: Promise<void>): Promise<unknown> | undefined {
+    const { turn, leave } = isWriter ? this.#queue.enter(["folder"], []) : this.#queue.enter([], ["folder"]);
+    void ended.then(leave);
     return turn;
   }
 }

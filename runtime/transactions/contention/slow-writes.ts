@@ -3,7 +3,7 @@
  * write can take the place away. The slow write then queues again when it is ready, unless a later write has replaced its key.
  */
 
-import type { Place } from "./write-queue.js";
+import type { Place } from "../../async/keyed-queue.js";
 import type { Subjects } from "./write-subjects.js";
 
 /** A write with a short deadline must not cost a healthy write its place. */

@@ -12,6 +12,7 @@ import type { Check, Operation, Result, TransactOptions } from "../../api/operat
 import { CANCELLED, checkSignal, unlessAborted } from "../../async/abort-signals.js";
 import { Deadline, ServiceTime, TIMED_OUT, within } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
+import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
@@ -22,7 +23,6 @@ import { copiedWrite } from "./copied-write.js";
 import { type SlowWrite, SlowWrites } from "./slow-writes.js";
 import { TurnTaking } from "./turn-taking.js";
 import { UnknownWrites } from "./unknown-writes.js";
-import { type Place, WriteQueue } from "./write-queue.js";
 import { type Subjects, subjectsOf, subjectsOfKey } from "./write-subjects.js";
 
 type Send = (deadline: Deadline) => Promise<Result>;
@@ -41,7 +41,7 @@ type Write = {
 export class WriteOrder {
   readonly #engine: Engine;
   readonly #isEnabled: boolean;
-  readonly #queue = new WriteQueue();
+  readonly #queue = new KeyedQueue();
   readonly #slow = new SlowWrites();
   readonly #unknown: UnknownWrites;
   /** A write reads this when its turn comes, which is right after the write in front of it has added its time. */

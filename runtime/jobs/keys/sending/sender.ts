@@ -4,6 +4,9 @@ import { setImmediate } from "node:timers/promises";
 import { AyesError, reasonOf } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { FunctionResult } from "../../../api/transactions.js";
+import { within } from "../../../async/deadline.js";
+import { deferred } from "../../../async/deferred.js";
+import { KeyedQueue } from "../../../async/keyed-queue.js";
 import { abortForLostLease } from "../../../participants/database/jobs/job-tables.js";
 import { grouped } from "../../../support/text.js";
 import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../../job-store.js";
@@ -16,7 +19,6 @@ import { dataKey, groupKey, runningKey, sentKey } from "../layout.js";
 import { sendTimesOf } from "../locating.js";
 import { Transitions } from "../transitions.js";
 import { repeatedSends } from "./repeated-ids.js";
-import { SenderQueue } from "./sender-queue.js";
 
 type Writer = KeyTransaction & Pick<JobTransaction, "abort" | "afterAttempt">;
 type Results = Promise<FunctionResult<void>>[];
@@ -24,10 +26,12 @@ type Batch = { jobs: NewJob[]; results: Promise<Results> };
 
 /** How many sends with different ids share a commit. */
 const BURST = { min: 32, max: 100 };
+/** The next sender waits no longer than this for a commit, which may itself be waiting for a connection that the next sender holds. */
+const TURN_MS = 1000;
 
 export class Sender {
   readonly #keys: KeyAccess;
-  readonly #queue = new SenderQueue();
+  readonly #queue = new KeyedQueue();
   /** The batches that still accept jobs, by queue and by group or id. */
   readonly #open = new Map<string, Batch>();
   #burst: { jobs: NewJob[]; shared: Promise<Results | undefined> } | undefined;
@@ -57,7 +61,7 @@ export class Sender {
     reads: string[],
   ): Promise<void> {
     const contended = changes.flatMap(contendedKeysOf);
-    if (contended.length > 0 && t.afterAttempt) await this.#queue.enter(contended, (leave) => t.afterAttempt?.(leave));
+    if (contended.length > 0 && t.afterAttempt) await this.#takeTurn(t, contended);
     try {
       const [addressed] = await Promise.all([this.#checkOtherJobs(t, changes), reads.length > 0 && t.read(reads)]);
       for (const job of changes.flatMap(expectedKeyJobsOf))
@@ -68,6 +72,18 @@ export class Sender {
     } catch (error) {
       throw error instanceof AyesError && reasonOf(error.why) === "too-many-reads" ? tooManyReads(changes) : error;
     }
+  }
+
+  /**
+   * Lets the transactions of one process that send to the same group commit one after the other. Otherwise all of them would read the
+   * same sequence number, and all but one would be retried. It is no lock: the commit still checks what was read.
+   */
+  async #takeTurn(t: Writer, keys: readonly string[]): Promise<void> {
+    const { turn, leave } = this.#queue.enter([...new Set(keys)], []);
+    const ended = deferred();
+    t.afterAttempt?.(() => ended.resolve());
+    await turn;
+    void within(TURN_MS, ended.promise, { ref: false }).then(leave);
   }
 
   /** Checks the changes `unreplaced`, and resolves with the function of `addressing`. The commit does not check what this reads. */

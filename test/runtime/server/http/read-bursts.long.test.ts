@@ -44,12 +44,12 @@ t.test("a crowd shares the runs of a report, and none of it gets a result from b
   let runs = 0;
   const report = new SharedRuns(() => setImmediate(++runs));
   const results = await Promise.all(Array.from({ length: 10_000 }, () => report.run()));
-  t.same([...new Set(results)], [1, 2, 3, 4, 5]);
-  t.equal(await report.run(), 6);
+  t.same([...new Set(results)], [1]);
+  t.equal(await report.run(), 2);
   const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   const view = restricted(cluster, { grant: EVERYTHING, chaos: false });
-  t.equal(new Set(await Promise.all(Array.from({ length: 1000 }, () => view.status()))).size, 5);
+  t.equal(new Set(await Promise.all(Array.from({ length: 1000 }, () => view.status()))).size, 1);
 });
 
 t.test("the readiness probe does not wait for busy nodes, and does not pile up requests for them", async (t) => {

@@ -1,7 +1,7 @@
 /** Reads of keys that share statements: each gets its own values, seen after it was asked for. */
 
-import { SharedReads } from "../../../../runtime/engines/sql/shared-reads.js";
-import { t } from "../../../tap.js";
+import { SharedRuns } from "../../../runtime/async/shared-runs.js";
+import { t } from "../../tap.js";
 
 /** The next statement begins after those have heard whose reads have ended. */
 const heard = () => new Promise((resolve) => setImmediate(resolve));
@@ -9,22 +9,25 @@ const heard = () => new Promise((resolve) => setImmediate(resolve));
 type Ended = { end(error?: Error): void; keys: readonly string[] };
 
 /** Reads whose statements end when the test says so. */
-function held(most: number): { reads: SharedReads<{ values: string[]; at: number }>; statements: Ended[] } {
+function held(most: number): { reads: SharedRuns<{ values: string[]; at: number }>; statements: Ended[] } {
   const statements: Ended[] = [];
-  const reads = new SharedReads(most, (keys) => {
-    const at = statements.length;
-    return new Promise<{ values: string[]; at: number }>((resolve, reject) => {
-      const end = (error?: Error) => (error ? reject(error) : resolve({ values: keys.map((key) => `${key}!`), at }));
-      statements.push({ end, keys });
-    });
-  });
+  const reads = new SharedRuns(
+    (keys) => {
+      const at = statements.length;
+      return new Promise<{ values: string[]; at: number }>((resolve, reject) => {
+        const end = (error?: Error) => (error ? reject(error) : resolve({ values: keys.map((key) => `${key}!`), at }));
+        statements.push({ end, keys });
+      });
+    },
+    { maxKeys: most, partOf: (seen, start, end) => ({ ...seen, values: seen.values.slice(start, end) }) },
+  );
   return { reads, statements };
 }
 
 async function oneByOne(reads: ReturnType<typeof held>["reads"]) {
   const begun = [];
   for (const key of ["a", "b", "c", "d"]) {
-    begun.push(reads.read([key]));
+    begun.push(reads.run([key]));
     await heard();
   }
   return begun;
@@ -32,7 +35,7 @@ async function oneByOne(reads: ReturnType<typeof held>["reads"]) {
 
 t.test("reads that begin together share a statement", async (t) => {
   const { reads, statements } = held(3);
-  for (const key of ["a", "b"]) void reads.read([key]);
+  for (const key of ["a", "b"]) void reads.run([key]);
   await heard();
   t.same(
     statements.map(({ keys }) => keys),
@@ -43,7 +46,7 @@ t.test("reads that begin together share a statement", async (t) => {
 t.test("those that come while others are under way go together", async (t) => {
   const { reads, statements } = held(3);
   const first = await oneByOne(reads);
-  const later = [["e"], ["f", "g"], ["h"], []].map((keys) => reads.read(keys));
+  const later = [["e"], ["f", "g"], ["h"], []].map((keys) => reads.run(keys));
   t.equal(statements.length, 4, "the first ones begin at once, side by side");
   statements[1]?.end();
   t.same(await first[1], { values: ["b!"], at: 1 });
@@ -66,14 +69,14 @@ t.test("those that come while others are under way go together", async (t) => {
 t.test("an error is that of all who share the statement, and of no others", async (t) => {
   const { reads, statements } = held(3);
   const first = await oneByOne(reads);
-  const later = ["e", "f"].map((key) => reads.read([key]));
+  const later = ["e", "f"].map((key) => reads.run([key]));
   for (const { end } of statements.slice(0, 4)) end();
   await Promise.all(first);
   await heard();
   statements[4]?.end(new Error("away"));
   for (const read of later) await t.rejects(read, /away/);
   await heard();
-  const next = reads.read(["g"]);
+  const next = reads.run(["g"]);
   await heard();
   statements[5]?.end();
   t.same((await next).values, ["g!"]);
