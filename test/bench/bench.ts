@@ -21,6 +21,7 @@ import { sendingRows } from "./jobs/sending.js";
 import { machineRows } from "./machines.js";
 import { openingRows } from "./opening.js";
 import { serverRows, tracingRows } from "./servers.js";
+import { sizingRows } from "./sizing.js";
 
 const { values } = parseArgs({
   options: {
@@ -68,6 +69,7 @@ const NAMED: typeof USUAL = {
   machines: () => machineRows(ROUNDS),
   uploads: async () => (await import("./databases/uploads.js")).uploadRows(ROUNDS, FOR_MS),
   opening: () => openingRows(ROUNDS),
+  sizing: sizingRows,
 };
 
 const known = ["all", ...Object.keys({ ...USUAL, ...NAMED })];
