@@ -92,16 +92,11 @@ t.test("the size limits", async (t) => {
 
 t.test("a limit stands on one page", async (t) => {
   const pages = allPages().filter((page) => /^(docs\/|README|CHANGELOG)/.test(page));
-  for (const limit of [
-    /last 50,000|50,000 (other|outcomes)/,
-    /16 GiB/,
-    /1,024 bytes/,
-    /128 characters/,
-    /five million/,
-  ]) {
+  const retention = [/last 50,000|50,000 (other|outcomes)/, /five million/];
+  for (const limit of [...retention, /16 GiB/, /1,024 bytes/, /128 characters/]) {
     t.same(
       pages.filter((page) => limit.test(textOf(page))),
-      [LIMITS_PAGE],
+      [retention.includes(limit) ? "docs/operations/sizing.md" : LIMITS_PAGE],
       String(limit),
     );
   }
