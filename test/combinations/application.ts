@@ -15,7 +15,7 @@ import type { Servers } from "./servers.js";
 import * as forSqlite from "./sqlite-clients.js";
 
 export type Shop = Store<Stores>;
-export type Part = { database: OwnedDatabase; client: Client; connections: number; user: string };
+export type Part = { database: OwnedDatabase; client: Client; connections: number; address: Address };
 export type Application = {
   configuration: Configuration;
   shop: Shop;
@@ -69,8 +69,8 @@ export async function startApplication(
     // The keys stay in the database that has their tables, which an earlier release of the application has made there.
     await makeKeyTables(keys, parts[keys].client);
     // As the owner, the observer would create the job tables.
-    const { database, user } = parts[keys];
-    const login = configuration.privileges === "documented without job tables" ? user : database.address.user;
+    const { database, address } = parts[keys];
+    const login = configuration.privileges === "documented without job tables" ? address.user : database.address.user;
     const own = await kept("the pool of the observer", plainClient(database, login));
     const observer = await kept("the observer", defaultDeadlines.join({ [keys]: own.store() }));
     return { configuration, parts, observer, shop: await kept("the shop", defaultDeadlines.join(stores)) };
@@ -116,7 +116,7 @@ async function startFirst(configuration: Configuration, servers: Servers, defer:
   };
   const client = (await (library === "PGlite" ? database.driver : LIBRARIES[library])(options)) as Client;
   defer("the first pool", () => client.close());
-  return { database, client, connections, user: address.user };
+  return { database, client, connections, address };
 }
 
 async function startSecond(configuration: Configuration, servers: Servers, defer: Defer): Promise<Part> {
@@ -134,7 +134,7 @@ async function startSecond(configuration: Configuration, servers: Servers, defer
     decides: role === "decides",
   })) as Client;
   defer("the second pool", () => client.close());
-  return { database, client, connections, user: database.address.user };
+  return { database, client, connections, address: database.address };
 }
 
 async function plainClient({ driver, address }: OwnedDatabase, user = address.user): Promise<Client> {

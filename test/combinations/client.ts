@@ -49,7 +49,7 @@ export type Statements<Tx> = Pick<Client<Tx>, "insert" | "update" | "run">;
 export type Library = (options: ClientOptions) => Client<never> | Promise<Client<never>>;
 
 const PROJECTS = new URL("../../../test/examples/projects/", import.meta.url);
-const BUILT = [".prisma/client", "better-sqlite3/build/Release/better_sqlite3.node"];
+const BUILT = [".prisma/client", "shop-prisma-client", "better-sqlite3/build/Release/better_sqlite3.node"];
 
 export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modules/${path}`, PROJECTS)));
 

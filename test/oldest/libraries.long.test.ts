@@ -10,7 +10,16 @@ import { checkLateCalls } from "../runtime/uploads/late-calls.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
-import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE, type Query } from "./libraries.js";
+import {
+  EMBEDDED,
+  type Library,
+  load,
+  NO_LIBRARIES,
+  ON_MARIADB,
+  ON_POSTGRES,
+  PACKAGE,
+  type Query,
+} from "./libraries.js";
 
 /** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
 const SUBSTITUTES: Record<string, string> = { "@prisma/client 5.0.0": "5.11.0" };
@@ -136,6 +145,18 @@ t.test("MariaDB", { skip: NO_LIBRARIES || SKIP.MariaDB }, async (t) => {
     };
     await t.test(name, async (t) => check(t, await open(address), query, disconnect));
   }
+  await t.test("TypeORM is refused, because this version does not report its queries", async (t) => {
+    const { user, database } = loginOf((await server.database()).url);
+    const address = { database, socketPath: `${server.process.folder}/socket` };
+    const source = new (load("typeorm").DataSource)({ type: "mysql", ...address, username: user });
+    const plain = (await ON_MARIADB.mysql2?.({ ...address, user })) as Library;
+    t.teardown(() => Promise.all([source.destroy(), plain.close()]));
+    await using app = await defaultDeadlines.join({ db: plain.adapter });
+    const sending = (await source.initialize()).transaction((transaction: object) =>
+      app.send("mails", 0, { transaction }),
+    );
+    await t.rejects(sending, { code: "invalid", message: /TypeORM before 0\.3\.18/ });
+  });
 });
 
 for (const [name, open] of Object.entries(EMBEDDED)) {

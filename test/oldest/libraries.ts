@@ -11,7 +11,7 @@ import { compilePgliteCheaply } from "../servers/pglite-flags.js";
 export const PACKAGE = new URL("../../../test/oldest/", import.meta.url);
 const isInstalled = existsSync(new URL("node_modules/better-sqlite3/build/Release/better_sqlite3.node", PACKAGE));
 export const NO_LIBRARIES = skipWithout("What `npm run examples:install` installs in test/oldest", isInstalled);
-const load = createRequire(fileURLToPath(PACKAGE));
+export const load = createRequire(fileURLToPath(PACKAGE));
 
 /** An object of a library. */
 type Untyped = ReturnType<typeof load>;
@@ -120,6 +120,16 @@ export const ON_POSTGRES: Openers<{ user: string }> = {
 export const ON_MARIADB: Openers<object> = {
   mysql2: (address) => ofMysql(load("mysql2/promise").createPool(address)),
   mariadb: (address) => ofMysql(load("mariadb").createPool({ ...address, connectTimeout: 10_000 })),
+  knex(connection) {
+    const db = load("knex")({ client: "mysql2", connection, log: { warn: ignore } });
+    const plain = ofMysql(load("mysql2/promise").createPool(connection));
+    return {
+      ...plain,
+      run: (tx, text) => (tx.isTransaction ? tx.raw(text) : tx.query(text)),
+      transaction: (work) => db.transaction(work),
+      close: () => Promise.all([db.destroy(), plain.close()]),
+    };
+  },
 };
 
 export type Query = (text: string) => Promise<Record<string, unknown>[]>;

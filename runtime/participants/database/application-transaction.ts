@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../support/json-shape.js";
-import { hasAll, objectAt, propertyAt } from "./library-objects.js";
+import { call, hasAll, objectAt, propertyAt } from "./library-objects.js";
 
 export type DatabaseKind = "PostgreSQL" | "MariaDB or MySQL" | "SQLite";
 export type LibraryName = keyof typeof LIBRARIES;
@@ -10,13 +10,15 @@ export type LibraryName = keyof typeof LIBRARIES;
 type Library = {
   /** Methods that both the root object and a transaction have. */
   shape: readonly string[];
+  /** Where other libraries have the same shape, a refusal names this library only if the object has one of these members too. */
+  signs?: readonly string[];
   /** Undefined for a database that Ayes has no adapter for. */
   kindOf(given: object): DatabaseKind | undefined;
   /** What to pass as `transaction`. */
   wanted: string;
 };
 
-/** By the names that Prisma, TypeORM and Knex use. */
+/** By the names that Prisma, TypeORM, Knex and Sequelize use. */
 const KINDS: Readonly<Record<string, DatabaseKind>> = {
   postgres: "PostgreSQL",
   postgresql: "PostgreSQL",
@@ -43,7 +45,9 @@ const LIBRARIES = {
     shape: ["$with", "selectDistinct", "transaction"],
     kindOf: (given) => {
       if (hasAll(given, ["refreshMaterializedView"])) return "PostgreSQL";
-      return hasAll(given, ["execute"]) ? "MariaDB or MySQL" : "SQLite";
+      if (!hasAll(given, ["execute"])) return "SQLite";
+      const dialect = Reflect.get(objectAt(given, "dialect", "constructor"), Symbol.for("drizzle:entityKind"));
+      return /^(?:MsSql|Gel)/.test(String(dialect)) ? undefined : "MariaDB or MySQL";
     },
     wanted: "the `tx` of `db.transaction((tx) => ...)`",
   },
@@ -58,13 +62,20 @@ const LIBRARIES = {
     wanted:
       "the `manager` of `dataSource.transaction(async (manager) => ...)`, or a QueryRunner after `startTransaction()`",
   },
+  Sequelize: {
+    shape: [],
+    kindOf: (given) => KINDS[String(call(sequelizeOf(given) ?? given, "getDialect"))],
+    wanted: "the `transaction` of `sequelize.transaction(async (transaction) => ...)`",
+  },
   "postgres.js": {
     shape: ["unsafe"],
+    signs: ["typed"],
     kindOf: () => "PostgreSQL",
     wanted: "the `sql` of `sql.begin(async (sql) => ...)`",
   },
   PGlite: {
     shape: ["query", "exec"],
+    signs: ["sql", "closed"],
     kindOf: () => "PostgreSQL",
     wanted: "the `tx` of `db.transaction(async (tx) => ...)`",
   },
@@ -75,6 +86,7 @@ const LIBRARIES = {
   },
   pg: {
     shape: ["query", "connect"],
+    signs: ["escapeIdentifier", "totalCount"],
     kindOf: () => "PostgreSQL",
     wanted: 'a client from `pool.connect()` after `await client.query("begin")`',
   },
@@ -84,6 +96,15 @@ const LIBRARIES = {
     wanted: 'the connection inside `db.transaction(() => ...)`, or after `db.exec("begin immediate")`',
   },
 } satisfies Record<string, Library>;
+
+/** Clients that Ayes cannot use, and whose methods resemble those of the `LIBRARIES`. */
+const LOOKALIKES: Readonly<Record<string, (given: object) => boolean>> = {
+  "bun:sqlite": (given) => hasAll(given, ["query", "prepare", "exec", "fileControl"]),
+  "Bun's SQL": (given) => hasAll(given, ["unsafe", "commitDistributed"]),
+  "the package sqlite3": (given) => hasAll(given, ["prepare", "exec", "each"]),
+  "the package mysql": (given) => hasAll(given, ["query", "escapeId"]) && !("execute" in given || "batch" in given),
+  "Sequelize 7": (given) => hasAll(given, ["afterCommit", "afterRollback", "getConnection"]),
+};
 
 export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
 /** Jobs, events and uploads take the option `transaction`, so this sentence must fit all three. */
@@ -103,21 +124,52 @@ export function recognize<Name extends LibraryName>(
     );
   }
   const name = libraryNameOf(Object(given));
-  const next = (): string => `pass an open transaction of one of these libraries: ${supported.join(", ")}. ${OR_T}`;
-  if (name === undefined) {
-    // A string may be a URL with a password.
-    const what = given instanceof Promise ? "a promise" : typeof given === "string" ? "a string" : undefined;
-    const shown = what ?? (Object(given) === given ? "an object of an unknown library" : describe(given));
-    throw refusal(`must be an open transaction, not ${shown}`, next());
+  const next = (): string => `pass an open transaction of one of these libraries: ${supported.join(", ")}`;
+  const lookalike = lookalikeOf(Object(given));
+  if (lookalike) throw unsupported(lookalike, kind, next());
+  const found = name && LIBRARIES[name].kindOf(Object(given));
+  if (name === undefined || (found !== kind && !clientNameOf(given))) {
+    throw refusal(`must be an open transaction, not ${describeUnknown(given)}`, `${next()}. ${OR_T}`);
   }
-  const found = LIBRARIES[name].kindOf(Object(given));
+  if (found === undefined) throw unsupported(`${name} with this driver`, kind, next());
   if (found !== kind) {
-    const detail = `belongs to ${found ?? "another kind of database"}, but the jobs are stored in ${kind}`;
+    const detail = `is an object of ${name} that belongs to ${found}, but the jobs are stored in ${kind}`;
     throw refusal(detail, "pass a transaction on the database that holds the jobs");
   }
   const known = supported.find((one) => one === name);
-  if (known === undefined) throw refusal(`is an object of ${name}, which Ayes does not support on ${kind}`, next());
+  if (known === undefined) throw unsupported(name, kind, next());
   return known;
+}
+
+function describeUnknown(given: unknown): string {
+  if (given instanceof Promise) return "a promise";
+  return Object(given) === given ? "an object of a library that Ayes does not know" : describeClient(given);
+}
+
+export function unsupported(
+  client: string,
+  database: string,
+  next = "pass a transaction of a client that docs/integrations/orms.md lists for this database",
+): AyesError {
+  return refusal(`is an object of ${client}, which Ayes does not support on ${database}`, `${next}. ${OR_T}`);
+}
+
+export function lookalikeOf(given: object): string | undefined {
+  return Object.keys(LOOKALIKES).find((name) => LOOKALIKES[name]?.(given));
+}
+
+/** The name for a refusal. Undefined unless Ayes is sure of the client. */
+export function clientNameOf(given: unknown): string | undefined {
+  const name = libraryNameOf(Object(given));
+  const { signs }: Partial<Library> = name ? LIBRARIES[name] : {};
+  return lookalikeOf(Object(given)) ?? (signs?.some((sign) => sign in Object(given)) === false ? undefined : name);
+}
+
+/** Describes what an adapter has got in place of its pool. A string may be a URL with a password. */
+export function describeClient(given: unknown): string {
+  const name = clientNameOf(given);
+  if (typeof given === "string") return "a string";
+  return name === undefined || name === "pg" ? describe(given) : `an object of ${name}`;
 }
 
 /** Recognizes the client and its transactions. The client also has the shape of a client of `pg`. */
@@ -127,7 +179,9 @@ export function isOfPrisma8(given: unknown): boolean {
 
 export function libraryNameOf(given: object): LibraryName | undefined {
   const names = Object.keys(LIBRARIES) as LibraryName[];
-  return names.find((name) => hasAll(given, LIBRARIES[name].shape) && (name !== "TypeORM" || dataSourceOf(given)));
+  const fits = (name: LibraryName): unknown =>
+    name === "Sequelize" ? sequelizeOf(given) : name !== "TypeORM" || dataSourceOf(given);
+  return names.find((name) => hasAll(given, LIBRARIES[name].shape) && fits(name));
 }
 
 /** Whether this is a connection of a synchronous SQLite driver, or Drizzle on such a connection. */
@@ -169,4 +223,10 @@ function dataSourceOf(given: object): object | undefined {
     ? given
     : Object(propertyAt(given, "dataSource") ?? propertyAt(given, "connection"));
   return hasAll(source, ["createQueryRunner"]) ? source : undefined;
+}
+
+/** Takes the instance of Sequelize, or one of its transactions. */
+function sequelizeOf(given: object): object | undefined {
+  const sequelize = hasAll(given, ["afterCommit"]) ? objectAt(given, "sequelize") : given;
+  return hasAll(sequelize, ["getDialect", "getQueryInterface"]) ? sequelize : undefined;
 }

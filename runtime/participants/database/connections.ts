@@ -6,7 +6,7 @@ import type { Statement } from "./fragment.js";
 export interface Connections {
   /**
    * Recognizes an open transaction that the application has begun with any library of this adapter. Throws `invalid`, with what to
-   * pass instead, for a pool, a client outside of a transaction and anything else. It sends nothing, so it cannot tell which
+   * pass instead, for a pool, a client outside of a transaction and anything else. It waits for no answer, so it cannot tell which
    * database the transaction belongs to: the statements must check that.
    */
   transactionOf(given: unknown): ApplicationTransaction;

@@ -1,5 +1,7 @@
 /** Uses the objects of database libraries by their shape, because Ayes imports none of these libraries. */
 
+export const PRISMA_SCOPE: symbol = Symbol.for("prisma.client.transaction.scope_context");
+
 export function call(on: object, name: string, ...given: unknown[]): unknown {
   return Reflect.apply(Reflect.get(on, name), on, given);
 }
@@ -27,4 +29,16 @@ export function kyselyQuery(text: string, parameters: readonly string[] = []): o
 /** Runs a statement without Kysely's plugins, which would change our results, for example by parsing texts that look like JSON. */
 export function runKysely(db: object, text: string, parameters?: readonly string[]): unknown {
   return call(call(db, "withoutPlugins") as object, "executeQuery", kyselyQuery(text, parameters));
+}
+
+/** Runs a statement of Ayes on a client of Prisma or in its transaction, without the query extensions. */
+export function runPrisma(at: object, text: string, parameters: readonly string[] = []): unknown {
+  const none = propertyAt(at, "_originalClient", "_extensions");
+  const plain: object = none ? Object.create(at, { _extensions: { value: none } }) : at;
+  return call(plain, "$queryRawUnsafe", text, ...parameters);
+}
+
+/** Lists the open transaction and its open nested transactions. The list is empty in a version without nested transactions. */
+export function prismaScopesOf(tx: object): readonly unknown[] {
+  return (propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeState", "stack") ?? []) as readonly unknown[];
 }

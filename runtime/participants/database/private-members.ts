@@ -27,6 +27,7 @@ export const PRIVATE_MEMBERS = {
   "Prisma connection": { optional: ["client"] },
   "Prisma transaction": {
     required: [`${PRISMA_ID}|${PRISMA_SCOPE}.txId`, `${PRISMA_ID}|${PRISMA_SCOPE}.scopeState.stack`],
+    optional: [`${PRISMA_SCOPE}.scopeId`],
   },
   "Prisma operation": { required: ["__internalParams"], optional: under("__internalParams.transaction", "id kind") },
   "Prisma request": { required: ["action"], optional: ["modelName", "args", "transaction.id"] },
@@ -42,6 +43,9 @@ export const PRIVATE_MEMBERS = {
   "Knex savepoint": { required: ["txid"] },
   "TypeORM data source": { optional: ["driver.master"] },
   "TypeORM query runner": { required: ["databaseConnection", "broadcaster"], optional: ["releasePostgresConnection"] },
+  "TypeORM broadcaster": { optional: ["broadcastBeforeQueryEvent"] },
+  // Ayes also reads `sql` of the query that the hook `beforeQuery` receives.
+  "Sequelize transaction": { required: ["sequelize.runHooks"], optional: ["parent", "finished"] },
   // Ayes also passes the option `onexecute`, and sets `onclose` on the connection that this hook receives.
   "postgres.js query": {
     required: ["handler", "reject", "strings|parts"],

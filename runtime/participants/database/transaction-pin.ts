@@ -28,7 +28,7 @@ const observers = new WeakSet<object>();
 let latest = 0;
 
 /** Which calls a connection can no longer serve, by their numbers. */
-class History {
+export class History {
   endedUpTo = 0;
   undone: { after: number; upTo: number }[] = [];
   #savepoints: { name: string; after: number }[] = [];
@@ -66,8 +66,10 @@ export class TransactionPin {
   #history: History | undefined;
   #isLent = false;
 
-  constructor(library: LibraryName) {
+  /** A library that reports its statements by itself keeps a `history`, and needs no call of `observe`. */
+  constructor(library: LibraryName, history?: History) {
     this.#library = library;
+    this.#history = history;
   }
 
   /** Call this as soon as the library reveals its connection. */

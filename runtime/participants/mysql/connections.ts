@@ -8,15 +8,8 @@ import { ReservedConnection } from "../database/reserved-connection.js";
 import type { Connection, Server } from "./connection.js";
 import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
 import { numberOf } from "./errors.js";
-import { failIf, messagesOf } from "./session.js";
+import { messagesOf, NO_TRANSACTION, REQUIRE_TRANSACTION } from "./session.js";
 
-/** The number of the error that `REQUIRE_TRANSACTION` raises. The server has no error with this number. */
-const NO_TRANSACTION = 45_001;
-const REQUIRE_TRANSACTION = failIf(
-  "@@in_transaction = 0 and @@autocommit = 1",
-  NO_TRANSACTION,
-  "no transaction is open",
-);
 /** MySQL ignores a savepoint outside of a transaction, so its release fails there. */
 const REQUIRE_SAVEPOINT = ["savepoint ayes_open", "release savepoint ayes_open"];
 const NO_SAVEPOINT = 1305;
@@ -35,10 +28,11 @@ export class MysqlConnections implements Connections {
 
   /** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */
   transactionOf(given: unknown): ApplicationTransaction {
-    const { library, use } = connectionOf(given);
+    const { library, use, send: sendOwnWay } = connectionOf(given);
     const send = async (ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> => {
       try {
         const product = await this.#server.productOf({ ask });
+        if (sendOwnWay) return await sendOwnWay(product, statements);
         const check = product.isMariadb ? [REQUIRE_TRANSACTION] : REQUIRE_SAVEPOINT;
         return await sendTogether(ask, messagesOf(product, [...check, ...statements]));
       } catch (error) {

@@ -71,6 +71,14 @@ export const ON_PRIMARY: string = failIf(IS_READ_ONLY, SERVER_ERRORS.readOnly, R
 /** A statement for `send` that follows a query. Without `autocommit`, the query would leave its snapshot to the next user of the connection. */
 export const END_READ = "if @@autocommit = 0 then rollback and no chain no release; end if";
 
+/** The number of the error that `REQUIRE_TRANSACTION` raises. The server has no error with this number. */
+export const NO_TRANSACTION = 45_001;
+export const REQUIRE_TRANSACTION: string = failIf(
+  "@@in_transaction = 0 and @@autocommit = 1",
+  NO_TRANSACTION,
+  "no transaction is open",
+);
+
 export function failIf(condition: string, number: number, message: string): string {
   return `if ${condition} then signal sqlstate 'HY000' set mysql_errno = ${number}, message_text = '${message}'; end if`;
 }

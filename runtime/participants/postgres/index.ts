@@ -2,9 +2,14 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/participants.js";
-import { describe } from "../../support/json-shape.js";
 import { warnOfOptions } from "../../validation/options.js";
-import { isOfPrisma8, NO_PRISMA_8 } from "../database/application-transaction.js";
+import {
+  clientNameOf,
+  describeClient,
+  isOfPrisma8,
+  lookalikeOf,
+  NO_PRISMA_8,
+} from "../database/application-transaction.js";
 import { hasAll } from "../database/library-objects.js";
 import type { Database } from "./connection.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
@@ -71,12 +76,17 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
       next: "pass the pool that your library uses, or leave the option out",
     });
   }
-  if ((typeof db === "object" && db !== null) || typeof db === "function") {
-    const library = libraryOf(db, pool as object | undefined);
+  if (Object(db) === db && !lookalikeOf(db as object)) {
+    const library = libraryOf(db as object, pool as object | undefined);
     if (library) return new CallbackDatabase(library);
     if (isPool(db)) return new PoolDatabase(db);
   }
   if (isOfPrisma8(db)) throw new AyesError("invalid", `postgres(): ${NO_PRISMA_8}`, { next: "pass a pg Pool instead" });
-  // A string may be a URL with a password.
-  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`);
+  const next =
+    "pass a pg Pool for the same database. The option `transaction` still takes the transactions of Sequelize";
+  throw new AyesError(
+    "invalid",
+    `${WANTED}, not ${describeClient(db)}`,
+    clientNameOf(db) === "Sequelize" ? { next } : {},
+  );
 }

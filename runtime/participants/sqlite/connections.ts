@@ -1,6 +1,6 @@
 /** The connections that jobs use in SQLite. */
 
-import { libraryNameOf, notATransaction, notOpen, recognize } from "../database/application-transaction.js";
+import { clientNameOf, libraryNameOf, notOpen, recognize, unsupported } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections } from "../database/connections.js";
 import { parametersOf, render } from "../database/fragment.js";
 import { type KyselyRun, kyselyTransaction } from "../database/kysely-transaction.js";
@@ -22,7 +22,8 @@ function transactionOf(given: unknown, file: SqliteFile): ApplicationTransaction
   const name = recognize(given, "SQLite", ["SQLite", "Drizzle", "Kysely"]);
   if (name === "Kysely") return inKysely(Object(given), file);
   const db = (name === "Drizzle" ? objectAt(given, "session", "client") : given) as SqliteDatabase;
-  if (libraryNameOf(db) !== "SQLite") throw notATransaction(name);
+  if (libraryNameOf(db) !== "SQLite")
+    throw unsupported(`Drizzle over ${clientNameOf(db) ?? "an asynchronous driver"}`, "SQLite");
   const requireOpen = (): void => {
     if (!isInTransaction(db)) throw notOpen(name);
   };

@@ -1,13 +1,17 @@
 /** The scenarios that send and change jobs: in the application's own transaction, in a transaction function, alone, and by schedules. */
 
+import { createHash } from "node:crypto";
 import { until } from "../../../cli/terminal/polling.js";
 import type { SendOptions, Value } from "../../../runtime/client.js";
-import type { Step } from "../client.js";
-import type { Side } from "../configurations.js";
+import { seed } from "../../sample.js";
+import type { Client, Step } from "../client.js";
+import { nameOf, type Side } from "../configurations.js";
+import { ormsOn } from "../orm-clients.js";
 import { LIMITS } from "../play.js";
 import { isRefusedOnce, refusalOfFunction, refusalOfTransaction } from "./model.js";
 import { HOUR_MS, OWN_ERROR, type QueueScenario, type Scene, TEA } from "./scene.js";
 
+type Sender = { side: Side; client: Client };
 type Sending = [data: Value, options: SendOptions];
 
 const [URGENT, REMINDER] = ["urgent 🔥", "reminder ⏰"];
@@ -29,30 +33,51 @@ async function drained(s: Scene): Promise<Value[]> {
 }
 
 /** Sends jobs in a transaction that the library begins, and resolves with the answer to that transaction. */
-async function sendInOwn(s: Scene, side: Side, sendings: readonly Sending[], ...more: Step[]): Promise<string> {
+async function sendInOwn(
+  s: Scene,
+  { side, client }: Sender,
+  sendings: readonly Sending[],
+  ...more: Step[]
+): Promise<string> {
   const steps = sendings.map(
     ([data, options]): Step =>
       (transaction) =>
         s.queue.send(data, { ...options, transaction }),
   );
-  const { client } = s.application.parts[side];
   const busy = side === "first" ? [() => s.exhaustPool(1)] : [];
   return s.answerOf(() => client.transact({ id: s.name, item: "own" }, [...busy, ...steps, ...more]));
 }
 
-async function playOwnTransaction(s: Scene, side: Side): Promise<void> {
+function senderAt(s: Scene, side: Side): Sender {
+  return { side, client: s.application.parts[side].client };
+}
+
+/** The ORMs of a database take turns, because each would cost as much as the whole scenario. */
+async function playOrm(s: Scene): Promise<void> {
+  const orms = ormsOn(s.configuration.database);
+  const turn = createHash("sha1")
+    .update(`${seed} ${nameOf(s.configuration)}`)
+    .digest()
+    .readUInt16BE();
+  const [, open] = orms[turn % orms.length] as (typeof orms)[number];
+  const client = await open({ address: s.application.parts.first.address, connections: 1, decides: true });
+  await playOwnTransaction(s, { side: "first", client }).finally(() => client.close());
+}
+
+async function playOwnTransaction(s: Scene, sender: Sender): Promise<void> {
+  const { side } = sender;
   const refusal = refusalOfTransaction(s.configuration, side);
   const throwing = () => {
     throw s.error;
   };
-  const answer = await sendInOwn(s, side, SENDINGS, throwing);
+  const answer = await sendInOwn(s, sender, SENDINGS, throwing);
   if (!isRefusedOnce(s.configuration, side, answer)) s.expect("the rollback", answer, refusal ?? OWN_ERROR);
   await s.expectCounts({});
   if (refusal) return s.expectRows(undefined);
   await s.send("old", { id: REMINDER, delayMs: HOUR_MS });
-  s.expect("the second rollback", await sendInOwn(s, side, SENDINGS, throwing), OWN_ERROR);
+  s.expect("the second rollback", await sendInOwn(s, sender, SENDINGS, throwing), OWN_ERROR);
   await s.expectJob(REMINDER, { data: "old", priority: 0 });
-  s.expect("the commit", await sendInOwn(s, side, SENDINGS), "returned");
+  s.expect("the commit", await sendInOwn(s, sender, SENDINGS), "returned");
   await s.expectRows("own", [side]);
   await s.expectCounts({ waiting: 4, ready: 4 });
   s.expect("the jobs", await drained(s), IN_ORDER);
@@ -82,12 +107,22 @@ async function playFunction(s: Scene): Promise<void> {
 }
 
 export const SENDING: readonly QueueScenario[] = [
-  { title: "own transaction in the first database", writesRows: true, play: (s) => playOwnTransaction(s, "first") },
+  {
+    title: "own transaction in the first database",
+    writesRows: true,
+    play: (s) => playOwnTransaction(s, senderAt(s, "first")),
+  },
+  {
+    title: "own transaction of an ORM beside the pool",
+    writesRows: true,
+    canBeStaged: ({ database }) => ormsOn(database).length > 0,
+    play: playOrm,
+  },
   {
     title: "own transaction in the second database",
     writesRows: true,
     canBeStaged: ({ second }) => second !== "none",
-    play: (s) => playOwnTransaction(s, "second"),
+    play: (s) => playOwnTransaction(s, senderAt(s, "second")),
   },
   {
     title: "own transaction while a worker is idle",
@@ -97,7 +132,7 @@ export const SENDING: readonly QueueScenario[] = [
       await using _ = s.queue.work(({ data }) => data);
       await s.send("earlier", { id: "earlier" });
       await s.queue.result("earlier");
-      s.expect("the commit", await sendInOwn(s, "first", [[TEA, { id: URGENT }]]), "returned");
+      s.expect("the commit", await sendInOwn(s, senderAt(s, "first"), [[TEA, { id: URGENT }]]), "returned");
       s.expect("the result", await s.observed.result(URGENT), TEA);
     },
   },

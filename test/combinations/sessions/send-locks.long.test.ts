@@ -11,6 +11,7 @@ import { PostgresServer } from "../../servers/postgres-server.js";
 import { type Test, t } from "../../tap.js";
 import { type Client, type ClientOptions, HAS_LIBRARIES, type Library } from "../client.js";
 import { mysql2Client } from "../mysql-clients.js";
+import { ormsOn } from "../orm-clients.js";
 import { pgClient } from "../postgres-clients.js";
 import { mysqlSubject } from "./mysql.js";
 import { POSTGRES } from "./postgres.js";
@@ -108,7 +109,7 @@ for (const [product, Server] of [
     t.teardown(() => server.stop());
     const address = server.options;
     const other = await start(t, mysql2Client, { address, variables: { innodb_lock_wait_timeout: "5" } });
-    for (const [name, library] of Object.entries(libraries)) {
+    for (const [name, library] of [...Object.entries(libraries), ...ormsOn(product)]) {
       await t.test(name, async (t) => {
         const { app, begin } = await start(t, library, { address });
         await begin(async (tx) => {

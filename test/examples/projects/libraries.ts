@@ -1,6 +1,7 @@
 /** Every library that the manual names, behind one interface: its adapter, and a transaction that the library itself begins. */
 
 import { PGlite } from "@electric-sql/pglite";
+import { PrismaMariaDb } from "@prisma/adapter-mariadb";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
 import { mysql, pglite, postgres, type Stores, sqlite } from "ayes";
@@ -17,6 +18,8 @@ import { createPool as callbackPool } from "mysql2";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import connectTo from "postgres";
+import { type Options, Sequelize, type Transaction } from "sequelize";
+import { PrismaClient as PrismaOnMariadb } from "shop-prisma-client";
 import { DataSource } from "typeorm";
 import { onTestFinished } from "vitest";
 
@@ -85,11 +88,11 @@ function ofKysely(adapter: Stores[string], root: Kysely<object>): Library {
   return { adapter, root, transaction: (work) => root.transaction().execute((trx) => work(kyselyTx(trx))) };
 }
 
-function ofPrisma(root: PrismaClient): Library {
+function ofPrisma(root: PrismaClient, adapter: Stores[string] = postgres(root)): Library {
   closing(root, () => root.$disconnect());
   const limits = { timeout: 60_000, maxWait: 60_000 };
   return {
-    adapter: postgres(root),
+    adapter,
     root,
     transaction: (work) =>
       root.$transaction((handle) => work({ handle, run: (text) => handle.$executeRawUnsafe(text) }), limits),
@@ -99,6 +102,19 @@ function ofPrisma(root: PrismaClient): Library {
 async function dataSource({ user: username, ...options }: PostgresOptions, poolSize: number): Promise<DataSource> {
   const source = await new DataSource({ type: "postgres", username, poolSize, ...options }).initialize();
   return closing(source, () => source.destroy());
+}
+
+function inQueryRunner(root: DataSource): Library["transaction"] {
+  return async (work) => {
+    const handle = root.createQueryRunner();
+    await handle.startTransaction();
+    await work({ handle, run: (text) => handle.query(text) })
+      .then(
+        () => handle.commitTransaction(),
+        (error) => handle.rollbackTransaction().then(() => Promise.reject(error)),
+      )
+      .finally(() => handle.release());
+  };
 }
 
 function postgresJs(options: PostgresOptions, max: number) {
@@ -163,17 +179,7 @@ export const ON_POSTGRES: Libraries<PostgresOptions> = {
   },
   async "a QueryRunner of TypeORM"(options, size) {
     const root = await dataSource(options, size);
-    const transaction: Library["transaction"] = async (work) => {
-      const handle = root.createQueryRunner();
-      await handle.startTransaction();
-      await work({ handle, run: (text) => handle.query(text) })
-        .then(
-          () => handle.commitTransaction(),
-          (error) => handle.rollbackTransaction().then(() => Promise.reject(error)),
-        )
-        .finally(() => handle.release());
-    };
-    return { adapter: postgres(root), root, transaction };
+    return { adapter: postgres(root), root, transaction: inQueryRunner(root) };
   },
   Prisma: (options, max) => ofPrisma(new PrismaClient({ adapter: new PrismaPg({ ...options, max }) })),
   "an extended Prisma client over a pool"(options, size) {
@@ -206,6 +212,54 @@ export const ON_MYSQL: Libraries<MysqlOptions> = {
   Kysely(options, connectionLimit) {
     const pool = closing(callbackPool({ ...options, connectionLimit }), (pool) => pool.promise().end());
     return ofKysely(mysql(pool), new Kysely<object>({ dialect: new MysqlDialect({ pool }) }));
+  },
+};
+
+function ofSequelize(adapter: Stores[string], options: Options): Library {
+  const root = closing(new Sequelize({ ...options, logging: false }), (db) => db.close());
+  const txOf = (transaction: Transaction): Tx => ({
+    handle: transaction,
+    run: (text) => root.query(text, { transaction }),
+  });
+  return { adapter, root, transaction: (work) => root.transaction((transaction) => work(txOf(transaction))) };
+}
+
+function plainMysql(options: MysqlOptions, connectionLimit: number): Stores[string] {
+  return mysql(closing(createPool({ ...options, connectionLimit }), (pool) => pool.end()));
+}
+
+/** Ayes takes only the transactions of these libraries, so their adapter has a plain pool. */
+export const sequelizeOnPostgres: Open<PostgresOptions> = ({ user, ...options }, max) =>
+  ofSequelize(postgres(pgPool({ ...options, user }, max)), {
+    ...options,
+    dialect: "postgres",
+    username: user,
+    pool: { max },
+  });
+
+export const BESIDE_MYSQL: Libraries<MysqlOptions> = {
+  Sequelize(options, max) {
+    const { user: username, database, socketPath } = options;
+    const settings = { username, database, dialectOptions: { socketPath }, pool: { max } };
+    return ofSequelize(plainMysql(options, max), { ...settings, dialect: "mysql" });
+  },
+  Knex(connection, max) {
+    const root = closing(knex({ client: "mysql2", connection, pool: { min: 0, max } }), (db) => db.destroy());
+    return {
+      adapter: plainMysql(connection, max),
+      root,
+      transaction: (work) => root.transaction((handle) => work({ handle, run: (text) => handle.raw(text) })),
+    };
+  },
+  async "a QueryRunner of TypeORM"(options, poolSize) {
+    const { user: username, ...address } = options;
+    const root = await new DataSource({ type: "mysql", username, poolSize, ...address }).initialize();
+    closing(root, () => root.destroy());
+    return { adapter: plainMysql(options, poolSize), root, transaction: inQueryRunner(root) };
+  },
+  Prisma(options, connectionLimit) {
+    const adapter = new PrismaMariaDb({ ...options, connectionLimit, connectTimeout: 60_000, acquireTimeout: 60_000 });
+    return ofPrisma(new PrismaOnMariadb({ adapter }) as object as PrismaClient, plainMysql(options, connectionLimit));
   },
 };
 

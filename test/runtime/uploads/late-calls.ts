@@ -4,7 +4,12 @@ import { customStorage, type Store } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
 import { png, ROLLBACK } from "./scene.js";
 
-type Library = { begin(work: (tx: object) => Promise<void>): unknown; run(tx: object, text: string): unknown };
+type Library = {
+  begin(work: (tx: object) => Promise<void>): unknown;
+  run(tx: object, text: string): unknown;
+  /** Ayes cannot see which savepoint a rollback names, so it refuses a waiting call after any of them. */
+  hidesSavepoints?: boolean;
+};
 /** `start` makes a call that waits for `gate`. `written` tells whether that call has had an effect. */
 type Call = { start(transaction: object): Promise<unknown>; written(): Promise<boolean> };
 type Steps = { start(tx: object): Promise<void>; finish(tx: object): Promise<void> };
@@ -58,13 +63,13 @@ const SITUATIONS: Record<string, (library: Library, steps: Steps) => Promise<boo
     });
     return false;
   },
-  async "a rollback to a newer savepoint"({ begin, run }, { start, finish }) {
+  async "a rollback to a newer savepoint"({ begin, run, hidesSavepoints }, { start, finish }) {
     await begin(async (tx) => {
       await start(tx);
       for (const text of ["savepoint attempt", "rollback to savepoint attempt"]) await run(tx, text);
       await finish(tx);
     });
-    return true;
+    return !hidesSavepoints;
   },
 };
 

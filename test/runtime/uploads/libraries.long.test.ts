@@ -7,6 +7,7 @@ import { call, runKysely } from "../../../runtime/participants/database/library-
 import { LIBRARIES } from "../../combinations/application.js";
 import { type Client, HAS_LIBRARIES, type Step } from "../../combinations/client.js";
 import type { Database } from "../../combinations/configurations.js";
+import { type OrmClient, ormsOn } from "../../combinations/orm-clients.js";
 import { createDatabase, type OwnedDatabase } from "../../combinations/provisioning.js";
 import { Servers } from "../../combinations/servers.js";
 import { join } from "../../fixture.js";
@@ -36,17 +37,25 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
     t.teardown(() => owned.close());
     if (database === "PostgreSQL") await owned.query("create role tenant; grant insert, select on orders to tenant");
     const libraries = Object.entries(LIBRARIES).filter(([name]) => databasesOf(name).includes(database));
+    libraries.push(...ormsOn(database));
     for (const [name, open] of database === "PGlite" ? [[database, owned.driver] as const] : libraries) {
       const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
-      await t.test(name, (t) => check(t, client, owned, first));
-      if (name === "Prisma") await t.test("nested transactions of Prisma", (t) => checkNested(t, client));
+      await t.test(name, (t) => check(t, client, owned, first, name === "Prisma over mariadb"));
+      if (name === "Prisma" || "nest" in client)
+        await t.test(`nested transactions of ${name}`, (t) => checkNested(t, client));
       await client.close();
     }
   });
 }
 
-async function check(t: Test, client: Client, { query }: OwnedDatabase, first: readonly Step[]): Promise<void> {
+async function check(
+  t: Test,
+  client: Client,
+  { query }: OwnedDatabase,
+  first: readonly Step[],
+  hidesSavepoints: boolean,
+): Promise<void> {
   await using app = await join({ db: client.store() }, { log: () => undefined });
   const scene = new Scene(app);
   const { uploads } = scene;
@@ -93,23 +102,27 @@ async function check(t: Test, client: Client, { query }: OwnedDatabase, first: r
     if (libraryNameOf(tx) === "Kysely") return runKysely(tx, text);
     return libraryNameOf(tx) === "Drizzle" ? call(tx, "execute", text) : client.run(tx, text);
   };
-  if (isAsynchronous) await checkLateCalls(t, app, { begin, run });
+  if (isAsynchronous) await checkLateCalls(t, app, { begin, run, hidesSavepoints });
 }
 
 async function checkNested(t: Test, client: Client): Promise<void> {
   await using app = await join({ db: client.store() }, { log: () => undefined });
   const scene = new Scene(app);
   const [old, key] = [await scene.kept(), await scene.write()];
-  await client.transact({ id: "nested", item: "picture" }, [(tx) => failNested(tx, client, scene, old, key)]);
+  await client.transact({ id: `nested ${scene.uploads.name}`, item: "picture" }, [
+    (tx) => failNested(tx, client, scene, old, key),
+  ]);
   t.same(await scene.survivors(), [old]);
 }
 
-/** Prisma takes one statement at a time, so the rollback of a nested transaction can come after any statement of a call. */
+/** The rollback of a nested transaction can come after any statement of a call. */
 async function failNested(tx: object, client: Client, { uploads }: Scene, old: string, key: string): Promise<void> {
+  const { nest = (outer, work) => call(outer, "$transaction", work) as Promise<unknown> } =
+    client as Partial<OrmClient>;
   for (const after of [null, key]) {
     for (let statements = 0; statements < 12; statements += 1) {
       let outcome: Promise<unknown> | undefined;
-      const nested = call(tx, "$transaction", async (transaction: object) => {
+      const nested = nest(tx, async (transaction: object) => {
         outcome = Promise.allSettled([uploads.replace(old, after, { transaction })]);
         for (let count = 0; count < statements; count += 1) await client.run(transaction, "select 1");
         throw ROLLBACK;

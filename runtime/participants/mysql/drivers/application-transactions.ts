@@ -1,11 +1,14 @@
 /** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
 
 import type { Row } from "../../database/adapter.js";
-import { type LibraryName, notATransaction, recognize } from "../../database/application-transaction.js";
+import { type LibraryName, notATransaction, recognize, unsupported } from "../../database/application-transaction.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { sequelizeTransaction } from "../../database/sequelize-transaction.js";
 import { TransactionPin } from "../../database/transaction-pin.js";
+import { throughKnex, throughTypeorm } from "./orm-transactions.js";
 import { FORM, rowsIn } from "./pools.js";
+import { prismaTransaction, type Send } from "./prisma-transaction.js";
 
 /** The driver `mariadb` does not send these through `query`, and its pool rolls back a connection that is released. */
 const ENDS_OF_MARIADB = ["beginTransaction", "commit", "rollback", "release", "end"];
@@ -16,16 +19,30 @@ export type Enqueue = (text: string) => Promise<readonly Row[]>;
 export type ApplicationConnection = {
   library: LibraryName;
   use(work: (ask: Enqueue) => Promise<readonly Row[]>): Promise<readonly Row[]>;
+  /** For a library that cannot keep statements together. It checks by itself that the transaction is open. */
+  send?: Send;
 };
 
+const ORMS = { Knex: throughKnex, TypeORM: throughTypeorm, Sequelize: sequelizeTransaction };
+const SUPPORTED = ["mysql2 or mariadb", "Drizzle", "Kysely", "Knex", "TypeORM", "Sequelize", "Prisma"] as const;
+
 export function connectionOf(given: unknown): ApplicationConnection {
-  const library = recognize(given, "MariaDB or MySQL", ["mysql2 or mariadb", "Drizzle", "Kysely"]);
+  const library = recognize(given, "MariaDB or MySQL", SUPPORTED);
   const object: object = Object(given);
   if (library === "Kysely") {
     const use = kyselyTransaction(object);
     return { library, use: (work) => use((run) => work(async (text) => rowsIn(asLists(await run(text))))) };
   }
+  if (library === "Prisma") {
+    const { ask, send } = prismaTransaction(object);
+    return { library, use: (work) => work(ask), send };
+  }
+  if (library !== "Drizzle" && library !== "mysql2 or mariadb") {
+    const run = ORMS[library](object);
+    return { library, use: (work) => work(async (text) => rowsIn(asLists(await run(text)))) };
+  }
   const driver = library === "Drizzle" ? objectAt(object, "session", "client") : object;
+  if (!hasAll(driver, ["query"])) throw unsupported("Drizzle over another driver than mysql2", "MariaDB or MySQL");
   if (!hasAll(driver, ["beginTransaction"]) || hasAll(driver, ["getConnection"])) throw notATransaction(library);
   const send = library === "Drizzle" ? throughDrizzle(object) : throughDriver(driver);
   const pin = new TransactionPin(library);

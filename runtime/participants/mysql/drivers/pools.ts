@@ -2,8 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { AyesError } from "../../../api/errors.js";
-import { describe } from "../../../support/json-shape.js";
 import type { Row } from "../../database/adapter.js";
+import { describeClient, lookalikeOf } from "../../database/application-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { requireMembers } from "../../database/private-members.js";
 import { type Closable, type SpareSource, sparing } from "../../database/reserved-connection.js";
@@ -79,11 +79,14 @@ export const FORM: object = {
 
 export function driverPoolOf(pool: unknown): DriverPool {
   const given = (typeof pool === "object" && pool !== null ? pool : {}) as Partial<DrivenPool>;
-  if (typeof given.getConnection !== "function") {
-    throw new AyesError(
-      "invalid",
-      `mysql() takes a pool from createPool() of mysql2 or mariadb, not ${describe(pool)}`,
-    );
+  if (
+    typeof given.getConnection !== "function" ||
+    (given.getConnection.length > 0 && !given.promise && lookalikeOf(given))
+  ) {
+    const detail = `mysql() takes a pool from createPool() of mysql2 or mariadb, not ${describeClient(pool)}`;
+    throw new AyesError("invalid", detail, {
+      next: "create such a pool for the same database. The option `transaction` still takes the transactions of an ORM",
+    });
   }
   const hasCallbacks = typeof given.promise === "function";
   const promising = (hasCallbacks ? given.promise?.() : given) as DrivenPool;

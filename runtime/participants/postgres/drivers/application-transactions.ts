@@ -11,8 +11,9 @@ import {
 import type { ApplicationTransaction } from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
-import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, propertyAt, runPrisma } from "../../database/library-objects.js";
 import { requireMembers } from "../../database/private-members.js";
+import { outermostOf, sequelizeTransaction } from "../../database/sequelize-transaction.js";
 import { runEach } from "../../database/statements.js";
 import { TransactionPin } from "../../database/transaction-pin.js";
 import { argumentsOf, asOneText } from "../dialect.js";
@@ -21,12 +22,12 @@ import type { PoolFacts, SessionFacts } from "../session/opening.js";
 import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
 import { requireOtherDriver, runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
-import { runPrisma } from "./prisma-extensions.js";
 import {
   type EndListeners,
   endOfKyselyConnection,
   endOfPgClient,
   endOfPrismaTransaction,
+  endOfSequelizeTransaction,
   pinToPrismaScope,
 } from "./transaction-ends.js";
 import { marking } from "./transaction-marks.js";
@@ -74,6 +75,7 @@ const LIBRARIES = {
   Knex: (trx, end) => together(inKnex(trx, end)),
   TypeORM: (given, end) => together(inTypeorm(given, end)),
   Prisma: inPrisma,
+  Sequelize: inSequelize,
 } satisfies Partial<Record<LibraryName, (given: object, end: End) => AskAs>>;
 
 export function applicationTransaction(given: unknown, facts: PoolFacts): ApplicationTransaction {
@@ -233,6 +235,16 @@ function inPrisma(tx: object, end: End): AskAs {
       throw error;
     }
   });
+}
+
+function inSequelize(transaction: object, end: End): AskAs {
+  const run = sequelizeTransaction(transaction);
+  end.hold = () => undefined;
+  end.listeners = endOfSequelizeTransaction(outermostOf(transaction));
+  return async (statements, pool) => {
+    await run(PROBE_TRANSACTION);
+    return apart(transaction, run)(statements, pool);
+  };
 }
 
 function oneByOne(run: Run): Ask {

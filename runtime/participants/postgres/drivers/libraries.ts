@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
-import { call, hasAll, objectAt, propertyAt, runKysely } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, propertyAt, runKysely, runPrisma } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
@@ -14,7 +14,6 @@ import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } 
 import { isWaitedFor } from "./pg-pool.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { beginPrisma, guardPrisma, watchPrisma } from "./prisma.js";
-import { runPrisma } from "./prisma-extensions.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Work = (tx: object) => Promise<void>;

@@ -38,13 +38,6 @@ const WRITES = /^(?:create|update|upsert|delete)/;
 const pending = new AsyncLocalStorage<Pending>();
 const watchedHandlers = new WeakSet<object>();
 
-/** Runs a statement of Ayes on a client or in a transaction. */
-export function runPrisma(at: object, text: string, parameters: readonly string[] = []): unknown {
-  const none = propertyAt(at, "_originalClient", "_extensions");
-  const plain: object = none ? Object.create(at, { _extensions: { value: none } }) : at;
-  return call(plain, "$queryRawUnsafe", text, ...parameters);
-}
-
 /** Extends the client with a callback that runs after those of the application. */
 export function extendLast(db: object, last: Callback): object {
   const $allOperations: Callback = async (operation) => {

@@ -6,16 +6,15 @@
 import { notOpen } from "../../database/application-transaction.js";
 import type { EndListener, TransactionEnd } from "../../database/connections.js";
 import { executeQueryOf } from "../../database/kysely-transaction.js";
-import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, PRISMA_SCOPE, prismaScopesOf, propertyAt } from "../../database/library-objects.js";
 
 /** The listeners for the end of one transaction. */
 export type EndListeners = Set<EndListener>;
 
 /** How the statements begin that end a transaction. */
 const ENDING = /^\s*(?:(commit|end)|(prepare transaction)|(?:rollback|abort)(?!.*\bto\b))\b/is;
-/** Prisma 5 and 6 have the first property, and later versions have the second. */
+/** Prisma 5 and 6 have this property, and later versions have `PRISMA_SCOPE`. */
 const PRISMA_ID = Symbol.for("prisma.client.transaction.id");
-const PRISMA_SCOPE = Symbol.for("prisma.client.transaction.scope_context");
 /** More transactions than a pool has connections. */
 const MAX_OPEN = 2000;
 
@@ -27,7 +26,7 @@ type PrismaTransaction = {
   sent?: Promise<unknown>;
 };
 
-/** By the connection of `pg`, or by our replacement for the method of a connection of Kysely. */
+/** By the connection of `pg`, by our replacement for the method of a connection of Kysely, or by the transaction of Sequelize. */
 const byConnection = new WeakMap<object, EndListeners>();
 const byPrismaEngine = new WeakMap<object, Map<unknown, PrismaTransaction>>();
 
@@ -71,6 +70,16 @@ export function endOfKyselyConnection(connection: object): EndListeners {
   return listeners;
 }
 
+/** Takes the outermost transaction. Sequelize also calls the hook after a COMMIT that has failed, which costs the workers one poll. */
+export function endOfSequelizeTransaction(transaction: object): EndListeners {
+  const known = byConnection.get(transaction);
+  if (known) return known;
+  const listeners: EndListeners = new Set();
+  byConnection.set(transaction, listeners);
+  call(transaction, "afterCommit", () => report(listeners, "committed"));
+  return listeners;
+}
+
 /** Prisma hides its connection, but ends each transaction through a method of its engine. */
 export function endOfPrismaTransaction(tx: object): EndListeners | undefined {
   return prismaTransactionOf(tx)?.listeners;
@@ -78,7 +87,7 @@ export function endOfPrismaTransaction(tx: object): EndListeners | undefined {
 
 /** After the rollback of a nested transaction, Prisma would run the remaining statements of a call in the outer transaction. */
 export function pinToPrismaScope(tx: object): (send: () => unknown) => unknown {
-  const nested = scopesOf(tx).slice(1);
+  const nested = prismaScopesOf(tx).slice(1);
   const transaction = nested.length > 0 && prismaTransactionOf(tx);
   return (send) => {
     if (!transaction) return send();
@@ -89,10 +98,6 @@ export function pinToPrismaScope(tx: object): (send: () => unknown) => unknown {
   };
 }
 
-function scopesOf(tx: object): readonly unknown[] {
-  return (propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeState", "stack") ?? []) as readonly unknown[];
-}
-
 function prismaTransactionOf(tx: object): PrismaTransaction | undefined {
   const [engine, scope] = [objectAt(tx, "_engine"), Reflect.get(tx, PRISMA_SCOPE)];
   const id: unknown = Reflect.get(tx, PRISMA_ID) ?? propertyAt(scope, "txId");
@@ -100,7 +105,7 @@ function prismaTransactionOf(tx: object): PrismaTransaction | undefined {
   const open = byPrismaEngine.get(engine) ?? watchPrismaEngine(engine);
   // A transaction that has ended before its send or its nested transaction would stay here for ever.
   if (open.size >= MAX_OPEN) open.delete(open.keys().next().value);
-  const transaction = open.get(id) ?? { listeners: new Set(), scopes: scopesOf(tx), undoneScopes: new Set() };
+  const transaction = open.get(id) ?? { listeners: new Set(), scopes: prismaScopesOf(tx), undoneScopes: new Set() };
   open.set(id, transaction);
   return transaction;
 }

@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
-import { describe } from "../../../support/json-shape.js";
+import { clientNameOf, describeClient } from "../../database/application-transaction.js";
 
 /** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
 export type SqliteDatabase = {
@@ -36,12 +36,13 @@ export type Opener = { open(): Promise<SqliteDatabase>; exists(): boolean };
 
 /** How to open a connection. Loads no driver yet. */
 export function openerOf(file: unknown): Opener {
-  if (typeof file === "function") return checked(() => file());
+  // An instance of Knex or of postgres.js is a function too.
+  if (typeof file === "function" && !clientNameOf(file)) return checked(() => file());
   if (typeof file !== "string") {
     const isDatabase = typeof (file as Partial<SqliteDatabase> | null)?.prepare === "function";
     throw new AyesError(
       "invalid",
-      isDatabase ? `${WANTED}, not an open connection. ${SHARED}` : `${WANTED}, not ${describe(file)}`,
+      isDatabase ? `${WANTED}, not an open connection. ${SHARED}` : `${WANTED}, not ${describeClient(file)}`,
     );
   }
   if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);

@@ -2,7 +2,8 @@
 
 import { join, postgres } from "ayes";
 import { Pool } from "pg";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { compiled, type Database, ORDERS, POLLING, run, start, TIMEOUT_MS, usePostgres } from "../harness.js";
 
@@ -15,9 +16,10 @@ const REFUSE_AT_COMMIT = [
 describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(["pg", "prisma", "drizzle", "kysely", "knex", "typeorm"])("%s", async (name) => {
+  test.for(["pg", "prisma", "drizzle", "kysely", "knex", "typeorm", "sequelize", "mikro-orm"])("%s", async (name) => {
     const database = await createDatabase(ORDERS, ...REFUSE_AT_COMMIT);
     const command = [process.execPath, compiled(`orms/${name}`)];
+    if (name === "sequelize" || name === "mikro-orm") database.env.DATABASE_URL = await overTcp(database);
     const refused = await run(command, database.env);
     expect(refused).toMatchObject({ status: 1, output: expect.stringMatching(/orders_item_fkey/) });
     expect(await database.query("select id from orders")).toEqual([]);
@@ -35,6 +37,14 @@ describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, ()
     expect(confirmed(), "the refused transaction left no job").toEqual([orders[0]?.id, "later"]);
   });
 });
+
+/** These libraries cannot read the path of a socket from a URL. */
+async function overTcp({ url }: Database): Promise<string> {
+  const { username, pathname, searchParams } = new URL(url);
+  const proxy = await FaultProxy.to(`${searchParams.get("host")}/.s.PGSQL.5432`);
+  onTestFinished(() => proxy.close());
+  return `postgresql://${username}@127.0.0.1:${proxy.options.port}${pathname}`;
+}
 
 async function send({ url }: Database, orderId: string): Promise<void> {
   const pool = new Pool({ connectionString: url });

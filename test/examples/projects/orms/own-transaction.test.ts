@@ -1,9 +1,7 @@
 /** Jobs that are sent in a transaction of each library, and workers that keep their leases while that library's pool is exhausted. */
 
-import { copyFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
-import { join, sqlite } from "ayes";
+import { sqlite } from "ayes";
 import Sqlite from "better-sqlite3";
 import { drizzle } from "drizzle-orm/better-sqlite3";
 import { sql as kyselySql } from "kysely";
@@ -15,28 +13,22 @@ import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { POLLING, TIMEOUT_MS, temporaryFolder } from "../harness.js";
-import { closing, EMBEDDED, type Library, ON_MYSQL, ON_POSTGRES, type Open, type Tx } from "../libraries.js";
+import {
+  BESIDE_MYSQL,
+  EMBEDDED,
+  type Library,
+  ON_MYSQL,
+  ON_POSTGRES,
+  type Open,
+  sequelizeOnPostgres,
+  type Tx,
+} from "../libraries.js";
+import { appOn, invalid } from "../mails.js";
 
 const AWKWARD = { text: `it's "?" \\? $1 :name ; -- \u{1F375}`, list: [null, 1.5] };
 const UNDO = new Error("roll back");
 const LEASE_MS = 1500;
 const POOL_SIZE = 4;
-
-const invalid = (message: RegExp) => ({ code: "invalid", message: expect.stringMatching(message) });
-
-async function appOn({ adapter }: Pick<Library, "adapter">) {
-  const app = await join({ db: adapter }, { aborts: "throw", log: () => undefined });
-  onTestFinished(() => app.close());
-  const mails = app.queue<unknown>("mails");
-  const drained = async () => {
-    const seen: Record<string, unknown> = {};
-    await mails.drain((job) => void Object.assign(seen, { [job.id]: job.data }));
-    return seen;
-  };
-  const send = (id: string, transaction: object, data: NonNullable<unknown> = 0) =>
-    mails.send(data, { id, transaction });
-  return { app, mails, drained, send };
-}
 
 /** The first send comes right after `join`, as in a serverless function. */
 async function checkSends(library: Library): Promise<void> {
@@ -283,6 +275,8 @@ describe.skipIf(NO_POSTGRES)("PostgreSQL", { timeout: TIMEOUT_MS }, () => {
     });
   });
 
+  test("Sequelize", async () => checkPoolOfOne(sequelizeOnPostgres, await fresh()));
+
   test("nested transactions of Drizzle, with another library in join", async () => {
     const options = await fresh();
     const { drained, send } = await appOn(await ON_POSTGRES.pg(options, 2));
@@ -330,6 +324,11 @@ for (const [title, Server, skip] of [
       await expect(crossing(), "with tables").rejects.toMatchObject(invalid(/belongs to another database/));
     });
 
+    const orms = Object.entries(BESIDE_MYSQL).filter(([name]) => name !== "Prisma" || title === "MariaDB");
+    test.for(sample(orms, { first: title === "MariaDB" ? 1 : 0 }))("%s", async ([, open]) =>
+      checkPoolOfOne(open, await fresh()),
+    );
+
     describe.for(sample(Object.entries(ON_MYSQL), { first: title === "MariaDB" ? 0 : 1 }))("%s", ([, open]) => {
       test("sends, with a pool of one", async () => checkPoolOfOne(open, await fresh()));
       test("a fresh database, the wrong database, and t.join", async () =>
@@ -346,28 +345,6 @@ describe("embedded databases", { timeout: TIMEOUT_MS }, () => {
   test.for(Object.entries(EMBEDDED))("%s", async ([, open]) =>
     checkSends(await open(`${temporaryFolder()}/shop.db`, 1)),
   );
-
-  test("a transaction of a second copy of SQLite is refused, even in the same version", async () => {
-    const folder = temporaryFolder();
-    const [file, nativeBinding] = [`${folder}/shop.db`, `${folder}/copy.node`];
-    const binding = createRequire(import.meta.url).resolve("better-sqlite3/build/Release/better_sqlite3.node");
-    copyFileSync(binding, nativeBinding);
-    const { drained, send } = await appOn({ adapter: sqlite(() => new Sqlite(file, { nativeBinding })) });
-    const same = closing(new Sqlite(file, { nativeBinding }), (db) => db.close());
-    same.pragma("soft_heap_limit = 100000000");
-    same.transaction(() => void send("same", same))();
-    expect(await drained()).toEqual({ same: 0 });
-
-    // The refusal does not depend on the file, and sharing the file could corrupt it.
-    const refusal = invalid(/another SQLite library/);
-    const kysely = await EMBEDDED["Kysely over better-sqlite3"](`${folder}/other.db`, 1);
-    await expect(kysely.transaction(({ handle }) => send("Kysely", handle))).rejects.toMatchObject(refusal);
-    const other = closing(new Sqlite(`${folder}/other.db`), (db) => db.close());
-    same.pragma("soft_heap_limit = 0");
-    other.pragma("soft_heap_limit = 0");
-    const later = await appOn({ adapter: sqlite(() => new Sqlite(file, { nativeBinding })) });
-    await expect(async () => other.transaction(() => void later.send("other", other))()).rejects.toMatchObject(refusal);
-  });
 
   test.for(["better-sqlite3", "Drizzle"])("a synchronous transaction of %s", async (name) => {
     const file = `${temporaryFolder()}/shop.db`;

@@ -4,7 +4,7 @@ import { join } from "ayes";
 import { Client } from "pg";
 import { expect, test } from "vitest";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
-import { closing, type Library, ON_POSTGRES } from "../libraries.js";
+import { closing, type Library, ON_POSTGRES, sequelizeOnPostgres } from "../libraries.js";
 
 const SECRET = "confidential";
 const TEXT = `${SECRET} ' " \\ $1 ? :name 🍕`;
@@ -48,7 +48,7 @@ test.skipIf(NO_POSTGRES)("the values of jobs travel as parameters", { timeout: 3
   await admin.query("create extension pg_stat_statements");
   const read = async (query: string) => (await admin.query(`select (${query}) as answer`)).rows[0].answer;
   let count = 0;
-  for (const [name, open] of Object.entries(ON_POSTGRES)) {
+  for (const [name, open] of Object.entries({ ...ON_POSTGRES, Sequelize: sequelizeOnPostgres })) {
     const library = await open(options, 3);
     const app = await appOn(library);
     const ids = Array.from({ length: 3 + Math.min(count >> 2, 6) }, () => `job-${count++}`);

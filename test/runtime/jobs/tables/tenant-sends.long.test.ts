@@ -3,6 +3,7 @@
 import { Pool } from "pg";
 import { postgres } from "../../../../runtime/client.js";
 import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
+import { ORMS } from "../../../combinations/orm-clients.js";
 import * as clients from "../../../combinations/postgres-clients.js";
 import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
@@ -14,6 +15,7 @@ const LIBRARIES: Record<string, Library> = {
   "postgres.js": clients.postgresJsClient,
   Prisma: clients.prismaClient,
   Kysely: clients.kyselyClient,
+  Sequelize: ORMS["Sequelize over pg"].open,
 };
 const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 

@@ -6,6 +6,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { postgres, type ThrowingStore } from "../../../../runtime/client.js";
 import { call } from "../../../../runtime/participants/database/library-objects.js";
 import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
+import { ORMS } from "../../../combinations/orm-clients.js";
 import * as clients from "../../../combinations/postgres-clients.js";
 import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
@@ -17,6 +18,7 @@ const LIBRARIES: Record<string, Library> = {
   Prisma: clients.prismaClient,
   Drizzle: clients.drizzleOverPgClient,
   Kysely: clients.kyselyClient,
+  Sequelize: ORMS["Sequelize over pg"].open,
   Knex: clients.knexClient,
   TypeORM: clients.typeormClient,
 };

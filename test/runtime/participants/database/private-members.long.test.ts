@@ -10,6 +10,7 @@ import {
   PRIVATE_MEMBERS,
   pathsOf,
 } from "../../../../runtime/participants/database/private-members.js";
+import { sequelize } from "../../../combinations/orm-clients.js";
 import { ROOT } from "../../../documents/pages.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { NO_LIBRARIES } from "../../../oldest/libraries.js";
@@ -23,9 +24,18 @@ type Uses = Partial<Record<Owner, (show: Show) => unknown>>;
 
 const TABLE: Record<string, Members> = PRIVATE_MEMBERS;
 const VERSIONS = { oldest: "test/oldest", latest: "test/examples/projects" };
+const SCOPE = "[prisma.client.transaction.scope_context]";
 /** Every other optional member must exist in both versions. */
 const ABSENT: Record<string, string[]> = {
-  oldest: ["adapterName", "externalPool", "connect", "client", "_.relations"],
+  oldest: [
+    "adapterName",
+    "externalPool",
+    "connect",
+    "client",
+    `${SCOPE}.scopeId`,
+    "_.relations",
+    "broadcastBeforeQueryEvent",
+  ],
   latest: ["connection.writer"],
 };
 /** The other names that the source looks up: public members of the libraries, an error code, and members of Node. */
@@ -34,6 +44,7 @@ const PUBLIC =
   createEntityManager createQueryRunner dataSource destroy emit end escapeIdentifier exec fields getConnection idleCount inTransaction
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
   off on once onConnect pipeline prependListener promise queryRunner raw refreshMaterializedView release releaseConnection reserve rollback rows
+  addHook afterCommit afterRollback commitDistributed each escapeId fileControl getDialect getQueryInterface prepare subscribers
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
@@ -137,9 +148,27 @@ async function ofOrms(
     "Knex transaction": (show) => attach(showing(knex, "transaction", show)),
     "Knex savepoint": (show) =>
       inFunction(showing(knex, "transaction", nesting(show)), (tx) => tx.transaction(async () => undefined)),
+    "TypeORM broadcaster": (show) => show(typeorm.createQueryRunner().broadcaster),
     "TypeORM data source": (show) => show(typeorm),
     "TypeORM query runner": (show) =>
       attach(showing(typeorm, "transaction", (tx) => replaced(tx, "queryRunner", show(tx.queryRunner)))),
+  };
+}
+
+/** Only the latest version of Sequelize is installed. */
+function ofSequelize(t: Test, pool: Untyped, address: Untyped): Uses {
+  const { db } = sequelize("postgres", { address, connections: 1, decides: true });
+  t.teardown(() => db.close());
+  return {
+    "Sequelize transaction": (show) =>
+      attach(pool, (app) =>
+        db.transaction(async (transaction: object) => {
+          const nested = await db.transaction({ transaction });
+          await app.send("mails", 0, { transaction: show(nested) });
+          await nested.commit();
+          show(nested);
+        }),
+      ),
   };
 }
 
@@ -215,6 +244,7 @@ t.test("the libraries", { skip: NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB 
       const uses: Uses = {
         ...ofPrisma(t, load, pool, version === "oldest"),
         ...(await ofOrms(t, load, pool, address, version === "oldest")),
+        ...ofSequelize(t, pool, address),
         ...(await ofDrivers(t, load, pool, address, ofMysql)),
       };
       const absent: string[] = [];
