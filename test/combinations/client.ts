@@ -39,6 +39,8 @@ export type Client<Tx = unknown> = {
   transact(row: Row, steps: readonly Step[]): unknown;
   /** Runs `work` in a transaction that the library begins without Ayes. A library with synchronous transactions lacks this. */
   begin?(work: (tx: object) => Promise<void>): unknown;
+  /** Ayes cannot see which savepoint a rollback of this library names. */
+  hidesSavepoints?: true;
   /** Holds one connection of the pool, without Ayes, until `work` has ended. */
   occupy(work: () => Promise<void>): PromiseLike<unknown>;
   close(): unknown;

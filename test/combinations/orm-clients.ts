@@ -1,6 +1,7 @@
 /** The ORMs whose transactions Ayes takes only in the option `transaction`. Their store is a plain pool of the driver. */
 
 import { call } from "../../runtime/participants/database/library-objects.js";
+import { takesAll } from "../sample.js";
 import { type Client, type ClientOptions, load, withTransact } from "./client.js";
 import type { Database } from "./configurations.js";
 import { mysql2Client } from "./mysql-clients.js";
@@ -16,6 +17,7 @@ type Orm = {
   nest(tx: object, work: Work): Promise<unknown>;
   query(tx: object, text: string, values?: string[]): Promise<unknown>;
   close(): unknown;
+  hidesSavepoints?: true;
 };
 export type OrmClient = Omit<Client<object>, "begin"> & Pick<Orm, "db" | "begin" | "nest">;
 /** `options.driver` has more options for the ORM. */
@@ -72,6 +74,7 @@ function prisma({ address, connections }: ClientOptions): Orm {
     nest: async (tx, work) => call(tx, "$transaction", work),
     query: async (tx, text, values = []) => call(tx, "$executeRawUnsafe", text, ...values),
     close: () => db.$disconnect(),
+    hidesSavepoints: true,
   };
 }
 
@@ -80,13 +83,13 @@ function beside(
   open: (options: ClientOptions) => Orm | Promise<Orm>,
 ): Open {
   return async (options) => {
-    const [plain, { db, begin, nest, query, close }] = [driver({ ...options, driver: {} }), await open(options)];
+    const [plain, { begin, query, close, ...rest }] = [driver({ ...options, driver: {} }), await open(options)];
     const statements = withTransact<object>(begin, {
       insert: (tx, { id, item }) => query(tx, "insert into orders values (?, ?)", [id, item]),
       update: (tx, { id, item }) => query(tx, "update orders set item = ? where id = ?", [item, id]),
       run: (tx, text) => query(tx, text),
     });
-    return { ...plain, ...statements, db, begin, nest, close: () => Promise.all([close(), plain.close()]) };
+    return { ...plain, ...statements, ...rest, begin, close: () => Promise.all([close(), plain.close()]) };
   };
 }
 
@@ -101,7 +104,12 @@ export const ORMS = {
   "Prisma over mariadb": { on: ["MariaDB"], open: beside(mysql2Client, prisma) },
 } satisfies Record<string, { on: readonly Database[]; open: Open }>;
 
-export function ormsOn(database: Database): [name: string, open: Open][] {
-  const all = Object.entries<{ on: readonly Database[]; open: Open }>(ORMS);
+/** These differ from another entry only in their driver. */
+const VARIANTS = ["Sequelize over mariadb", "Knex over mysql", "Knex over mariadb"];
+
+export function ormsOn(database: Database, withVariants: boolean = takesAll): [name: string, open: Open][] {
+  const all = Object.entries<{ on: readonly Database[]; open: Open }>(ORMS).filter(
+    ([name]) => withVariants || !VARIANTS.includes(name),
+  );
   return all.filter(([, { on }]) => on.includes(database)).map(([name, { open }]) => [name, open]);
 }

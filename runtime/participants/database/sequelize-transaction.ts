@@ -15,8 +15,6 @@ const OPTIONS = {
   supportsSearchPath: false,
   retry: { max: 1, timeout: 0 },
 };
-/** In a statement with parameters, Sequelize takes such a dollar sign for a placeholder unless it is doubled. */
-const OTHER_DOLLARS = /\B\$(?!\d+::text)/g;
 
 /** By the outermost transaction. A query gets its text only when it goes to the driver, so it waits in `queries` until then. */
 const followed = new WeakMap<object, { history: History; queries: Set<{ sql?: string }> }>();
@@ -43,10 +41,8 @@ export function sequelizeTransaction(given: object): SequelizeRun {
   });
   // An asynchronous hook of the application could change the order of our statements.
   const withoutHooks: object = Object.create(sequelize, { runHooks: { value: () => undefined } });
-  return async (text, bind) => {
-    const sql = bind ? text.replace(OTHER_DOLLARS, () => "$$") : text;
-    return propertyAt(await call(withoutHooks, "query", sql, { ...OPTIONS, transaction, bind }), "0");
-  };
+  return async (text, bind) =>
+    propertyAt(await call(withoutHooks, "query", text, { ...OPTIONS, transaction, bind }), "0");
 }
 
 export function outermostOf(transaction: object): object {

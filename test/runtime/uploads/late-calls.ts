@@ -8,7 +8,7 @@ type Library = {
   begin(work: (tx: object) => Promise<void>): unknown;
   run(tx: object, text: string): unknown;
   /** Ayes cannot see which savepoint a rollback names, so it refuses a waiting call after any of them. */
-  hidesSavepoints?: boolean;
+  hidesSavepoints?: true | undefined;
 };
 /** `start` makes a call that waits for `gate`. `written` tells whether that call has had an effect. */
 type Call = { start(transaction: object): Promise<unknown>; written(): Promise<boolean> };

@@ -41,7 +41,7 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
     for (const [name, open] of database === "PGlite" ? [[database, owned.driver] as const] : libraries) {
       const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
-      await t.test(name, (t) => check(t, client, owned, first, name === "Prisma over mariadb"));
+      await t.test(name, (t) => check(t, client, owned, first));
       if (name === "Prisma" || "nest" in client)
         await t.test(`nested transactions of ${name}`, (t) => checkNested(t, client));
       await client.close();
@@ -49,13 +49,7 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
   });
 }
 
-async function check(
-  t: Test,
-  client: Client,
-  { query }: OwnedDatabase,
-  first: readonly Step[],
-  hidesSavepoints: boolean,
-): Promise<void> {
+async function check(t: Test, client: Client, { query }: OwnedDatabase, first: readonly Step[]): Promise<void> {
   await using app = await join({ db: client.store() }, { log: () => undefined });
   const scene = new Scene(app);
   const { uploads } = scene;
@@ -102,7 +96,7 @@ async function check(
     if (libraryNameOf(tx) === "Kysely") return runKysely(tx, text);
     return libraryNameOf(tx) === "Drizzle" ? call(tx, "execute", text) : client.run(tx, text);
   };
-  if (isAsynchronous) await checkLateCalls(t, app, { begin, run, hidesSavepoints });
+  if (isAsynchronous) await checkLateCalls(t, app, { begin, run, hidesSavepoints: client.hidesSavepoints });
 }
 
 async function checkNested(t: Test, client: Client): Promise<void> {

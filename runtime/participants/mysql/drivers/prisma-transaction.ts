@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import type { Row } from "../../database/adapter.js";
-import { notATransaction, notOpen, unsupported } from "../../database/application-transaction.js";
+import { NOT_WRITTEN, notATransaction, notOpen, unsupported } from "../../database/application-transaction.js";
 import type { Statement } from "../../database/fragment.js";
 import { hasAll, PRISMA_SCOPE, prismaScopesOf, propertyAt, runPrisma } from "../../database/library-objects.js";
 import { failuresIn } from "../../error-causes.js";
@@ -28,10 +28,11 @@ const takenSlots = new Set<number>();
 
 export function prismaTransaction(tx: object): { ask: Ask; send: Send } {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
-  const ask: Ask = (text) => rowsOf(tx, text);
+  // Prisma runs the queries of one turn of the event loop as a batch, and skips the rest of a batch after a failure.
+  const ask: Ask = (text) => nextTurn().then(() => rowsOf(tx, text));
   const own = propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeId");
   const scopes = [...prismaScopesOf(tx), ...(own === undefined ? [] : [own])];
-  const counting = countRollbacks(ask, prismaScopesOf(tx).length > 1);
+  const counting = countRollbacks(tx);
   // The call reports this failure when it sends its statements.
   counting.catch(() => undefined);
   const send: Send = async (product, statements) => {
@@ -52,9 +53,13 @@ export function prismaTransaction(tx: object): { ask: Ask; send: Send } {
  * The rollback of a nested transaction can overtake the count. Prisma then releases the savepoint before our second query, and closes
  * the scope in the turn of the event loop that brings that answer.
  */
-async function countRollbacks(ask: Ask, isNested: boolean): Promise<number> {
-  const [[, count] = []] = await ask("show session status like 'Com_rollback_to_savepoint'");
-  if (isNested) await ask("do 0").then(() => nextTurn());
+async function countRollbacks(tx: object): Promise<number> {
+  const isNested = prismaScopesOf(tx).length > 1;
+  const [[, count] = []] = await rowsOf(tx, "show session status like 'Com_rollback_to_savepoint'").catch(skipped);
+  if (isNested)
+    await rowsOf(tx, "do 0")
+      .catch(skipped)
+      .then(() => nextTurn());
   return Number(count);
 }
 
@@ -78,6 +83,13 @@ async function sendBlock(ask: Ask, product: Product, texts: readonly string[]): 
   } finally {
     takenSlots.delete(slot);
   }
+}
+
+/** The count must keep its place among the application's queries, so it can share their batch. Prisma fails to parse a skipped query. */
+function skipped(error: unknown): never {
+  if (!(error instanceof TypeError)) throw error;
+  const detail = `Prisma has skipped a query of Ayes, because a concurrent query in the transaction failed. ${NOT_WRITTEN}`;
+  throw new AyesError("invalid", detail, { next: "await the other query before this call" });
 }
 
 function tooLate(error: unknown): never {

@@ -88,6 +88,23 @@ async function checkUnmanaged({ t, client: { db }, send, drained }: Scene): Prom
   t.same(await drained(), ["commit"]);
 }
 
+/** Prisma runs the queries of one turn as a batch, and needs a second query for the answer of `trySend`. */
+async function checkUnawaited({ t, client, queue, drained }: Scene): Promise<void> {
+  for (const last of ["select 1", "select missing"]) {
+    for (let lead = -1; lead < 8; lead += 1) {
+      let answer: Promise<unknown> | undefined;
+      await client.begin(async (transaction) => {
+        if (lead < 0) await Promise.race([client.run(transaction, last), undefined]);
+        answer = queue.trySend("job", { id: `${last} ${lead}`, transaction }).then(() => "sent", String);
+        for (let count = 0; count < lead; count += 1) await client.run(transaction, "select 1");
+        await Promise.allSettled([client.run(transaction, last)]);
+      });
+      const [said, isStored] = [await answer, (await drained()).length > 0];
+      t.match(said, isStored ? /^sent$|the job is stored/ : /has written nothing/, `${last} after ${lead} statements`);
+    }
+  }
+}
+
 /** A hook delays each query by less than the one before. Replacing a finished job needs two statements in their order. */
 async function checkSlowHooks({ t, name, client, queue, drained }: Scene): Promise<void> {
   let count = 0;
@@ -131,6 +148,16 @@ async function checkDeadlock(
   t.same(await drained(), []);
 }
 
+async function checkAll(scene: Scene, database: string): Promise<void> {
+  const { name } = scene;
+  await checkTexts(scene);
+  await checkScopes(scene);
+  if (name.startsWith("Prisma")) await checkUnawaited(scene);
+  if (name.startsWith("Sequelize")) await checkUnmanaged(scene);
+  if (database !== "PostgreSQL") for (const loser of ["send", "update"] as const) await checkDeadlock(scene, loser);
+  if (/^(Sequelize|TypeORM)/.test(name)) await checkSlowHooks(scene);
+}
+
 async function sceneOf(t: Test, name: string, client: OrmClient, owned: OwnedDatabase): Promise<Scene> {
   const app = await join({ db: client.store() }, { aborts: "throw", log: () => undefined });
   t.teardown(() => app.close().then(() => client.close()));
@@ -156,16 +183,10 @@ for (const database of ["PostgreSQL", "MariaDB", "MySQL"] as const) {
     const owned = await createDatabase(servers, { side: "first", database, role: "decides" });
     t.teardown(() => owned.close());
     const options = { address: owned.address, connections: 1, decides: true };
-    for (const [name, open] of ormsOn(database)) {
+    for (const [name, open] of ormsOn(database, true)) {
       await t.test(name, async (t) => {
         const driver = OPTIONS[name.split(" ")[0] ?? ""] ?? {};
-        const scene = await sceneOf(t, name, await open({ ...options, driver }), owned);
-        await checkTexts(scene);
-        await checkScopes(scene);
-        if (name.startsWith("Sequelize")) await checkUnmanaged(scene);
-        if (database !== "PostgreSQL")
-          for (const loser of ["send", "update"] as const) await checkDeadlock(scene, loser);
-        if (/^(Sequelize|TypeORM)/.test(name)) await checkSlowHooks(scene);
+        await checkAll(await sceneOf(t, name, await open({ ...options, driver }), owned), database);
       });
     }
     if (database !== "MySQL") return;
