@@ -16,7 +16,7 @@ const PAGES = [
 ];
 /** Tests, and the files that only tests use. */
 const TEST_CODE =
-  /\.test\.ts$|\bserver\.ts$|\/(?:harness|libraries|login)\.ts$|\/(?:runtimes|dashboard)\/check\.ts$|\/going-on\//;
+  /\.test\.ts$|\bserver\.ts$|\/(?:harness|libraries|login|mails)\.ts$|\/(?:runtimes|dashboard)\/check\.ts$|\/going-on\//;
 
 const recipes = filesIn(PROJECTS).filter((path) => path.endsWith(".ts") && !TEST_CODE.test(path));
 
