@@ -39,6 +39,8 @@ export type Client<Tx = unknown> = {
   transact(row: Row, steps: readonly Step[]): unknown;
   /** Runs `work` in a transaction that the library begins without Ayes. A library with synchronous transactions lacks this. */
   begin?(work: (tx: object) => Promise<void>): unknown;
+  /** Ayes cannot see which savepoint a rollback of this library names. */
+  hidesSavepoints?: true;
   /** Holds one connection of the pool, without Ayes, until `work` has ended. */
   occupy(work: () => Promise<void>): PromiseLike<unknown>;
   close(): unknown;
@@ -49,7 +51,7 @@ export type Statements<Tx> = Pick<Client<Tx>, "insert" | "update" | "run">;
 export type Library = (options: ClientOptions) => Client<never> | Promise<Client<never>>;
 
 const PROJECTS = new URL("../../../test/examples/projects/", import.meta.url);
-const BUILT = [".prisma/client", "better-sqlite3/build/Release/better_sqlite3.node"];
+const BUILT = [".prisma/client", "shop-prisma-client", "better-sqlite3/build/Release/better_sqlite3.node"];
 
 export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modules/${path}`, PROJECTS)));
 
