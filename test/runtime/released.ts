@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { build } from "esbuild";
 import type * as current from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
+import { sample } from "../sample.js";
 
 /** `keyJobs` is the last build of 0.1.0 that stores jobs as keys. */
 const RELEASES = {
@@ -17,6 +18,8 @@ const RELEASES = {
   "0.5.0": "bf009ca4",
 } as const;
 export type Release = keyof typeof RELEASES;
+/** The releases that run next to this checkout in the tests of rolling deployments. The older ones take turns. */
+export const ROLLING: readonly Release[] = [...sample<Release>(["0.4.0", "0.3.0"]), "0.5.0"];
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** The other commits are descendants of this one. */

@@ -5,14 +5,14 @@ import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
-import { NO_HISTORY, released } from "../../released.js";
+import { NO_HISTORY, ROLLING, released } from "../../released.js";
 
 const ORDERS = 60;
-const releasing = Promise.all(NO_HISTORY ? [] : [released(), released("0.3.0"), released("0.4.0")]);
+const releasing = Promise.all(NO_HISTORY ? [] : [released(), ...ROLLING.map((version) => released(version))]);
 
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
-    const [old, previous, latest] = (await releasing) as [typeof current, typeof current, typeof current];
+    const [old, ...later] = (await releasing) as [typeof current, ...(typeof current)[]];
     // Each statement uses up a number, as a refused commit does.
     const gap =
       kind === "PostgreSQL"
@@ -22,8 +22,9 @@ for (const kind of sampledKinds("MariaDB")) {
     const pairs = {
       "e813e223 has created the tables": [old, current],
       "e813e223 joins this version's tables": [current, old],
-      "0.3.0 has created the tables": [previous, current],
-      "0.4.0 has created the tables": [latest, current],
+      ...Object.fromEntries(
+        later.map((release, index) => [`${ROLLING[index]} has created the tables`, [release, current]]),
+      ),
     };
     for (const [name, releases] of Object.entries(pairs)) {
       await t.test(name, async (t) => {
@@ -49,8 +50,8 @@ for (const kind of sampledKinds("MariaDB")) {
         const sell = async (shop: (typeof shops)[number]) => {
           for (let order = 0; order < ORDERS; order += 1) {
             await shop.transaction(async (t) => {
-              // Only this version queues in the database at a key that it reads.
-              if (releases.includes(latest)) await t.get("sold");
+              // The releases queue in different ways at a key that they read.
+              if (!releases.includes(old)) await t.get("sold");
               t.add("sold", 1);
               t.send("mails", order);
             });

@@ -4,7 +4,7 @@ import { connect, generous, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
-import { NO_HISTORY, released } from "../../released.js";
+import { NO_HISTORY, ROLLING, released } from "../../released.js";
 import { testRollingDeploy, testUpgrades } from "./upgrades.js";
 
 const URLS: Record<string, (t: Test) => Promise<string>> = {
@@ -21,9 +21,7 @@ const URLS: Record<string, (t: Test) => Promise<string>> = {
   },
 };
 
-const [first, previous, latest] = NO_HISTORY
-  ? []
-  : await Promise.all([released(), released("0.3.0"), released("0.4.0")]);
+const first = NO_HISTORY ? undefined : await released();
 
 for (const [name, start] of sample(Object.entries(URLS))) {
   const skip = NO_HISTORY || (name === "etcd" && NO_ETCD);
@@ -32,6 +30,8 @@ for (const [name, start] of sample(Object.entries(URLS))) {
     current: () => connect(url),
   });
   t.test(name, { skip }, async (t) => testUpgrades(t, { ...releasesAt(await start(t), first), sharesJobs: true }));
-  t.test(`${name}, next to 0.3.0`, { skip }, async (t) => testRollingDeploy(t, releasesAt(await start(t), previous)));
-  t.test(`${name}, next to 0.4.0`, { skip }, async (t) => testRollingDeploy(t, releasesAt(await start(t), latest)));
+  for (const version of ROLLING)
+    t.test(`${name}, next to ${version}`, { skip }, async (t) =>
+      testRollingDeploy(t, releasesAt(await start(t), await released(version))),
+    );
 }

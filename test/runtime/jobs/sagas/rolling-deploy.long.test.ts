@@ -5,7 +5,7 @@ import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
-import { NO_HISTORY, released } from "../../released.js";
+import { NO_HISTORY, ROLLING, released } from "../../released.js";
 import "../warnings.js";
 
 type Job = current.Job<string>;
@@ -79,7 +79,11 @@ async function checkEffects(t: Test, app: Store, ids: readonly string[]): Promis
 
 const releases = NO_HISTORY
   ? undefined
-  : { "0.2.0": await released("0.2.0"), "0.3.0": await released("0.3.0"), "0.4.0": await released("0.4.0") };
+  : Object.fromEntries(
+      await Promise.all(
+        (["0.2.0", ...ROLLING] as const).map(async (version) => [version, await released(version)] as const),
+      ),
+    );
 
 t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
@@ -114,7 +118,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     });
   }
 
-  const shareTrees = async (t: Test, version: "0.3.0" | "0.4.0") => {
+  const shareTrees = async (t: Test, version: string) => {
     const [apps, shop] = [await joinBoth(t, releases?.[version] as typeof current), new Shop()];
     const [old, app] = apps;
     const roots = app.queue("roots");
@@ -143,6 +147,6 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     await until("the orders are undone", async () => (await app.queue("undos").counts()).done === 4);
     await checkEffects(t, app, ids);
   };
-  for (const version of ["0.3.0", "0.4.0"] as const)
+  for (const version of ROLLING)
     await t.test(`workers of ${version} and of this checkout share trees`, (t) => shareTrees(t, version));
 });

@@ -5,12 +5,10 @@ import { generous } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { t } from "../../../tap.js";
-import { NO_HISTORY, released } from "../../released.js";
+import { NO_HISTORY, ROLLING, released } from "../../released.js";
 import { testRollingDeploy, testUpgrades } from "../keys/upgrades.js";
 
 const releasing = NO_HISTORY ? undefined : released();
-const previous = NO_HISTORY ? current : await released("0.3.0");
-const latest = NO_HISTORY ? current : await released("0.4.0");
 
 for (const kind of sampledKinds("MySQL")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
@@ -22,8 +20,8 @@ for (const kind of sampledKinds("MySQL")) {
         generous(release.join)({ db: database.store({}, false, release) });
       return { old: joining(old), current: joining(current) };
     };
-    await t.test("next to 0.3.0", async (t) => testRollingDeploy(t, await nextTo(previous)));
-    await t.test("next to 0.4.0", async (t) => testRollingDeploy(t, await nextTo(latest)));
+    for (const version of ROLLING)
+      await t.test(`next to ${version}`, async (t) => testRollingDeploy(t, await nextTo(await released(version))));
     await testUpgrades(t, { ...(await nextTo(old)), sharesJobs: false });
   });
 }
