@@ -57,7 +57,12 @@ export type NodeSpec = {
 };
 
 /** The address of an etcd cluster, and certificates of the authorities to trust there. */
-export type RegisterPlace = { url: string; ca?: string | undefined };
+export type RegisterPlace = {
+  url: string;
+  ca?: string | undefined;
+  /** The generation of the coordinator, if it was rebuilt (MEM10). */
+  generation?: number | undefined;
+};
 
 /** The address of the router, the only client of the nodes. It is part of the wire format. */
 export const ROUTER: Address = "gateway";

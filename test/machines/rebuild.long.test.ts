@@ -11,6 +11,8 @@ import { startParticipant } from "../../runtime/server/replica-server.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { silentUrl } from "../contract/ports.js";
 import { open, settled } from "../fixture.js";
+import { EtcdProxy } from "../servers/etcd-proxy.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -37,6 +39,25 @@ async function site(t: Test) {
     return cluster;
   };
   return { b, c, participants, opened, last: (name: string) => events.findLast(({ event }) => event === name) };
+}
+
+/** Addresses that lead through proxies. `cut` resolves with the functions that heal the partition. */
+async function partitionable(t: Test, b: Machine, c: Machine) {
+  const proxies = await Promise.all([b, c].map(({ port }) => FaultProxy.to(port)));
+  t.teardown(() => proxies.map((proxy) => proxy.close()));
+  const [B = "", C = ""] = proxies.map(({ url }) => new URL(url).host);
+  const cut = async () => {
+    const nowhere = Number(new URL(await silentUrl()).port);
+    return proxies.map((proxy) => {
+      const [{ target }, end] = [proxy, proxy.mute("both")];
+      proxy.target = nowhere;
+      return () => {
+        proxy.target = target;
+        end();
+      };
+    });
+  };
+  return { participants: { B, C }, cut };
 }
 
 const pay = (cluster: Cluster, id: string, more = {}) =>
@@ -75,6 +96,7 @@ t.test("versions, positions, ids, files and validators outlast each kind of loss
     const seen = () => cluster.changes({ since: position }).then(({ events }) => JSON.stringify(events));
     await until("the watch has both writes", async () => /"unseen".*"later"/.test(await seen()));
     t.match(await cluster.put("paid", -1), { outcome: "aborted", why: { code: "vetoed", node: "B" } });
+    await settled(cluster);
   }
   t.equal((await (await cluster.files.read("f")).bytes()).length, 100_000);
   t.equal(last("rebuild-unneeded"), undefined);
@@ -85,6 +107,7 @@ t.test("versions, positions, ids, files and validators outlast each kind of loss
   t.match(last("rebuild-unneeded"), { level: "warn" });
   t.same(readdirSync(`${data}/nodes`), stored, "a current folder stays as it is");
   await cluster.close();
+  await t.rejects(opened(data, { rebuild: true, replicas: 3 }), { code: "wrong-cluster" }, "a wrong option");
   t.match(await (await opened(data)).put("a", 1), { outcome: "committed" }, "the next start needs no flag");
 });
 
@@ -117,28 +140,21 @@ t.test("a wrong list is refused by name, and changes nothing", async (t) => {
   await (await open({ data: other, replicas: 1 })).close();
   const own = { rebuild: true, participants: { ...all, C: newC.at } };
   await t.rejects(opened(other, own), { code: "wrong-cluster", message: /another cluster/ });
+  const foreign = temporaryFolder(t);
+  writeFileSync(`${foreign}/participant.json`, "{}");
+  await t.rejects(opened(foreign, own), { code: "wrong-cluster", message: /another cluster or node/ });
   await t.rejects(open({ data: other, rebuild: true }), { code: "invalid", message: /ayes repair/ });
   t.match(await (await opened(data, own)).get("a"), { value: 1 });
 });
 
 t.test("a coordinator behind a partition commits, aborts and reads nothing", async (t) => {
   const { b, c, opened } = await site(t);
-  const proxies = await Promise.all([b, c].map(({ port }) => FaultProxy.to(port)));
-  t.teardown(() => proxies.map((proxy) => proxy.close()));
-  const [B = "", C = ""] = proxies.map(({ url }) => new URL(url).host);
+  const { participants, cut } = await partitionable(t, b, c);
   const data = temporaryFolder(t);
-  const old = await opened(data, { participants: { B, C } });
+  const old = await opened(data, { participants });
   await old.put("a", "old");
   await settled(old);
-  const nowhere = Number(new URL(await silentUrl()).port);
-  const heal = proxies.map((proxy) => {
-    const [{ target }, cut] = [proxy, proxy.mute("both")];
-    proxy.target = nowhere;
-    return () => {
-      proxy.target = target;
-      cut();
-    };
-  });
+  const heal = await cut();
   const successor = await opened(temporaryFolder(t), { rebuild: true });
   await successor.put("a", "new");
   const checkOld = async (id: string) => {
@@ -161,6 +177,40 @@ t.test("a coordinator behind a partition commits, aborts and reads nothing", asy
   await t.rejects(opened(data, { rebuild: true }), { code: "stale-store", message: /is connected to it/ });
   t.match(await successor.put("b", 1), { outcome: "committed" });
   t.match(await successor.get("a"), { value: "new" });
+});
+
+t.test("the external decision log refuses the late claim of a replaced coordinator", { skip: NO_ETCD }, async (t) => {
+  const etcd = await EtcdServer.start(1);
+  const { proxy, url: register } = await EtcdProxy.before(etcd.url("lab"));
+  const client = etcd.client("lab");
+  t.teardown(() => etcd.stop());
+  t.teardown(() => [client, proxy].map((part) => part.close()));
+  const { b, c, opened, last } = await site(t);
+  const { participants, cut } = await partitionable(t, b, c);
+  const old = await opened(temporaryFolder(t), { participants, register });
+  let [claims, isHeld] = [0, true];
+  proxy.fault = ({ body }) => {
+    const values = [...body.matchAll(/"value":"([^"]*)"/g)].map(([, value = ""]) => atob(value));
+    if (!values.some((value) => value.includes('"committed"'))) return undefined;
+    claims += 1;
+    return isHeld ? { trouble: "503", isLate: false } : undefined;
+  };
+  const payment = pay(old, "late");
+  await until("it has all votes", () => claims > 0);
+  await cut();
+
+  const successor = await opened(temporaryFolder(t), { rebuild: true, register });
+  t.match(await successor.outcome("late"), { outcome: "aborted" }, "the participants have given up");
+  const entries = () => client.transact({ do: [{ get: "register/", end: "register0" }] });
+  await until("their entry is deleted", async () => !JSON.stringify(await entries()).includes("txn/late"));
+  let hasEnded = false;
+  void payment.then(() => (hasEnded = true));
+  isHeld = false;
+  await until("the claim has an answer", () => hasEnded || /was rebuilt/.test(last("register-away")?.says ?? ""));
+  await old.close();
+  t.match(await payment, { outcome: "unknown" });
+  t.match(await pay(successor, "next"), { outcome: "committed" });
+  t.match(await successor.get("paid"), { value: 1 });
 });
 
 t.test("a rebuild that has ended early can be repeated, here or elsewhere", async (t) => {

@@ -31,7 +31,8 @@ export function specsFor(
   validators: Readonly<Record<NodeId, Validator>> = {},
 ): NodeSpec[] {
   const settings = patientSettings(options.settings, distance);
-  const register = registerPlace(options);
+  const place = registerPlace(options);
+  const register = place && { ...place, generation: distance?.generations?.[distance.self] };
   const specs = specsOf({ folder, shape, sockets, settings, detour: options.detour, register, epochs, validators });
   const floor = readRaised(folder);
   return floor === 0 ? specs : specs.map((spec) => ({ ...spec, floor }));

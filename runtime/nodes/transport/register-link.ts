@@ -4,6 +4,9 @@
  *
  * Entries that may go are removed together, after a mark beside them has changed. A claim holds only while the mark is as
  * its sender knew it. So one that etcd gets late, when its entry has gone, writes nothing.
+ *
+ * A rebuilt coordinator deletes entries that its predecessor has not seen. So it first writes its generation, and a coordinator
+ * neither claims nor deletes once there is a higher one (MEM10).
  */
 
 import type { Claim, Envelope, Message } from "../../../actors/message.js";
@@ -12,14 +15,15 @@ import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import { REGISTER, standing } from "../../../actors/two-phase/register.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import { EtcdClient } from "../../network/etcd/client.js";
+import { type Answer, EtcdClient, type TransactionOfEtcd } from "../../network/etcd/client.js";
 import { messageOf } from "../../support/thrown-values.js";
+import type { RegisterPlace } from "../node-spec.js";
 import type { Deliver, Transport } from "./transport.js";
 
 type Entry = Pick<Claim, "attempt" | "coordinator" | "outcome" | "position" | "why">;
 
 type RegisterLinkOptions = {
-  place: { url: string; ca?: string | undefined };
+  place: RegisterPlace;
   cluster: string;
   self: NodeId;
   /** Whether the node coordinates, and so looks for entries that it had left. */
@@ -49,12 +53,19 @@ function entriesOf(cluster: string): string {
   return `register/${cluster}/txn/`;
 }
 
+/** These keys sort by generation. */
+function keyOfGeneration(cluster: string, generation: number): string {
+  return `register/${cluster}/generation/${String(generation).padStart(16, "0")}`;
+}
+
 /** Reaches the register, and everybody else over `others`. */
 export class RegisterLink implements Transport {
   readonly #options: RegisterLinkOptions;
   readonly #others: Transport;
   readonly #deliver: Deliver;
   readonly #etcd: EtcdClient;
+  /** The range of keys of later coordinators. It is empty for a participant. */
+  readonly #successors: { key: string; end: string }[];
   /** Transactions with a claim under way. */
   readonly #asked = new Set<TxnId>();
   readonly #released = new Set<TxnId>();
@@ -71,6 +82,9 @@ export class RegisterLink implements Transport {
     this.#others = others;
     this.#deliver = deliver;
     this.#etcd = new EtcdClient(options.place.url, { ca: options.place.ca });
+    const { cluster, coordinates, place } = options;
+    const key = keyOfGeneration(cluster, (place.generation ?? 0) + 1);
+    this.#successors = coordinates ? [{ key, end: keyOfGeneration(cluster, Number.MAX_SAFE_INTEGER) }] : [];
     this.#sweeping = setInterval(() => void this.#try(() => this.#sweep()), SWEEP_MS).unref();
     void this.#try(() => this.#review());
   }
@@ -100,6 +114,18 @@ export class RegisterLink implements Transport {
     this.#asked.delete(txn);
   }
 
+  /** Like `transact`, but does nothing and rejects if this coordinator has a successor. */
+  async #unlessReplaced(asked: TransactionOfEtcd): Promise<Answer> {
+    const [conditions, others] = [asked.if ?? [], asked.else ?? []];
+    const answer = await this.#etcd.transact({
+      if: [...conditions, ...this.#successors.map((range) => ({ ...range, before: 1 }))],
+      do: asked.do,
+      else: [...others, ...this.#successors.map(({ key, end }) => ({ get: key, end, limit: 1 }))],
+    });
+    if (answer.held || !answer.found[others.length]?.entries.length) return answer;
+    throw new AyesError("stale-store", "the coordinator was rebuilt on another data folder. Stop this one");
+  }
+
   /** REG2. */
   async #ask(claim: Claim): Promise<Message> {
     const { cluster } = this.#options;
@@ -107,7 +133,7 @@ export class RegisterLink implements Transport {
     const { attempt, coordinator, outcome, position, why } = claim;
     const entry: Entry = { attempt, coordinator, outcome, ...(position && { position }), ...(why && { why }) };
     for (;;) {
-      const { held, found } = await this.#etcd.transact({
+      const { held, found } = await this.#unlessReplaced({
         if: [
           { key, created: 0 },
           { key: mark, changed: this.#mark },
@@ -134,7 +160,8 @@ export class RegisterLink implements Transport {
 
   /** Learns the mark, and tells the coordinator of all entries of its own: those that are over may go. */
   async #review(): Promise<void> {
-    const { cluster, self, coordinates } = this.#options;
+    const { cluster, self, coordinates, place } = this.#options;
+    if (coordinates && place.generation) await this.#etcd.claim(keyOfGeneration(cluster, place.generation), self);
     const { found } = await this.#etcd.transact({ do: [{ get: markOf(cluster) }] });
     this.#mark = found[0]?.entries[0]?.changed ?? 0;
     const prefix = entriesOf(cluster);
@@ -160,7 +187,7 @@ export class RegisterLink implements Transport {
     if (txns.length === 0) return;
     const { cluster } = this.#options;
     const mark = markOf(cluster);
-    const { held } = await this.#etcd.transact({
+    const { held } = await this.#unlessReplaced({
       if: [{ key: mark, value: cluster }],
       do: [{ put: mark, value: cluster }],
     });

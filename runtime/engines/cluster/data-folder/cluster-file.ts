@@ -236,7 +236,7 @@ export function withVersion(error: unknown, folder: string): unknown {
   return version === VERSION ? error : new AyesError(code, `${message}${TO_USE}${version}`);
 }
 
-function checkShape(folder: string, shape: Shape, options: ShapeOptions): Shape {
+export function checkShape(folder: string, shape: Shape, options: ShapeOptions): Shape {
   if (!isReadable(shape)) {
     const { format, version = "in a newer version" } = shape as { format: number; version?: string };
     const detail = `${folder} has data format ${format}, but ayes ${VERSION} reads only formats 1 and 2${TO_USE}${version}`;

@@ -19,7 +19,9 @@ import type { Certificates } from "../../../network/certificates.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import {
   checkRegister,
+  checkShape,
   newShape,
+  PARTICIPANT_FILE,
   readShape,
   SHAPE_FILE,
   writeEpochs,
@@ -78,6 +80,7 @@ export async function adoptCluster(
   // ONE6. The participants do not know whether an earlier change of members has left a single replica.
   const wasAlone = Object.keys(generations).length > 1;
   const shape: Shape = { ...made, cluster, generations, wasAlone, complete: true };
+  checkShape(folder, shape, options);
   checkRegister(folder, shape, options);
   requireOwnFolder(folder, shape, used);
   if (used) requireNoSuccessor(id, used, census);
@@ -95,7 +98,8 @@ export async function adoptCluster(
 function requireOwnFolder(folder: string, { cluster, replicas }: Shape, used: Shape | undefined): void {
   const nodes = join(folder, "nodes");
   const stored = existsSync(nodes) ? new Set(readdirSync(nodes).map((name) => name.split(".")[0])) : new Set();
-  if (used ? used.cluster === cluster : stored.size <= 1 && !replicas.some((node) => stored.has(node))) return;
+  const isOwn = used ? used.cluster === cluster : stored.size <= 1 && !replicas.some((node) => stored.has(node));
+  if (isOwn && !isFile(join(folder, PARTICIPANT_FILE))) return;
   throw new AyesError("wrong-cluster", `${folder} holds the data of another cluster or node. Nothing was changed`, {
     next: "rebuild the coordinator in an empty folder",
   });
