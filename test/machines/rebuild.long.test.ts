@@ -154,6 +154,12 @@ t.test("a coordinator behind a partition commits, aborts and reads nothing", asy
   const old = await opened(data, { participants });
   await old.put("a", "old");
   await settled(old);
+  const { position: since } = await old.changes();
+  await old.changes({ since, deadlineMs: 1 });
+  const watched = (async () => {
+    for await (const event of old.watch({ since })) return event;
+    return undefined;
+  })().catch((error: unknown) => error);
   const heal = await cut();
   const successor = await opened(temporaryFolder(t), { rebuild: true });
   await successor.put("a", "new");
@@ -170,6 +176,8 @@ t.test("a coordinator behind a partition commits, aborts and reads nothing", asy
   await until("it has learned of its successor", async () =>
     /rebuilt on another data folder/.test(nodeOf(await old.status(), "c1").reason ?? ""),
   );
+  t.match(nodeOf(await old.status(), "c1"), { next: /leave this one stopped/ });
+  t.match(await watched, { code: "stale-store" }, "a watch does not miss the successor's commits in silence");
   await checkOld("after");
   await t.rejects(old.repair("c1"), { code: "invalid" });
   await old.close();

@@ -142,7 +142,7 @@ export class Assembly {
     this.#gate = this.#gateOf();
     this.runner = this.#runnerOf(parts);
     this.#epochs = new Epochs(folder);
-    this.#outdated = new OutdatedCoordinator(folder, options.log);
+    this.#outdated = new OutdatedCoordinator(folder, options.log, (error) => this.feed.close(error));
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;

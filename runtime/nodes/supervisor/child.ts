@@ -22,7 +22,7 @@ export type Child = {
   restarts: number;
   reason: string | undefined;
   code: ErrorCode | undefined;
-  /** What to do if a certificate is why its machine cannot be reached. */
+  /** What to do if a certificate is why its machine cannot be reached, or if the participants refuse this coordinator. */
   remedy?: string | undefined;
   /** The work for which it is held down: only the end of that brings it back. */
   keeper?: string | undefined;

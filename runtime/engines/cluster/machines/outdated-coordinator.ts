@@ -36,12 +36,14 @@ export const ISOLATED = "the coordinator reaches no participant, so another coor
 export class OutdatedCoordinator {
   readonly #folder: string;
   readonly #log: Log | undefined;
+  readonly #endWatches: (error: AyesError) => void;
   /** The latest refusal, if there has been one. */
   error: AyesError | undefined;
 
-  constructor(folder: string, log: Log | undefined) {
+  constructor(folder: string, log: Log | undefined, endWatches: (error: AyesError) => void) {
     this.#folder = folder;
     this.#log = log;
+    this.#endWatches = endWatches;
   }
 
   /** Saves the verdict. With outdated members, it also disconnects all participants, so that no read is served. */
@@ -60,7 +62,11 @@ export class OutdatedCoordinator {
       this.#log?.({ level: "error", event: "node-damaged", says, node });
     }
     supervisor.giveUp(node, new AyesError("stale-store", reason));
-    for (const { spec } of what === "members" ? participants : [])
+    if (what === "log") return;
+    // A repair cannot help, and no watch would ever get another change.
+    coordinator.remedy = REBUILD_ADVICE;
+    this.#endWatches(this.error);
+    for (const { spec } of participants)
       void handled(supervisor.fence(spec.self, "disconnected, because this coordinator is outdated or was replaced"));
   }
 }

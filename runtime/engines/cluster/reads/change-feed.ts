@@ -17,6 +17,7 @@ export class Feed {
   readonly #stream: ChangeStream;
   /** Watchers that are up to date get the same batches: each of those is decoded once. */
   readonly #pages = new WeakMap<ChangeBatch, ChangesPage>();
+  #failure: Error | undefined;
 
   constructor(shape: Pick<Members, "cluster" | "replicas" | "membership">, reads: Reads) {
     this.#cluster = shape.cluster;
@@ -29,7 +30,9 @@ export class Feed {
     const from = since === undefined || since === BEGIN ? since : positionIn(this.#cluster, since);
     // A replica may lag behind what clients were told. That must not come back as news.
     const { acknowledged } = this.#reads;
-    const stretch = await this.#stream.next({ ...query, since: from });
+    const stretch = await this.#stream.next({ ...query, since: from }).catch((error: unknown) => {
+      throw this.#failure ?? error;
+    });
     if (from !== undefined) return this.#pageOf(stretch);
     return { events: [], position: positionText(this.#cluster, Math.max(stretch.upTo, acknowledged)) };
   }
@@ -39,7 +42,9 @@ export class Feed {
     return this.#stream.asking;
   }
 
-  close(): void {
+  /** Watches end with `failure`, or else with `closed`. */
+  close(failure?: Error): void {
+    this.#failure = failure;
     this.#stream.close();
   }
 

@@ -85,7 +85,7 @@ function adviceForGivenUp(child: Child, restart: string, seen: Seen): string {
   const { spec, code } = child;
   if (code === "not-writable") return removalOr(ADVICE_FOR_RIGHTS, child, seen);
   if (code === "disk-full") return removalOr(`${freeSpace(child)} and ${restart}`, child, seen);
-  if (isIrreplaceable(spec.self, seen.shape)) return adviceForCoordinator(spec.self);
+  if (isIrreplaceable(spec.self, seen.shape)) return child.remedy ?? adviceForCoordinator(spec.self);
   const complete = servingOthers(child, seen).length > 0;
   const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen) });
   // A repair writes to the same disk, so it is the first advice only if the data is at fault.
