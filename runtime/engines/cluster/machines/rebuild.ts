@@ -11,6 +11,7 @@ import { ALWAYS } from "../../../../actors/validator.js";
 import { isFile } from "../../../../storage/guard.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
+import type { Repaired } from "../../../api/cluster/repair.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import { AyesError, asAyesError, withoutAdvice } from "../../../api/errors.js";
@@ -27,7 +28,6 @@ import {
   writeEpochs,
   writeShape,
 } from "../data-folder/cluster-file.js";
-import type { RepairService } from "../maintenance/repair-service.js";
 import { lasting, writeRules } from "../validators/validators.js";
 import { type Census, takeCensus } from "./census.js";
 import { generationOf } from "./enrolment.js";
@@ -116,7 +116,7 @@ function requireNoSuccessor(id: NodeId, used: Shape, census: Census): void {
 /** If the repair is refused, the cluster opens without its coordinator, because the operator needs it to decide what is in doubt. */
 export async function rebuildLog(
   node: NodeId,
-  repairs: Pick<RepairService, "repair">,
+  repairs: { repair(node: NodeId, force: boolean): Promise<Repaired> },
   log: Log | undefined,
 ): Promise<void> {
   try {
