@@ -11,6 +11,7 @@ import { ALWAYS } from "../../../../actors/validator.js";
 import { isFile } from "../../../../storage/guard.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
+import type { Repaired } from "../../../api/cluster/repair.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import { AyesError, asAyesError, withoutAdvice } from "../../../api/errors.js";
@@ -19,13 +20,14 @@ import type { Certificates } from "../../../network/certificates.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import {
   checkRegister,
+  checkShape,
   newShape,
+  PARTICIPANT_FILE,
   readShape,
   SHAPE_FILE,
   writeEpochs,
   writeShape,
 } from "../data-folder/cluster-file.js";
-import type { RepairService } from "../maintenance/repair-service.js";
 import { lasting, writeRules } from "../validators/validators.js";
 import { type Census, takeCensus } from "./census.js";
 import { generationOf } from "./enrolment.js";
@@ -78,6 +80,7 @@ export async function adoptCluster(
   // ONE6. The participants do not know whether an earlier change of members has left a single replica.
   const wasAlone = Object.keys(generations).length > 1;
   const shape: Shape = { ...made, cluster, generations, wasAlone, complete: true };
+  checkShape(folder, shape, options);
   checkRegister(folder, shape, options);
   requireOwnFolder(folder, shape, used);
   if (used) requireNoSuccessor(id, used, census);
@@ -95,7 +98,8 @@ export async function adoptCluster(
 function requireOwnFolder(folder: string, { cluster, replicas }: Shape, used: Shape | undefined): void {
   const nodes = join(folder, "nodes");
   const stored = existsSync(nodes) ? new Set(readdirSync(nodes).map((name) => name.split(".")[0])) : new Set();
-  if (used ? used.cluster === cluster : stored.size <= 1 && !replicas.some((node) => stored.has(node))) return;
+  const isOwn = used ? used.cluster === cluster : stored.size <= 1 && !replicas.some((node) => stored.has(node));
+  if (isOwn && !isFile(join(folder, PARTICIPANT_FILE))) return;
   throw new AyesError("wrong-cluster", `${folder} holds the data of another cluster or node. Nothing was changed`, {
     next: "rebuild the coordinator in an empty folder",
   });
@@ -112,7 +116,7 @@ function requireNoSuccessor(id: NodeId, used: Shape, census: Census): void {
 /** If the repair is refused, the cluster opens without its coordinator, because the operator needs it to decide what is in doubt. */
 export async function rebuildLog(
   node: NodeId,
-  repairs: Pick<RepairService, "repair">,
+  repairs: { repair(node: NodeId, force: boolean): Promise<Repaired> },
   log: Log | undefined,
 ): Promise<void> {
   try {
