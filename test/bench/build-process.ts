@@ -14,8 +14,10 @@ import { LOAD } from "./applications.js";
 import { hotKeyRate } from "./functions.js";
 
 const FILLER = new URL("./hard-end.js", import.meta.url);
-/** What is measured is what comes after the code is compiled: as many puts for each build, however long they take. */
+/** What is measured is what comes after the code is compiled: as many puts for each build. */
 const WARM_UP_PUTS = 4000;
+/** On a busy machine those puts would take minutes. */
+const WARM_UP_LIMIT_MS = 20_000;
 
 /** `rate` is per second, `p99` and `ms` are milliseconds, and `cpu` is the microseconds of processor time for one operation. */
 export type Measured = { rate?: number; p99?: number; cpu?: number; ms?: number };
@@ -38,13 +40,16 @@ class Build {
       const cluster = await open({ temporary: true, replicas });
       this.#clusters.push(cluster);
       await preload(cluster, LOAD, newBoard());
-      for (let index = 0; index < WARM_UP_PUTS; index += 1) await cluster.put(`${KEY_PREFIX}${index}`, "warm");
+      const endAt = performance.now() + WARM_UP_LIMIT_MS;
+      for (let index = 0; index < WARM_UP_PUTS && performance.now() < endAt; index += 1)
+        await cluster.put(`${KEY_PREFIX}${index}`, "warm");
       await drive(cluster, { ...LOAD, reads: 0.1, forMs: 3000 }, newBoard());
     }
     const filler = fork(FILLER, [this.#client, this.#killed]);
-    await once(filler, "message");
-    filler.kill("SIGKILL");
-    await once(filler, "exit");
+    process.prependOnceListener("exit", () => filler.kill("SIGKILL"));
+    filler.once("message", () => filler.kill("SIGKILL"));
+    const [code] = await once(filler, "exit");
+    if (code !== null) throw new Error(`The process that fills a folder exited with code ${code}.`);
   }
 
   measure({ workload, forMs }: Request): Promise<Measured> {
@@ -73,9 +78,10 @@ class Build {
     return workloads[workload]();
   }
 
-  async end(): Promise<void> {
-    for (const cluster of this.#clusters) await cluster.close();
-    rmSync(this.#killed, { recursive: true, force: true });
+  /** The temporary clusters remove their own folders when the process exits. */
+  removeFolders(): void {
+    for (const folder of [this.#killed, `${this.#killed}-copy`])
+      rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   }
 
   /** Each round opens what the first one has replayed: a copy keeps the folder as the kill has left it. */
@@ -101,10 +107,8 @@ class Build {
 }
 
 const build = new Build(process.argv[2] ?? "");
+process.on("disconnect", () => process.exit());
+process.once("exit", () => build.removeFolders());
 await build.begin();
 process.send?.("ready");
-process.on("message", async (request: Request | "end") => {
-  if (request !== "end") return void process.send?.(await build.measure(request));
-  await build.end();
-  process.exit();
-});
+process.on("message", async (request: Request) => process.send?.(await build.measure(request)));

@@ -2,8 +2,10 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { TIMED_OUT, within } from "../../runtime/async/deadline.js";
 import type { Row } from "./applications.js";
 import type { Measured, Request, Workload } from "./build-process.js";
 import { median } from "./median.js";
@@ -15,6 +17,14 @@ const PROCESS = new URL("./build-process.js", import.meta.url);
 const SLICE_MS = 300;
 /** Code that has rested is compiled again, so the first slices of a workload do not count. */
 const WARM_UP_SLICES = 6;
+/** A slice also waits for the calls that are under way at its end. On average, it may last this many times its length. */
+const OVERRUN = 1.25;
+/** The average time that copying, opening and closing a folder may take. */
+const REOPEN_MS = 3000;
+/** Even the slowest workload runs this many slices. The first half of them is then its warm-up. */
+const FEWEST_SLICES = 6;
+const SLICE_LIMIT_MS = 60_000;
+const PREPARATION_LIMIT_MS = 240_000;
 /** Two copies of one build differ by less than this. */
 const NOISE = 0.1;
 
@@ -34,14 +44,21 @@ const ROWS: readonly [name: string, workload: Workload, figure: keyof Measured][
 /** `beside` is the folder of another checkout that is built. A row fails if this build is worse than that one. */
 export async function commitRows(rounds: number, forMs: number, beside?: string): Promise<Row[]> {
   const clients = [HERE, ...(beside === undefined ? [] : [resolve(beside, "dist/runtime/client.js")])];
-  const builds: ChildProcess[] = [];
-  for (const client of clients) builds.push(await started(client));
+  const missing = clients.find((client) => !existsSync(client));
+  if (missing) throw new Error(`${missing} does not exist. Run \`npm ci\` in that checkout.`);
+  const builds = clients.map((client) => fork(PROCESS, [client]));
   const seen = new Map<Workload, Measured[][]>();
-  for (const workload of new Set(ROWS.map(([, workload]) => workload))) {
-    const slices = workload === "reopen" ? 3 * rounds : Math.ceil((rounds * forMs) / SLICE_MS);
-    seen.set(workload, await inTurns(builds, workload, slices));
+  try {
+    await Promise.all(builds.map((build) => answerOf(build, "its preparation", PREPARATION_LIMIT_MS)));
+    report("prepared the clusters");
+    for (const workload of new Set(ROWS.map(([, workload]) => workload))) {
+      const slices = workload === "reopen" ? 3 * rounds : Math.ceil((rounds * forMs) / SLICE_MS);
+      seen.set(workload, await inTurns(builds, workload, slices));
+      report(`measured "${workload}" in ${seen.get(workload)?.length} slices for each build`);
+    }
+  } finally {
+    await Promise.all(builds.map(end));
   }
-  for (const build of builds) build.send("end");
   const figures = (workload: Workload, figure: keyof Measured, build: number) =>
     (seen.get(workload) ?? []).flatMap((slice) => slice[build]?.[figure] ?? []);
   return ROWS.map(([name, workload, figure]) =>
@@ -49,31 +66,46 @@ export async function commitRows(rounds: number, forMs: number, beside?: string)
   );
 }
 
-/** For each slice, the figures of each build. The builds take turns in going first. */
+/** For each slice, the figures of each build. The builds take turns in going first. A slow workload gets fewer slices. */
 async function inTurns(builds: readonly ChildProcess[], workload: Workload, slices: number): Promise<Measured[][]> {
   const warmUp = workload === "reopen" ? 1 : WARM_UP_SLICES;
+  const allowedMs = workload === "reopen" ? REOPEN_MS : OVERRUN * SLICE_MS;
+  const endAt = performance.now() + (warmUp + slices) * builds.length * allowedMs;
   const all: Measured[][] = [];
-  for (let slice = 0; slice < warmUp + slices; slice += 1) {
+  for (let slice = 0; slice < warmUp + slices && (slice < FEWEST_SLICES || performance.now() < endAt); slice += 1) {
     const turn = [...builds.entries()];
     const figures: Measured[] = [];
     for (const [index, build] of slice % 2 === 0 ? turn : turn.reverse()) {
-      figures[index] = await measured(build, { workload, forMs: SLICE_MS });
+      build.send({ workload, forMs: SLICE_MS } satisfies Request);
+      figures[index] = (await answerOf(build, `a slice of "${workload}"`, SLICE_LIMIT_MS)) as Measured;
     }
     all.push(figures);
   }
-  return all.slice(warmUp);
+  return all.slice(Math.min(warmUp, Math.floor(all.length / 2)));
 }
 
-async function started(client: string): Promise<ChildProcess> {
-  const build = fork(PROCESS, [client]);
-  await once(build, "message");
-  return build;
+/** Rejects if the build exits or hangs. The other build would otherwise keep this process waiting forever. */
+async function answerOf(build: ChildProcess, what: string, limitMs: number): Promise<unknown> {
+  const exited = new AbortController();
+  const onExit = (): void => exited.abort();
+  build.once("exit", onExit);
+  const answer = await within(limitMs, once(build, "message", { signal: exited.signal })).catch(() => undefined);
+  build.off("exit", onExit);
+  if (answer !== undefined && answer !== TIMED_OUT) return answer[0];
+  const how = answer === undefined ? "exited during" : `took more than ${limitMs / 1000} s for`;
+  throw new Error(`The process of ${build.spawnargs.at(-1)} ${how} ${what}.`);
 }
 
-async function measured(build: ChildProcess, request: Request): Promise<Measured> {
-  build.send(request);
-  const [answer] = await once(build, "message");
-  return answer as Measured;
+/** Lets the build remove its folders, and kills it if it does not exit. */
+async function end(build: ChildProcess): Promise<void> {
+  if (!build.connected) return;
+  build.disconnect();
+  if ((await within(SLICE_LIMIT_MS, once(build, "exit"))) === TIMED_OUT) build.kill("SIGKILL");
+}
+
+/** Progress goes to stderr, so that the output of `--json` stays valid. */
+function report(text: string): void {
+  console.error(`${Math.round(process.uptime())} s: ${text}`);
 }
 
 /** The ratio is the median of the ratios of the slices, because the two figures of one slice share the state of the machine. */

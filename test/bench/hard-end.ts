@@ -7,6 +7,9 @@ const [, , client = "", folder = ""] = process.argv;
 const KEYS = 100_000;
 const AT_ONCE = 200;
 
+// Without its parent, nobody would kill this process, and its writes would slow down every later measurement.
+process.on("disconnect", () => process.exit(1));
+
 const { open }: typeof Client = await import(pathToFileURL(client).href);
 const cluster = await open({ data: folder });
 const value = "v".repeat(98);
@@ -18,9 +21,9 @@ for (let first = 0; first < KEYS; first += AT_ONCE) {
 let count = 0;
 const writer = async () => {
   for (;;) {
-    await cluster.put(`key/${(count * 7919) % KEYS}`, value);
     count += 1;
     if (count === 5000) process.send?.("busy");
+    await cluster.put(`key/${(count * 7919) % KEYS}`, value);
   }
 };
 await Promise.all(Array.from({ length: 64 }, writer));
