@@ -11,17 +11,12 @@ import { publint } from "publint";
 import { VERSION } from "../../runtime/support/version.js";
 import { linksIn, ROOT } from "../documents/pages.js";
 import { t } from "../tap.js";
+import { pack } from "./installed.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-package-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));
 
-type Packed = { filename: string; size: number; files: { path: string }[] };
-
-const WORDS = ["pack", "--json", "--ignore-scripts", "--pack-destination", folder];
-const quiet = { cwd: ROOT, encoding: "utf8", stdio: "pipe" } as const;
-const [packed] = JSON.parse(execFileSync("npm", WORDS, quiet)) as Packed[];
-const tarball = join(folder, packed?.filename ?? "");
-const paths = packed?.files.map(({ path }) => path) ?? [];
+const { tarball, paths } = pack(folder);
 
 t.test("only what runs, its types, and what tells of it", async (t) => {
   // The page about the design links to the source of the protocols and of the main interfaces.

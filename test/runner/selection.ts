@@ -27,12 +27,14 @@ const OPTIONS = {
   changed: FLAG,
   "every-case": FLAG,
   stalls: FLAG,
+  serial: FLAG,
   list: FLAG,
+  turn: { type: "string", default: "0" },
   shard: { type: "string", default: "1/1" },
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--serial] [--turn N] [--list]";
 
 type Chosen = { file: string; reason?: string };
 /** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
@@ -44,12 +46,16 @@ export type Selection = {
   hasStalls: boolean;
   takesAll: boolean;
   onlyLists: boolean;
+  isSerial: boolean;
+  /** Is added to the seed of the files whose configurations take turns. */
+  turn: number;
 };
 
 /** Throws if the command line is not valid. */
 export function selectionOf(args: string[]): Selection {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
+  if (!/^[0-2]$/.test(values.turn)) throw new Error(`--turn is "${values.turn}", but it must be 0, 1 or 2.`);
   const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
   const named = values.changed ? [] : positionals;
   const unknown = named.filter((file) => !existsSync(file));
@@ -80,6 +86,8 @@ export function selectionOf(args: string[]): Selection {
     hasStalls: values.stalls,
     takesAll: values["every-case"],
     onlyLists: values.list,
+    isSerial: values.serial,
+    turn: Number(values.turn),
   };
 }
 

@@ -105,6 +105,14 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
   t.match(runSuite(ROOT, ["--list"], { AYES_TEST_SEED: "x" }), { status: 1, stderr: /must be an integer/ });
 });
 
+t.test("--turn changes only the seed of failover/ and combinations/", async (t) => {
+  const printing = (name: string) => `console.log("${name} has " + process.env.AYES_TEST_SEED); ${PASSES}`;
+  const files = { "test/failover/a.mjs": printing("a"), "test/other/b.mjs": printing("b") };
+  const { stdout } = runFiles(t, files, { AYES_TEST_SEED: "3" }, ["--turn", "2", "--serial"]);
+  t.match(stdout, /a has 5\n.*b has 3\n.*combinations\/ had the seed 5\n/s);
+  t.match(runSuite(ROOT, ["--turn", "3"]), { status: 2, stderr: /must be 0, 1 or 2/ });
+});
+
 t.test("a run ends with its processor time by folder and its most expensive files", { skip: NO_TIMES }, async (t) => {
   const idle = `appendFileSync("runs", "pid " + process.pid + "\\n"); ${PASSES}`;
   // The runner cannot separate the times of files that end together, so the busy file waits until the idle process is reaped.
@@ -112,7 +120,7 @@ t.test("a run ends with its processor time by folder and its most expensive file
     const started = process.cpuUsage();
     while (process.cpuUsage(started).user + process.cpuUsage(started).system < 1_500_000);
     const idlePid = () => /^pid (.+)$/m.exec(readFileSync("runs", "utf8"))?.[1] ?? "self";
-    while (existsSync("/proc/" + idlePid())) await new Promise((resolve) => setTimeout(resolve, 20));
+    while (existsSync("/proc/" + idlePid()) && process.uptime() < 60) await new Promise((resolve) => setTimeout(resolve, 20));
     ${PASSES}`;
   const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy });
   t.match(stdout, /^# processor time by folder: .*\n# +[\d.]+ s +\d+ % +test\/busy\n# +[\d.]+ s +\d+ % +test\/idle\n/m);

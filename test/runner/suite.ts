@@ -8,6 +8,7 @@
 
 import { execSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import nodeModule from "node:module";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -27,10 +28,13 @@ const SOURCES = fileURLToPath(new URL("../../../test/", import.meta.url));
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", import.meta.url));
+/** Each seed runs a third of the configurations of these files. `--turn` selects the third without changing any other sample. */
+const TAKES_TURNS = /(^|\/)test\/(failover|combinations)\//;
 /** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
 const CLOSEST = 30;
 /** Building the shared bundle costs more than it saves for fewer files. Without it, a stack trace names each module. */
 const BUNDLED_FROM = 5;
+const CODE_CACHE = "enableCompileCache" in nodeModule ? [] : [`--require=${join(SOURCES, "runner", "code-cache.cjs")}`];
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;
 /** The same while a processor has nothing to do. */
@@ -50,13 +54,17 @@ function select(): Selection {
 async function run(file: string): Promise<Ended> {
   if (isExample(file)) return runExample(file);
   const compiled = join(FOLDER, relative(SOURCES, resolve(file))).replace(/\.ts$/, ".js");
-  const announce = (line: string): void => void process.stdout.write(`# FAILING: ${file}: ${line}\n`);
+  const onFailure = (line: string): void => void process.stdout.write(`# FAILING: ${file}: ${line}\n`);
   const program = usesBundle ? bundledTest(compiled) : compiled;
-  return { ...(await runFile(file.endsWith(".ts") ? program : file, announce)), file };
+  const variables = { AYES_TEST_SEED: String(TAKES_TURNS.test(file) ? seed + turn : seed) };
+  if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure, variables })), file };
+  // The files outside the bundle test the package and the runner, so their programs start as they do for a user.
+  const flags = program === compiled ? [] : CODE_CACHE;
+  return { ...(await runFile(program, { onFailure, variables, flags })), file };
 }
 
 const beganAt = performance.now();
-const { chosen, revision, leftOut, hasStalls, takesAll, onlyLists } = select();
+const { chosen, revision, leftOut, hasStalls, takesAll, onlyLists, isSerial, turn } = select();
 const files = chosen.map(({ file }) => file);
 const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})\n` : `${file}\n`));
 if (onlyLists) {
@@ -115,6 +123,7 @@ function processorTimes(): { idle: number; all: number } {
 }
 
 async function runAll(some: readonly string[]): Promise<void> {
+  if (isSerial) return runConcurrently(some, 1, 1);
   await runConcurrently(
     some.filter((file) => !isExample(file)),
     FEWEST,
@@ -184,6 +193,7 @@ process.stdout.write(
 );
 process.stdout.write(`# time=${Math.round(performance.now() - beganAt)}ms\n`);
 process.stdout.write(`# AYES_TEST_SEED=${seed}\n`);
+if (turn > 0) process.stdout.write(`# failover/ and combinations/ had the seed ${seed + turn}\n`);
 if (flaky.length > 0) process.stdout.write(`# ${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}\n`);
 process.stdout.write(`# ${totals.skip} skipped${skipped.length > 0 ? `: ${skipped.join("; ")}` : ""}\n`);
 for (const line of leftOutLines(leftOut)) process.stdout.write(`# ${line}\n`);

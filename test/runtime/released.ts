@@ -1,10 +1,10 @@
 /** The libraries of released commits, for tests of upgrades. */
 
 import { execFile, execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import { build } from "esbuild";
+import { build, version } from "esbuild";
 import type * as current from "../../runtime/client.js";
 import { skipWithout } from "../requirements.js";
 
@@ -45,8 +45,15 @@ export async function releasedPackage(release: Release): Promise<string> {
   return cwd;
 }
 
-/** Builds only the library, which is quick. It can join a database or connect to a server, but not open a cluster. */
+/** Resolves with only the library of a release. It can join a database or connect to a server, but not open a cluster. */
 export async function released(release: Release = "keyJobs"): Promise<typeof current> {
+  const kept = `${ROOT}dist/.library-${RELEASES[release]}-${version}`;
+  if (!existsSync(kept)) await buildLibrary(release, kept);
+  return import(pathToFileURL(`${kept}/built/client.js`).href);
+}
+
+/** A build takes three seconds of processor time, so all test files share it. */
+async function buildLibrary(release: Release, target: string): Promise<void> {
   const folder = unpack(release);
   const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
   await build({
@@ -58,5 +65,10 @@ export async function released(release: Release = "keyJobs"): Promise<typeof cur
     platform: "node",
     packages: "external",
   });
-  return import(pathToFileURL(`${outdir}/client.js`).href);
+  try {
+    renameSync(folder, target);
+  } catch (error) {
+    // Another test file may have been faster.
+    if (!existsSync(target)) throw error;
+  }
 }

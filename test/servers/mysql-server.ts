@@ -1,9 +1,9 @@
 /** A server of Oracle's MySQL for one test. Debian has no package of it, so .ci/run installs conda-forge's `mysql-server`. */
 
 import { spawnSync } from "node:child_process";
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
@@ -12,7 +12,8 @@ const FOLDERS = [...(process.env.PATH ?? "").split(delimiter).filter(Boolean), I
 const CANDIDATES = process.env.MYSQLD ? [process.env.MYSQLD] : FOLDERS.map((folder) => join(folder, "mysqld"));
 
 /** MariaDB also installs a program with the name `mysqld`. */
-const program = CANDIDATES.find((path) => {
+const program = CANDIDATES.filter(existsSync).find((path) => {
+  if (basename(realpathSync(path)) === "mariadbd") return false;
   const { status, stdout } = spawnSync(path, ["--version"], { encoding: "utf8" });
   return status === 0 && !stdout.includes("MariaDB");
 });

@@ -10,7 +10,7 @@ import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../servers/pglite-folder.js";
 import type { PostgresServer } from "../../servers/postgres-server.js";
-import { type Database, type Handle, KINDS, SKIP, startSqlServer } from "../../servers/sql-servers.js";
+import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 import { inEtcd } from "../jobs/shops.js";
 import { checkEngine } from "./cases.js";
@@ -31,7 +31,7 @@ t.test("PGlite", { skip: NO_PGLITE }, async (t) => {
   await checkEngine(t, app, app, 5);
 });
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MySQL")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     const database = await server.database();

@@ -5,7 +5,7 @@ import { Pool } from "pg";
 import { type Participant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
 import { defaultDeadlines } from "../../../fixture.js";
-import { type Database, type Handle, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -58,7 +58,7 @@ async function checkRefusal(t: Test, app: App): Promise<void> {
   }
 }
 
-for (const kind of KINDS) {
+for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     const database = await server.database();
