@@ -28,10 +28,18 @@ const OF_STORE: Positions = {
   unconstrain: 2,
 };
 const OF_FILES: Positions = { read: 1, stat: 1, list: 1, listAll: 1, write: 2, delete: 1, copy: 2, rename: 2 };
+/** These calls have no deadline, and give a node two seconds to answer. The fixture tries each of them up to `TRIES` times. */
+const ASKING_NODES = ["locks", "log", "repair"];
+const UNANSWERED = /^\w+ did not respond\b/;
+const TRIES = 3;
 const STARTING: readonly product.NodeState[] = ["starting", "catching-up", "down"];
 
 /** Tests of timeouts, and tests that need a call to give up during a fault, use these functions, which keep the product's deadlines. */
-export const defaultDeadlines = { open: product.open, connect: product.connect, join: product.join };
+export const defaultDeadlines = {
+  open: adapted(product.open, repeatUnanswered),
+  connect: product.connect,
+  join: product.join,
+};
 
 export const open = generous(product.open);
 export const connect = generous(product.connect);
@@ -60,21 +68,53 @@ export function settled(cluster: Observed): Promise<void> {
   });
 }
 
+/** Puts a value, and crashes the coordinator after its decision. The caller then stops waiting, so the put needs no short deadline. */
+export async function leftInDoubt(cluster: product.Cluster, key: string, value: number): Promise<product.Result> {
+  await cluster.crash("c1", { at: "after-decision", restart: false });
+  const cancel = new AbortController();
+  const putting = cluster.put(key, value, { ...GENEROUS, signal: cancel.signal });
+  const isHeld = ({ id, state }: product.NodeStatus): boolean => id === "c1" && state === "held";
+  await until("the coordinator has crashed", async () => (await cluster.status()).nodes.some(isHeld));
+  cancel.abort();
+  return putting;
+}
+
 function hasAllAnswers({ nodes }: product.Status): boolean {
   return nodes.every(({ state, details }) => state !== "silent" && (state !== "up" || details !== undefined));
 }
 
 /** Wraps `open`, `connect` or `join`. Tests of upgrades also pass the functions of a released library. */
 export function generous<Opening extends (...args: never[]) => Promise<object>>(opening: Opening): Opening {
-  return ((...args) => handled(opening(...args).then((store) => generousStore(store as product.Cluster)))) as Opening;
+  return adapted(opening, (store) => generousStore(store as product.Cluster));
+}
+
+function adapted<Opening extends (...args: never[]) => Promise<object>>(
+  opening: Opening,
+  adapt: (store: object) => object,
+): Opening {
+  return ((...args) => handled(opening(...args).then(adapt))) as Opening;
 }
 
 function generousStore(store: product.Cluster): object {
+  repeatUnanswered(store);
   extendDeadlines(store, OF_STORE);
   extendDeadlines(store.files, OF_FILES);
   wrap(store, "collection", (call, args) => extendDeadlines(call(...args) as object, OF_COLLECTION));
   wrap(store, "work", (call, [queue, handler, ...rest]) => call(queue, generousHandler(handler), ...rest));
   wrap(store, "queue", (call, args) => generousQueue(call(...args) as object));
+  return store;
+}
+
+function repeatUnanswered(store: object): object {
+  const repeat = async (call: () => unknown, triesLeft: number): Promise<unknown> => {
+    try {
+      return await call();
+    } catch (error) {
+      if (triesLeft === 1 || !UNANSWERED.test(Object(error).message)) throw error;
+      return repeat(call, triesLeft - 1);
+    }
+  };
+  for (const name of ASKING_NODES) wrap(store, name, (call, args) => handled(repeat(() => call(...args), TRIES)));
   return store;
 }
 

@@ -5,6 +5,7 @@ import { basename, dirname, join, normalize } from "node:path/posix";
 import { fileURLToPath } from "node:url";
 import { SHORT_SUITE } from "./runner/costs.js";
 import { t } from "./tap.js";
+import { filesBelow } from "./tree.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const FOLDERS = ["actors", "storage", "runtime", "cli", "test"] as const;
@@ -100,6 +101,9 @@ const WITHOUT_FIXTURE = [
   /^ *const \{[^}]*\b(?:open|connect|join)\b[^}]*\} = await import\("[./]+\/runtime\/client\.js"\)/gm,
   /\bconst PATIENT\w*|\bfunction until\b/g,
 ];
+/** A loop on one line that only pauses. */
+const UNLIMITED_LOOP =
+  /^ *while \((?!.*(?:inTime|now|uptime)\(\)).*\) await (?:sleep|passing|setImmediate|new Promise)\(.*/gm;
 
 type Source = { path: string; text: string; imports: string[] };
 
@@ -323,6 +327,12 @@ t.test("tests get their clusters, servers and joined databases from the fixture"
   t.same(wrongs(bypasses, tests), [], "use test/fixture.ts, as test/README.md describes");
 });
 
+t.test("no polling loop of a test runs without a limit", async (t) => {
+  const tests = sources.filter(({ path }) => folderOf(path) === "test" && !/^test\/(bench\/|tidy\.)/.test(path));
+  const loops = ({ text }: Source) => code(text).match(UNLIMITED_LOOP) ?? [];
+  t.same(wrongs(loops, tests), [], "use until, or timeLimit from test/limits.ts");
+});
+
 t.test("the short suite stays within its budget, and reaches every source folder", async (t) => {
   const listed = sources.filter(({ path }) => SHORT_SUITE.has(path));
   t.equal(listed.length, SHORT_SUITE.size, "every file in test/runner/short-suite.txt exists");
@@ -340,9 +350,8 @@ t.test("the short suite stays within its budget, and reaches every source folder
 });
 
 function read(folder: string): Source[] {
-  return readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
-    .map((name) => name.replaceAll("\\", "/"))
-    .filter((name) => /\.tsx?$/.test(name) && !name.endsWith(".d.ts") && !name.includes("node_modules"))
+  return filesBelow(join(ROOT, folder))
+    .filter((name) => /\.tsx?$/.test(name) && !name.endsWith(".d.ts"))
     .map((name) => {
       const text = readFileSync(join(ROOT, folder, name), "utf8");
       const imports = [...code(text).matchAll(/(?:from|import)\s*\(?"([^"]+)"/g)].map(([, target]) => target ?? "");

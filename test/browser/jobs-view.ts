@@ -2,7 +2,7 @@
 
 import { until } from "../../cli/terminal/polling.js";
 import type { Store } from "../../runtime/client.js";
-import { defaultDeadlines } from "../fixture.js";
+import { connect } from "../fixture.js";
 import { Scene } from "../runtime/uploads/scene.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
@@ -14,7 +14,7 @@ const TIME = String.raw`\d\d:\d\d:\d\d`;
 export async function jobsAreLookedAfter(t: Test, visit: Visit): Promise<void> {
   // Failed attempts are reported as warnings.
   process.removeAllListeners("warning");
-  await using shop = await defaultDeadlines.connect(visit.url);
+  await using shop = await connect(visit.url);
   await fill(shop, visit.url);
   await statesAreToldApart(t, visit);
   await selectionIsChanged(t, visit, shop);

@@ -9,7 +9,7 @@ import { historyOfFolder } from "../../runtime/engines/cluster/history/folder-hi
 import { historyOfRecording } from "../../runtime/engines/cluster/history/recorded-history.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import { servePast } from "../../runtime/server/http/server.js";
-import { defaultDeadlines } from "../fixture.js";
+import { leftInDoubt, open } from "../fixture.js";
 import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
@@ -22,13 +22,12 @@ t.teardown(() => rmSync(root, { recursive: true, force: true }));
 /** Three commits, then one that its coordinator decided and could tell nobody. */
 async function crashed(data: string): Promise<{ entries: RecordingEntry[]; blocked: string }> {
   const entries: RecordingEntry[] = [];
-  const cluster = await defaultDeadlines.open({ data, chaos: true, record: (entry) => entries.push(entry) });
+  const cluster = await open({ data, chaos: true, record: (entry) => entries.push(entry) });
   await cluster.put("a", 1);
   await cluster.put(HOSTILE, HOSTILE, { id: `${HOSTILE}-1` });
   await cluster.put("a", 3);
   await until("all is over", async () => (await cluster.status()).inDoubt.length === 0);
-  await cluster.crash("c1", { at: "after-decision", restart: false });
-  const { txn, outcome } = await cluster.put("blocked", 4, { deadlineMs: 2000 });
+  const { txn, outcome } = await leftInDoubt(cluster, "blocked", 4);
   if (outcome !== "unknown") throw new Error(`it is ${outcome}, though its coordinator has told nobody`);
   await cluster.close();
   return { entries, blocked: txn };

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../runtime/async/deferred.js";
+import { timeLimit } from "../limits.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
@@ -30,7 +31,9 @@ async function step(visit: Visit, caption: string): Promise<void> {
 /** Waits until the player has come to rest, and returns its position. */
 async function restingFrame({ page }: Visit): Promise<number> {
   const slider = page.getByRole("slider", { name: "Moment" });
+  const inTime = timeLimit("the player rests");
   for (let before = ""; ; await sleep(REST_MS)) {
+    inTime();
     await page.locator(".playground[aria-busy=false]").waitFor();
     const now = await slider.inputValue();
     if (now === before) return Number(now);

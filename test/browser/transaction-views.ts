@@ -6,7 +6,7 @@ import { diagramOf } from "../../cli/diagram/diagram.js";
 import { inTextbookTerms } from "../../cli/diagram/terms.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
-import { defaultDeadlines, serve } from "../fixture.js";
+import { open, serve } from "../fixture.js";
 import type { Test } from "../tap.js";
 import { Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
@@ -162,7 +162,7 @@ const LANES = 50;
 
 /** Only what can be seen is there, and what is typed is answered while more come. */
 export async function manyStayResponsive(t: Test, browser: Browser): Promise<void> {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, trace: true, journal: () => undefined });
+  const cluster = await open({ temporary: true, replicas: 1, trace: true, journal: () => undefined });
   const serving = await serve(cluster, { port: 0, chaos: false, pages: PAGES });
   t.teardown(async () => {
     await serving.close();

@@ -4,6 +4,7 @@ import { isDuplicate } from "../../cli/diagram/duplicates.js";
 import { PlaygroundShow } from "../../cli/diagram/shows/playground-show.js";
 import { type Action, Playground, type PlaygroundProtocol } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
+import { timeLimit } from "../limits.js";
 import { sample } from "../sample.js";
 import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
@@ -50,10 +51,11 @@ async function play(t: Test, protocol: PlaygroundProtocol, script: Script, outco
   t.teardown(() => playground.close());
   const pauses: string[] = [];
   for (const line of script) {
+    const inTime = timeLimit("the playground has settled");
     do {
       await playground.act(actionOf(line === "run" ? "step" : line, playground));
       await compareWithNodes(t, playground, line);
-    } while (line === "run" && !playground.state.isSettled);
+    } while (line === "run" && !playground.state.isSettled && inTime());
     if (line === "run") pauses.push(new PlaygroundShow(playground.state).settledText());
   }
   const show = new PlaygroundShow(playground.state);
@@ -237,7 +239,8 @@ t.test("3pc: a partition splits the replicas only if a timeout means dead", asyn
   t.teardown(() => playground.close());
   const { cluster } = playground;
   const run = async (): Promise<string | undefined> => {
-    while (!playground.state.isSettled) {
+    const inTime = timeLimit("the playground has settled");
+    while (!playground.state.isSettled && inTime()) {
       await playground.act({ action: "step" });
       await compareWithNodes(t, playground, "a step");
     }

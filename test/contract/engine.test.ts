@@ -7,6 +7,7 @@ import { connectRemote } from "../../runtime/engines/remote/engine.js";
 import { openSqlEngine } from "../../runtime/engines/sql/engine.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
 import { open, serve } from "../fixture.js";
+import { timeLimit } from "../limits.js";
 import { exportOf } from "../runtime/engines/cluster/expiry/dates.js";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
@@ -98,7 +99,8 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     const txns = [];
     for (const key of ["c/1", "other", "c/2"]) txns.push((await engine.transact([put(key, 1)])).txn);
     const seen: string[] = [];
-    while (seen.length < 2) {
+    const inTime = timeLimit("both commits are listed");
+    while (seen.length < 2 && inTime()) {
       const page = await engine.changes({ prefix: "c/", since: position, deadlineMs: 1000 });
       seen.push(...page.events.map(({ txn }) => txn));
       position = page.position;

@@ -2,6 +2,7 @@
 
 import type { AyesError, Transaction } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
+import { timeLimit } from "../limits.js";
 import type { Tried } from "../runtime/jobs/shops.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { storeCalls } from "./store-calls.js";
@@ -156,7 +157,8 @@ rule("a key with a time to live goes", async (t, [shop, other]) => {
   // Both look for keys that are late, and only one can delete them.
   await Promise.all([shop, other].map((store, index) => store.put(`short/${index + 1}`, 1, { ttlMs: 500 })));
   const seen: { key: unknown; value?: unknown }[] = [];
-  while (seen.length < 4) seen.push(...((await watch.next()).value?.changes ?? []));
+  const inTime = timeLimit("both keys have expired");
+  while (seen.length < 4 && inTime()) seen.push(...((await watch.next()).value?.changes ?? []));
   for (const key of keys) {
     const ofKey = seen.filter((change) => change.key === key);
     t.match(ofKey, [{ value: 1 }, { value: undefined }]);

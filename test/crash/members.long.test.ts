@@ -3,7 +3,7 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import { defaultDeadlines } from "../fixture.js";
+import { open } from "../fixture.js";
 import { rounds, sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -22,12 +22,12 @@ const CHANGES = {
 const STRIDE = rounds(2, 1);
 
 const template = temporaryFolder(t);
-const first = await defaultDeadlines.open({ data: template, replicas: 2 });
+const first = await open({ data: template, replicas: 2 });
 for (let key = 0; key < 50; key += 1) await first.put(`key/${key}`, key);
 await first.close();
 
 async function check(t: Test, data: string, told: ReadonlyMap<number, number>, members: readonly string[]) {
-  const cluster = await defaultDeadlines.open({ data });
+  const cluster = await open({ data });
   const { nodes } = await cluster.status();
   t.ok(members.includes(nodes.map(({ id }) => id).join(" ")), `members are ${nodes.map(({ id }) => id)}`);
   t.same(new Set(nodes.map(({ state }) => state)), new Set(["up"]));
@@ -51,9 +51,11 @@ for (const [change, { members, steps }] of sample(Object.entries(CHANGES), { str
       const data = join(temporaryFolder(t), "data");
       cpSync(template, data, { recursive: true });
       const hosts = Math.ceil(step / STRIDE) % 2 === 1 ? "threads" : "processes";
-      const { lines, code } = await runChild<[number, number]>(PROGRAM, [data, hosts, change, String(step)]);
+      const { lines, code, signal } = await runChild<[number, number]>(PROGRAM, [data, hosts, change, String(step)]);
       await check(t, data, new Map(lines), members);
-      ended = code === 0;
+      // A program that fails by itself would fail at every later step too.
+      ended = signal === null;
+      if (ended) t.equal(code, 0);
     }
     t.ok(step > steps, `it ended when there was no step ${step}`);
   });

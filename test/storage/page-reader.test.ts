@@ -10,6 +10,7 @@ import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { PageReader, SnapshotOvertaken } from "../../storage/lmdb/page-reader.js";
 import { StoreReader } from "../../storage/reader.js";
 import type { Storage } from "../../storage/storage.js";
+import { timeLimit } from "../limits.js";
 import { seeds } from "../sample.js";
 import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
@@ -35,7 +36,8 @@ const anyValue = (): string | undefined => pick([undefined, "1", "2", `"${"x".re
 
 /** Renews the reader, and returns the random questions that it answers differently from the owner. */
 function differences(reader: StoreReader, storage: Storage): unknown[] {
-  while (!reader.renew(storage.frame));
+  const inTime = timeLimit("the reader is renewed");
+  while (!reader.renew(storage.frame)) inTime();
   const wrong: unknown[] = [];
   for (let question = 0; question < 100; question += 1) {
     const key = anyKey();

@@ -6,6 +6,7 @@ import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { StoreReader } from "../../storage/reader.js";
 import type { Storage } from "../../storage/storage.js";
+import { timeLimit } from "../limits.js";
 import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
@@ -20,7 +21,8 @@ function opened(folder: string): Storage {
 
 /** The reader moves on to what the owner has committed, in its place or in the journal. */
 function renewed(reader: StoreReader, storage: Storage): void {
-  while (!reader.renew(storage.frame));
+  const inTime = timeLimit("the reader is renewed");
+  while (!reader.renew(storage.frame)) inTime();
 }
 
 t.test("a reader sees the same as the owner, over several generations of what waits", async (t) => {

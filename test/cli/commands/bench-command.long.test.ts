@@ -8,7 +8,7 @@ import { checkHistory } from "../../../cli/prove/history/check.js";
 import type { HistoryEvent } from "../../../cli/prove/history/history.js";
 import { parseLine } from "../../../cli/prove/history/lines.js";
 import { until } from "../../../cli/terminal/polling.js";
-import { defaultDeadlines, serve } from "../../fixture.js";
+import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
@@ -57,7 +57,7 @@ t.test("on a cluster of its own, with all promised numbers", async (t) => {
 });
 
 t.test("on a running cluster, its clients in workers, as a table", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2 });
+  const cluster = await open({ temporary: true, replicas: 2 });
   const serving = await serve(cluster);
   const { code, out } = await bench([serving.url, ...SHORT, "--keys", "20", "--operations", "3"]);
   t.equal(code, 0);
@@ -104,7 +104,7 @@ t.test("a history of transaction functions tells what they read, and is good", a
 });
 
 t.test("a history of transactions from workers is put together, and knows nothing of earlier data", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2 });
+  const cluster = await open({ temporary: true, replicas: 2 });
   const serving = await serve(cluster);
   const file = join(folder, "workers.jsonl");
   for (let run = 0; run < 2; run += 1) {

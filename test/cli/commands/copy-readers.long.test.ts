@@ -7,8 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/client.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { connect } from "../../fixture.js";
+import { timeLimit } from "../../limits.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { type Contents, contentsIn, contentsOf, make } from "../folders.js";
@@ -16,7 +18,7 @@ import { Shell } from "../shell.js";
 
 const folder = temporaryFolder(t);
 const shell = new Shell(t, folder);
-const cluster = await defaultDeadlines.connect(await shell.up());
+const cluster = await connect(await shell.up());
 t.teardown(() => cluster.close());
 
 /** All files of it say which one it is, and no two have the same files. */
@@ -85,10 +87,11 @@ t.test("killed in mid-copy: the folder is the old one, or the new one, and nothi
   const staged = () => readdirSync(join(folder, "served", "nodes", "n1", "staged"));
   const child = shell.start("cp", "-r", "--delete", source, "ayes:kill/");
   const exited = once(child, "exit");
-  while (staged().length === 0 && child.exitCode === null) await sleep(1);
+  const inTime = timeLimit("the copy has staged a file");
+  while (staged().length === 0 && child.exitCode === null && inTime()) await sleep(1);
   child.kill("SIGKILL");
   await exited;
-  while (staged().length > 0) await sleep(10);
+  await until("nothing is staged", () => staged().length === 0);
   const sizes = (await list(cluster, "kill/")).map(([path, size]) => `${path} ${size}`).join();
   const [old, fresh] = ["a 3,e 3", "a 6000000,b 6000000,c 6000000,d 6000000,e 3"];
   t.ok([old, fresh].includes(sizes), sizes);

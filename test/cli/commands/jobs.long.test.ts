@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
 import { type Store, sqlite } from "../../../runtime/client.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { join } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
@@ -127,7 +127,7 @@ const PLACES: Record<string, { skip: string | false; start(t: Test): Promise<Pla
     skip: NO_SQLITE,
     start: async () => ({
       url: "sqlite://shop.db",
-      open: () => defaultDeadlines.join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
+      open: () => join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
     }),
   },
 };
@@ -154,7 +154,7 @@ for (const kind of sample(["PostgreSQL", "MySQL"] as const)) {
     const tables = await query("select table_name from information_schema.tables where table_name like 'ayes%'");
     t.same(tables, [], "neither a read nor a mistake creates tables");
     const readOnlyUrl = () => query(GRANTS[kind]).then(() => url.replace(/\/\/\w+@/, "//reader@"));
-    await everySubcommand(t, { url, open: () => defaultDeadlines.join({ db: store() }), readOnlyUrl });
+    await everySubcommand(t, { url, open: () => join({ db: store() }), readOnlyUrl });
     await query(WITHOUT_JOBS[kind]);
     const partial = await runAyes(folder, ["jobs", "--url", url.replace(/\/\/\w+@/, "//reader@")]);
     t.match(partial, { code: 0, err: /may not read the table ayes_jobs/ });

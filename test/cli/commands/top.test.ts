@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { topHeader, topLine, topText } from "../../../cli/commands/top.js";
 import { between, type Sample } from "../../../cli/statements/rates.js";
 import { silentUrl } from "../../contract/ports.js";
-import { open, serve } from "../../fixture.js";
+import { answeredStatus, open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
@@ -16,7 +16,7 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }));
 t.test("rates, latencies, aborts by reason, costs and who is in doubt, from two statuses", async (t) => {
   const cluster = await open({ temporary: true, chaos: true });
   t.teardown(() => cluster.close());
-  const look = async (at: number): Promise<Sample> => ({ at, status: await cluster.status() });
+  const look = async (at: number): Promise<Sample> => ({ at, status: await answeredStatus(cluster) });
   const before = await look(1000);
   for (let number = 0; number < 10; number += 1) await cluster.put(`k${number}`, number);
   t.match(await cluster.put("k0", 1, { checks: [{ key: "k0", is: "absent" }] }), { outcome: "aborted" });

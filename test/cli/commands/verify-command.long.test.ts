@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentUrl } from "../../contract/ports.js";
-import { defaultDeadlines, serve } from "../../fixture.js";
+import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 import type { Answered } from "../repeated-program.js";
@@ -22,7 +22,7 @@ function ayes(...words: string[]): Promise<Answered> {
 }
 
 t.test("a folder: whole, damaged, in use, nothing there", async (t) => {
-  const cluster = await defaultDeadlines.open({ data });
+  const cluster = await open({ data });
   await cluster.put("a", 1);
   t.match(await ayes("verify", data), { code: 2, err: /in use by process \d+\. Pass the cluster's URL instead/ });
   await cluster.close();
@@ -85,7 +85,7 @@ t.test("up warns; repair and verify over the link", async (t) => {
 });
 
 t.test("over HTTP both must be meant, and need no chaos", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true });
+  const cluster = await open({ temporary: true });
   const serving = await serve(cluster);
   t.teardown(async () => {
     await serving.close();

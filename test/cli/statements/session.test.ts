@@ -11,7 +11,7 @@ import { type Reply, textOf } from "../../../cli/statements/reply.js";
 import { Runner } from "../../../cli/statements/runner.js";
 import { runLines } from "../../../cli/statements/script.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader, meaning } from "../../../cli/terminal/values.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
@@ -205,7 +205,12 @@ t.test("validators are shown and set, and what they refuse says why", async (t) 
   t.match(await last(session, "validator n2"), { text: "n2: max-value-bytes 3" });
   t.match(await last(session, "status"), { status: { nodes: [Object, Object, { id: "n2", validator }] } });
   t.match(await last(session, "cut n1 c1"), { text: "the link between n1 and c1 is cut. To undo, run: mend n1 c1" });
-  t.match(await last(session, "tx --deadline 300 put a 1"), { kind: "result", result: { outcome: "aborted" } });
+  // The outcome is unknown if the coordinator stalls beyond the deadline.
+  const timedOut = await poll(
+    () => last(session, "tx --deadline 300 put a 1"),
+    (reply) => Object(reply).result?.outcome !== "unknown",
+  );
+  t.match(timedOut, { kind: "result", result: { outcome: "aborted" } });
   t.match(await last(session, "delay n1 c1 5"), { text: /delayed by 5 ms/ });
   t.match(await last(session, "mend n1 c1"), { text: "the link between n1 and c1 is restored" });
   t.same((await cluster.status()).links ?? [], []);

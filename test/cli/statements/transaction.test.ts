@@ -6,6 +6,7 @@ import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Printer } from "../../../cli/statements/printer.js";
 import { exitCode, type Reply } from "../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { connect, open, serve } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
@@ -187,6 +188,6 @@ t.test("a write that expires, alone and in a transaction", async (t) => {
     const reads = await cluster.read(["e1", "e2", "e4"]);
     return reads.every(({ value }) => value === undefined);
   };
-  while (!(await isGone())) await new Promise((resolve) => setTimeout(resolve, 20));
+  await until("the keys have expired", isGone);
   t.match(await last(session, "get e3"), { read: { value: 1 } });
 });

@@ -1,8 +1,9 @@
 /** The rules for sending and claiming: order, priorities, delays, ids, groups and limits. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../../cli/terminal/polling.js";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import type { ClaimedJob } from "../../../runtime/jobs/job-store.js";
+import { timeLimit } from "../../limits.js";
 import type { FlatStore } from "./flat-store.js";
 import { dataOf, HOUR_MS, numbers, type Rules } from "./scene.js";
 
@@ -31,8 +32,9 @@ export const CLAIM_RULES: Rules = {
   "competing processes claim each job once": async (t, s) => {
     await Promise.all(numbers(150).map((number) => s.send(number)));
     const seen: unknown[] = [];
+    const inTime = timeLimit("no job is left");
     const work = async (store: FlatStore): Promise<void> => {
-      for (let isIdle = false; !isIdle; ) {
+      for (let isIdle = false; !isIdle && inTime(); ) {
         const { jobs, isWithheld } = await s.request({}, store);
         seen.push(...dataOf(jobs));
         await s.complete(...jobs);
@@ -75,8 +77,10 @@ export const CLAIM_RULES: Rules = {
       await s.write(numbers(15).map((number) => s.sending(0, { priority: 1, at: 1000, group: `${batch}-${number}` })));
     }
     await s.send("urgent", { priority: 2, at: 2000, group: "last" });
-    let claim = await s.request({ limit: 1 });
-    while (claim.jobs.length === 0 && claim.isWithheld && claim.nextMs === 0) claim = await s.request({ limit: 1 });
+    const claim = await poll(
+      () => s.request({ limit: 1 }),
+      ({ jobs, isWithheld, nextMs }) => jobs.length > 0 || !isWithheld || nextMs !== 0,
+    );
     t.strictSame(dataOf(claim.jobs), ["urgent"]);
   },
 
@@ -200,8 +204,9 @@ export const CLAIM_RULES: Rules = {
     await s.write(numbers(12).map((number) => s.sending(number)));
     const rateLimit = { max: 4, perMs: 400 };
     const claims: { before: number; after: number }[] = [];
+    const inTime = timeLimit("all jobs are claimed");
     const work = async (store: FlatStore): Promise<void> => {
-      while (claims.length < 12) {
+      while (claims.length < 12 && inTime()) {
         const before = performance.now();
         const { jobs, nextMs } = await s.request({ rateLimit, limit: 3 }, store);
         claims.push(...jobs.map(() => ({ before, after: performance.now() })));

@@ -3,6 +3,7 @@
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
+import { timeLimit } from "../../limits.js";
 
 /** What is there at one moment. */
 type Look = { parts: string[]; staged: string[]; kept: string[] };
@@ -20,7 +21,8 @@ export const STEPS: Record<string, Step> = {
 /** Resolves as soon as it is seen, after a while: the first things written are all new. */
 export async function seen(node: string, step: Step, afterMs: number): Promise<void> {
   await sleep(afterMs);
-  for (let before = look(node); ; ) {
+  const inTime = timeLimit("the node has taken the step");
+  for (let before = look(node); inTime(); ) {
     const now = look(node);
     if (step(before, now)) return;
     before = now;

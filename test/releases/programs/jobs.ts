@@ -64,7 +64,10 @@ export const JOB_PROGRAMS = {
       proxy.cut();
       const queue = await startWorker(scene, () => undefined);
       const isCommitted = async () => (await stock.query("select from picks where item = 'tea'")).rows.length > 0;
-      for (; !(await isCommitted()); await sleep(500)) await pick(scene, "milk");
+      for (let picks = 0; !(await isCommitted()); await sleep(500)) {
+        if (++picks > 240) throw new Error("the transaction of the killed script was never committed");
+        await pick(scene, "milk");
+      }
       await pick(scene, "cake");
       scene.see("its job", await outcomeOf(queue.result("tea", SLOW)));
     },

@@ -6,7 +6,7 @@ import { Client, Pool } from "pg";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError, because, completeMessage, explain, type Why, withoutAdvice } from "../../../runtime/api/errors.js";
 import { mysql, postgres } from "../../../runtime/client.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { connect, join, open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
@@ -44,13 +44,13 @@ t.test("a message does not deny a write that may have happened, and explains a r
 });
 
 t.test("a beginner's mistake is answered with what to write instead", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+  const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   await t.rejects(cluster.put("a", 1, { ttl: 5 } as never), { message: /"ttl" in the options\. Did you mean ttlMs\?/ });
   await t.rejects(cluster.put("a", { at: new Date() } as never), {
     message: /^value\.at is an instance of Date.*toISOString/,
   });
-  await t.rejects(defaultDeadlines.join(postgres(new Pool()) as never), {
+  await t.rejects(join(postgres(new Pool()) as never), {
     message: /needs a name.*\{ db: postgres\(pool\) \}/,
   });
   t.throws(() => postgres(new Client() as never), { message: /takes a pg Pool.*, not an instance of Client$/ });
@@ -59,9 +59,9 @@ t.test("a beginner's mistake is answered with what to write instead", async (t) 
 
 t.test("the status of a replica whose folder is missing advises putting it back before a repair", async (t) => {
   const data = temporaryFolder(t);
-  await (await defaultDeadlines.open({ data, replicas: 2 })).close();
+  await (await open({ data, replicas: 2 })).close();
   rmSync(`${data}/nodes/n2`, { recursive: true });
-  await using cluster = await defaultDeadlines.open({ data });
+  await using cluster = await open({ data });
   const { nodes } = await cluster.status();
   t.match(
     nodes.find(({ id }) => id === "n2"),
@@ -74,7 +74,7 @@ t.test("a database whose socket file is missing is unavailable, not misconfigure
   const pools = [new Pool({ host: socket }), createPool({ socketPath: `${socket}/none` })] as const;
   t.teardown(() => Promise.all(pools.map((pool) => pool.end())));
   for (const db of [postgres(pools[0]), mysql(pools[1])]) {
-    await t.rejects(defaultDeadlines.join({ db }), { code: "store-away", message: /^database "db" .*ENOENT/ });
+    await t.rejects(join({ db }), { code: "store-away", message: /^database "db" .*ENOENT/ });
   }
 });
 
@@ -104,18 +104,18 @@ t.test("an error that is wrapped again repeats nothing", async (t) => {
 });
 
 t.test("an error that reaches the application has advice, in its message and in its stack", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+  const cluster = await open({ temporary: true, replicas: 1 });
   await t.rejects(cluster.get(""), { message: /^the key must not be empty$/ }, "bad input needs none");
   await cluster.close();
   const error = (await cluster.get("a").catch((error: unknown) => error)) as AyesError;
   t.equal(error.message, "the cluster or connection is closed. Open, connect or join again");
   t.ok(error.stack?.startsWith(`AyesError: ${error.message}\n`));
   t.equal(withoutAdvice(error), "the cluster or connection is closed");
-  await t.rejects(defaultDeadlines.connect("no URL"), { code: "invalid" });
+  await t.rejects(connect("no URL"), { code: "invalid" });
 });
 
 t.test("an application that has frozen its error still gets it back", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1 });
+  const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   const frozen = Object.freeze(new AyesError("not-found"));
   const work = () => Promise.reject(frozen);

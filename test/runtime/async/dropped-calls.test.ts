@@ -17,8 +17,9 @@ let overlooked = 0;
 // Node would print what is expected here.
 process.removeAllListeners("warning").on("warning", (warning: NodeJS.ErrnoException) => {
   if (warning.code === "AYES_OVERLOOKED") overlooked += 1;
-  // A worker reports that its server is unreachable once that has lasted for five seconds.
-  else if (warning.code !== "AYES_JOB" || !warning.message.includes("cannot connect to")) heard.push(warning);
+  // The calls close the server and crash nodes. A worker reports such an outage once it has lasted for five seconds.
+  else if (warning.code !== "AYES_JOB" || !/cannot connect to|did not respond within/.test(warning.message))
+    heard.push(warning);
 });
 process.on("unhandledRejection", (reason) => heard.push(reason));
 

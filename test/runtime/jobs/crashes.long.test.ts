@@ -4,7 +4,7 @@ import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
 import { postgres, type Store } from "../../../runtime/client.js";
 import { Child } from "../../crash/kill-loop.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { join } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
@@ -48,7 +48,7 @@ async function frozen(t: Test, app: Store, url: string): Promise<void> {
 async function inPostgres() {
   const server = await PostgresServer.start();
   const pool = new Pool(server.options);
-  const app = await defaultDeadlines.join({ db: postgres(pool) });
+  const app = await join({ db: postgres(pool) });
   const close = async () => {
     await app.close();
     await pool.end();

@@ -3,6 +3,7 @@
 import { until } from "../../../cli/terminal/polling.js";
 import type { Job, Store, Value } from "../../../runtime/client.js";
 import { open } from "../../fixture.js";
+import { withGrowingDeadline } from "../../limits.js";
 import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
@@ -85,21 +86,25 @@ everywhere(t, "a job.transaction and the end of its job are one", async (t, [sho
 });
 
 everywhere(t, "a handler that takes too long loses its job", async (t, [shop, other]) => {
-  const ended: string[] = [];
-  let isOver = false;
-  const work = async ({ attempt, signal, transaction }: Job<Value, Store["transaction"]>) => {
-    if (attempt === 1) await until("another one has done it", () => isOver);
-    if (attempt === 1) t.match(signal.reason, { code: "timeout" });
-    const { outcome } = await transaction((t) => t.add("done", 1));
-    ended.push(`${attempt} ${outcome}`);
-    isOver = true;
-  };
-  const workers = [shop, other].map((store) => store.work("slow", work, { deadlineMs: 2000, backoffMs: 0 }));
-  await shop.send("slow", 1);
-  await until("both have ended", () => ended.length === 2);
+  const { name, ended } = await withGrowingDeadline(2000, async (deadlineMs) => {
+    const [name, ended] = [`slow-${deadlineMs}`, [] as string[]];
+    let [isOver, wasSecondLate] = [false, false];
+    const work = async ({ attempt, signal, transaction }: Job<Value, Store["transaction"]>) => {
+      if (attempt === 1) await until("another one has done it", () => isOver);
+      if (attempt === 1) t.match(signal.reason, { code: "timeout" });
+      const { outcome } = await transaction((t) => t.add(name, 1));
+      if (attempt > 1) wasSecondLate ||= signal.reason?.code === "timeout";
+      ended.push(`${attempt} ${outcome}`);
+      isOver = true;
+    };
+    const workers = [shop, other].map((store) => store.work(name, work, { deadlineMs, backoffMs: 0 }));
+    await shop.send(name, 1);
+    await until("both have ended", () => ended.length >= 2);
+    await Promise.all(workers.map((worker) => worker.close()));
+    return wasSecondLate ? undefined : { name, ended };
+  });
   t.same(ended, ["2 committed", "1 aborted"]);
-  t.equal((await shop.get("done")).value, 1);
-  await Promise.all(workers.map((worker) => worker.close()));
+  t.equal((await shop.get(name)).value, 1);
 });
 
 t.test("mistakes", async (t) => {

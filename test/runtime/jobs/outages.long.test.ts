@@ -7,6 +7,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { postgres } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
 import { defaultDeadlines, GENEROUS } from "../../fixture.js";
+import { timeLimit } from "../../limits.js";
 import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { EtcdProxy } from "../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
@@ -116,7 +117,8 @@ t.test("a session that waits for a locked table is ended before it is replaced",
   await admin.query("begin; lock table ayes_jobs");
   const seen = new Set<number>();
   let most = 0;
-  while (seen.size < 5) {
+  const inTime = timeLimit("five sessions have waited for the table");
+  while (seen.size < 5 && inTime()) {
     const { rows } = await admin.query("select pid from pg_locks where not granted");
     for (const { pid } of rows) seen.add(pid);
     most = Math.max(most, rows.length);

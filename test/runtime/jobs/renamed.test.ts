@@ -1,6 +1,7 @@
 /** Public names that were renamed: the new names work, and the deprecated ones work as before, without a warning. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { poll, until } from "../../../cli/terminal/polling.js";
 import type { Cluster, WorkOptions } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
@@ -20,8 +21,8 @@ t.teardown(async () => {
 
 let queues = 0;
 
-/** Sends six jobs, and returns how many of them ran at the same time. */
-async function concurrencyWith(cluster: Cluster, options: WorkOptions): Promise<number> {
+/** Sends six jobs, and returns how many of them ran at the same time. No job ends before `expected` jobs have started. */
+async function concurrencyWith(cluster: Cluster, options: WorkOptions, expected: number): Promise<number> {
   const queue = `queue-${queues++}`;
   await cluster.transaction((t) => {
     for (let job = 0; job < 6; job += 1) t.send(queue, job);
@@ -29,12 +30,16 @@ async function concurrencyWith(cluster: Cluster, options: WorkOptions): Promise<
   let [running, most, done] = [0, 0, 0];
   const handler = async () => {
     most = Math.max(most, ++running);
+    await poll(
+      () => most,
+      (most) => most >= expected,
+    );
     await sleep(150);
     running -= 1;
     done += 1;
   };
   const worker = cluster.work(queue, handler, options);
-  while (done < 6) await sleep(10);
+  await until("all jobs are done", () => done === 6);
   await worker.close();
   return most;
 }
@@ -48,16 +53,16 @@ async function retryWith(cluster: Cluster, options: WorkOptions): Promise<void> 
     if (++attempts === 1) throw new Error("the first attempt fails");
   };
   const worker = cluster.work(queue, handler, options);
-  while (attempts < 2) await sleep(10);
+  await until("the second attempt has started", () => attempts >= 2);
   await worker.close();
 }
 
 for (const [name, cluster] of Object.entries({ open: opened, connect: connected })) {
   t.test(`${name}: concurrency and atOnce`, async (t) => {
-    t.equal(await concurrencyWith(cluster, { concurrency: 3 }), 3);
-    t.equal(await concurrencyWith(cluster, { atOnce: 3 }), 3);
-    t.equal(await concurrencyWith(cluster, { concurrency: 5, atOnce: 2 }), 2, "the old name wins");
-    t.equal(await concurrencyWith(cluster, { concurrency: 2, atOnce: undefined }), 2);
+    t.equal(await concurrencyWith(cluster, { concurrency: 3 }, 3), 3);
+    t.equal(await concurrencyWith(cluster, { atOnce: 3 }, 3), 3);
+    t.equal(await concurrencyWith(cluster, { concurrency: 5, atOnce: 2 }, 2), 2, "the old name wins");
+    t.equal(await concurrencyWith(cluster, { concurrency: 2, atOnce: undefined }, 2), 2);
   });
 
   t.test(`${name}: backoffMs and pauseMs`, async (t) => {

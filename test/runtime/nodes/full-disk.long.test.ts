@@ -8,6 +8,7 @@ import type { AyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { fileOf } from "../../../storage/lmdb/environment.js";
 import { defaultDeadlines } from "../../fixture.js";
+import { timeLimit } from "../../limits.js";
 import { sample } from "../../sample.js";
 import { fillUp, noDisk, smallDisk } from "../../small-disk.js";
 import { type Test, t } from "../../tap.js";
@@ -115,7 +116,8 @@ t.test("many keys are deleted at once, and by many at a time", { skip }, async (
 
 /** On a busy machine a vote may come too late: then it is tried again. */
 async function settled(run: () => Promise<Result>): Promise<Result> {
-  for (;;) {
+  const inTime = timeLimit("the write commits or finds the disk full");
+  for (; ; inTime()) {
     const result = await run().catch(goneAlready);
     if (result.outcome === "committed" || result.why.code === "disk-full") return result;
   }

@@ -2,7 +2,7 @@
 
 import { asAyesError } from "../../../runtime/api/errors.js";
 import { messageOf, reportOf, truncate } from "../../../runtime/support/thrown-values.js";
-import { defaultDeadlines } from "../../fixture.js";
+import { open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
 import { takeWarning, warningsWith } from "../jobs/warnings.js";
@@ -51,7 +51,7 @@ t.test("a truncated text is well formed", async (t) => {
 
 t.test("callbacks of the application can throw anything", async (t) => {
   const log = (): Promise<void> => Promise.reject(new Error("the log is full"));
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, log });
+  const cluster = await open({ temporary: true, replicas: 1, log });
   t.teardown(() => cluster.close());
   for (const [name, { make, shows }] of Object.entries(ODD_VALUES)) {
     const throwIt = (): never => {

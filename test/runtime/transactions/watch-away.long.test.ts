@@ -1,12 +1,12 @@
 /** A watch of an up-set goes on while one replica after the other is away, and each knows all changes afterwards. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import { defaultDeadlines, GENEROUS } from "../../fixture.js";
+import { GENEROUS, open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { QUICK } from "../engines/cluster/maintenance/damaged-cluster.js";
 
 t.test("compacted under writes", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, membership: "up-set", settings: QUICK });
+  const cluster = await open({ temporary: true, membership: "up-set", settings: QUICK });
   t.teardown(() => cluster.close());
   await cluster.put("first", 0, GENEROUS);
   const watch = cluster.watch({ since: "begin" });

@@ -1,5 +1,6 @@
 /** Watching: every commit once and in order, from now on or from a position; and what is refused. */
 
+import { poll, until } from "../../../cli/terminal/polling.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { commits, opened, take } from "./watching.js";
@@ -67,17 +68,23 @@ t.test("a watch that waits ends at once when it is told to, or the cluster is cl
   await t.rejects(cluster.changes(), { code: "closed" });
 });
 
-t.test("a watch does not keep its cluster from closing", async (t) => {
+/** Resolves with the milliseconds that a cluster takes to close while it has a watch. */
+async function closingMs(): Promise<number> {
   const cluster = await open({ temporary: true, replicas: 1 });
   const seen: unknown[] = [];
   const watching = (async () => {
     for await (const { changes } of cluster.watch()) seen.push(changes);
   })();
-  while (seen.length === 0) await cluster.put("a", 1);
-  const closing = cluster.close().then(() => "closed");
-  const late = new Promise((resolve) => setTimeout(resolve, 4000, "late").unref());
-  t.equal(await Promise.race([closing, late]), "closed");
+  await until("the watch has begun", () => cluster.put("a", 1).then(() => seen.length > 0));
+  const began = performance.now();
+  await cluster.close();
   await watching;
+  return performance.now() - began;
+}
+
+t.test("a watch does not keep its cluster from closing", async (t) => {
+  // A close that waits for the watch always takes five seconds, whereas a stall delays only some closes.
+  t.ok((await poll(closingMs, (ms) => ms < 4000)) < 4000);
 });
 
 t.test("what is no position of this cluster is refused", async (t) => {

@@ -7,7 +7,7 @@ import { poll } from "../../../../cli/terminal/polling.js";
 import { postgres, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { nameOf } from "../../../../runtime/participants/database/branch-name.js";
-import { defaultDeadlines } from "../../../fixture.js";
+import { connect, join } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import "../../../runtime/jobs/warnings.js";
@@ -60,7 +60,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL }, async (t) => {
   t.match(await runAyes(folder, ["dashboard", ...owner]), { code: 2, err: /holds no Ayes keys or jobs/ });
   t.same(await query("select from pg_class where relname like 'ayes%'"), []);
   const pool = new Pool({ connectionString: url });
-  const app = await defaultDeadlines.join({ db: postgres(pool, { schema: "queue" }) });
+  const app = await join({ db: postgres(pool, { schema: "queue" }) });
   await fillShop(app);
   await query(`create role viewer login; alter role viewer set default_transaction_read_only = on;
     grant usage on schema queue to viewer; grant select on all tables in schema queue to viewer`);
@@ -108,7 +108,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL }, async (t) => {
 for (const kind of sample(["MariaDB", "MySQL"] as const)) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const { url, query, store } = await (await startSqlServer(t, kind)).database();
-    await using app = await defaultDeadlines.join({ db: store() });
+    await using app = await join({ db: store() });
     await fillShop(app);
     await query("create user viewer@localhost identified by 'hidden'; grant select on shop1.* to viewer@localhost");
     await checkEngine(t, app, ["--url", url.replace(/\w+@/, "viewer:hidden@")], ["--url", url]);
@@ -138,7 +138,7 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
   }
   client.close();
   const as = (user: string): string => server.url().replace("//", `//${user}@`);
-  await using app = await defaultDeadlines.connect(as("root:root"));
+  await using app = await connect(as("root:root"));
   await fillShop(app);
   await checkEngine(t, app, ["--url", as("viewer:hidden")], ["--url", as("root:root")]);
 });
@@ -147,7 +147,7 @@ t.test("SQLite, and tokens", { skip: NO_SQLITE }, async (t) => {
   const url = ["--url", "sqlite:shop.db"];
   t.match(await runAyes(folder, ["dashboard", ...url, "--read-only"]), { code: 2, err: /holds no Ayes keys/ });
   t.notOk(existsSync(`${folder}/shop.db`));
-  await using app = await defaultDeadlines.join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
+  await using app = await join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
   await fillShop(app);
 
   const add = async (name: string, ...words: string[]) => {

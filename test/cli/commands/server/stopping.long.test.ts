@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import { defaultDeadlines } from "../../../fixture.js";
+import { open } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
@@ -34,7 +34,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
         t.ok((way === "asked once" ? [0] : [130, 143]).includes((await stopped) ?? -1), way);
         await crowd.end();
         t.same(crowd.strange, [], "nobody got an answer that is none");
-        await using cluster = await defaultDeadlines.open({ data: join(cwd, "data"), hosts });
+        await using cluster = await open({ data: join(cwd, "data"), hosts });
         const keys = [...crowd.told.keys()];
         const there = new Set(await presentOf(keys, cluster));
         const lost = keys.filter((key) => crowd.told.get(key) === "committed" && !there.has(key));
@@ -54,10 +54,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
   );
 }
 
-async function presentOf(
-  keys: readonly string[],
-  cluster: Awaited<ReturnType<typeof defaultDeadlines.open>>,
-): Promise<string[]> {
+async function presentOf(keys: readonly string[], cluster: Awaited<ReturnType<typeof open>>): Promise<string[]> {
   const found: string[] = [];
   // At most 1,000 are read at a time.
   for (let at = 0; at < keys.length; at += 500) {

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { defaultDeadlines } from "../../../fixture.js";
+import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -29,7 +29,7 @@ t.test("its nodes complain of nothing", async (t) => {
     // The pipe ends when the last node has.
     t.equal(await said, "", `round ${round}`);
   }
-  const cluster = await defaultDeadlines.open({ data });
+  const cluster = await open({ data });
   t.match(await cluster.get("written"), { value: true });
   await cluster.close();
 });

@@ -6,14 +6,15 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { defaultDeadlines } from "../../../fixture.js";
+import { PATIENCE_MS } from "../../../../cli/terminal/polling.js";
+import { open } from "../../../fixture.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
 const LEAVER = fileURLToPath(new URL("./leaver.js", import.meta.url));
-/** Without a guard about every second one would hang. */
-const ROUNDS = rounds(2, 6);
+/** Without the guard, about every second round would hang. Seven rounds miss that in fewer than one of a hundred runs. */
+const ROUNDS = rounds(7, 20);
 
 t.test("it ends in the middle of its writes", async (t) => {
   const folder = temporaryFolder(t);
@@ -21,15 +22,17 @@ t.test("it ends in the middle of its writes", async (t) => {
   for (let round = 0; round < ROUNDS; round += 1) {
     const child = spawn(process.execPath, [LEAVER, join(folder, "data")], {
       env,
+      timeout: PATIENCE_MS,
+      killSignal: "SIGKILL",
       stdio: ["ignore", "pipe", "inherit"],
     });
     t.teardown(() => child.kill("SIGKILL"));
     const [said, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
-    t.equal(code, 7);
+    t.equal(code, 7, "the program exits by itself");
     t.match(said, /^\/.*ayes-/);
     t.notOk(existsSync(said.trim()), "a temporary cluster is gone with its program");
   }
-  await using cluster = await defaultDeadlines.open({ data: join(folder, "data") });
+  await using cluster = await open({ data: join(folder, "data") });
   t.equal((await cluster.get("before")).value, 1, "what was acknowledged is there");
   t.equal((await cluster.verify()).whole, true);
 });

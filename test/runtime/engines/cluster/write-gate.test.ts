@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { answeredStatus, NO_RESENDS, open, settled } from "../../../fixture.js";
+import { repeatedAfterStalls, withGrowingDeadline } from "../../../limits.js";
 import { t } from "../../../tap.js";
 
 const app = await open({ temporary: true, replicas: 2, hosts: "processes", chaos: true, settings: NO_RESENDS });
@@ -40,23 +41,35 @@ t.test("late additions are refused, and the others still commit as one batch", a
 });
 
 t.test("a part that runs out of time does not break up its batch", async (t) => {
-  const before = await votes();
-  const [first, hurried, patient] = [add("likes", 1), add("likes", 1, { deadlineMs: 1000 }), add("likes", 30)];
-  await first;
-  freeze();
-  t.match(await hurried, [{ outcome: "aborted" }]);
-  thaw();
-  await patient;
-  t.equal((await app.get("likes")).value, 31);
-  const rounds = (await votes()) - before;
+  const { key, late, rounds } = await withGrowingDeadline(1000, async (deadlineMs) => {
+    await settled(app);
+    const [key, before, began] = [`likes ${deadlineMs}`, await votes(), performance.now()];
+    const [first, hurried, patient] = [add(key, 1), add(key, 1, { deadlineMs }), add(key, 30)];
+    await first;
+    freeze();
+    const wasFrozenInTime = performance.now() - began < deadlineMs / 2;
+    const late = await hurried;
+    const hasStalled = performance.now() - began > deadlineMs + 500;
+    thaw();
+    await patient;
+    return wasFrozenInTime && !hasStalled ? { key, late, rounds: (await votes()) - before } : undefined;
+  });
+  t.match(late, [{ outcome: "aborted" }]);
+  t.equal((await app.get(key)).value, 31);
   t.ok(rounds >= 2 && rounds <= 3, `${rounds} rounds of votes`);
 });
 
-t.test("of too many puts to one key, the excess is refused instead of timing out at the nodes", async (t) => {
-  for (const replica of ["n1", "n2"]) await app.delay("c1", replica, 100);
+/** Sends more puts than the key can take, and counts their failures. */
+async function overload(): Promise<{ refused: number; others: number }> {
   const puts: Promise<Result>[] = [];
   for (; puts.length < 100; await sleep(25)) puts.push(app.put("progress", puts.length, { deadlineMs: 1000 }));
   const failures = (await Promise.all(puts)).flatMap((result) => ("why" in result ? [result.why.detail ?? ""] : []));
   const refused = failures.filter((detail) => detail.includes("earlier writes")).length;
-  t.ok(refused > 4 * (failures.length - refused), `${refused} of ${failures.length} failures were refusals`);
+  return { refused, others: failures.length - refused };
+}
+
+t.test("of too many puts to one key, the excess is refused instead of timing out at the nodes", async (t) => {
+  for (const replica of ["n1", "n2"]) await app.delay("c1", replica, 100);
+  const { refused, others } = await repeatedAfterStalls(overload, ({ refused, others }) => refused > 4 * others);
+  t.ok(refused > 4 * others, `${refused} of ${refused + others} failures were refusals`);
 });

@@ -6,6 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { etcdAddress } from "../../../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
 import { newAuthority, serverCertificate } from "../../../contract/certificates.js";
+import { timeLimit } from "../../../limits.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { t } from "../../../tap.js";
 
@@ -70,7 +71,8 @@ t.test("a refusal stays definite if the process stalls in the backoff until the 
   t.teardown(() => busy.close());
   t.teardown(() => client.close());
   const writing = client.transact({ do: [{ put: "a", value: "1" }] }, { isRepeatable: false, withinMs: 2000 });
-  while (client.gateway.breaks === 0) await setImmediate();
+  const inTime = timeLimit("the request is refused");
+  while (client.gateway.breaks === 0 && inTime()) await setImmediate();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
   await t.rejects(writing, { code: "overloaded", definite: true });
   t.equal(client.gateway.breaks, 1, "it has not tried again");

@@ -2,10 +2,11 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import type { EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
 import { connect } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -23,6 +24,25 @@ async function linked(t: Test, options?: Parameters<typeof EtcdServer.start>[1])
   return { server, proxy, shop };
 }
 
+/** Runs a write of `sum` until its deadline, while each of its commits meets the fault. A second commit shows that the first was answered. */
+function troubled<T>(
+  proxy: EtcdProxy,
+  fault: ReturnType<EtcdProxy["fault"]>,
+  write: (deadlineMs: number) => Promise<T>,
+): Promise<T> {
+  return withGrowingDeadline(2000, async (deadlineMs) => {
+    let commits = 0;
+    proxy.fault = ({ steps }) => {
+      if (!steps.includes("put data/sum")) return undefined;
+      commits += 1;
+      return fault;
+    };
+    const result = await write(deadlineMs);
+    proxy.fault = () => undefined;
+    return commits > 1 ? result : undefined;
+  });
+}
+
 t.test("answers that are not etcd's own", { skip: NO_ETCD }, async (t) => {
   const { proxy, shop } = await linked(t);
   for (const trouble of TROUBLES.filter((trouble) => trouble !== "silence")) {
@@ -37,16 +57,22 @@ t.test("answers that are not etcd's own", { skip: NO_ETCD }, async (t) => {
     t.equal((await shop.get("sum")).value, before + 1, "asked for until etcd answers, and done once");
     t.equal(count, 3);
   }
-  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "504", isLate: true } : undefined);
-  const lost = await shop.put("sum", "lost", { deadlineMs: 2000 });
+  const lost = await troubled(proxy, { trouble: "504", isLate: true }, (deadlineMs) =>
+    shop.put("sum", "lost", { deadlineMs }),
+  );
   t.match(lost, { outcome: "unknown", why: { detail: /status 504.*proxy/ } });
   t.match(await shop.outcome("txn" in lost ? lost.txn : ""), { outcome: "committed" });
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "busy", isLate: false } : undefined);
-  t.match(await shop.put("sum", 0, { deadlineMs: 1000 }), { outcome: "aborted", why: { code: "overloaded" } });
-  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "503", isLate: false } : undefined);
-  const refused = await shop.put("sum", "refused", { deadlineMs: 2000 });
+  // A request that is still on its way at the deadline has an unknown outcome.
+  const busy = await poll(
+    () => shop.put("sum", 0, { deadlineMs: 1000 }),
+    ({ outcome }) => outcome !== "unknown",
+  );
+  t.match(busy, { outcome: "aborted", why: { code: "overloaded" } });
+  const refused = await troubled(proxy, { trouble: "503", isLate: false }, (deadlineMs) =>
+    shop.put("sum", "refused", { deadlineMs }),
+  );
   t.match(refused, { outcome: "unknown" });
-  proxy.fault = () => undefined;
   t.match(await shop.outcome("txn" in refused ? refused.txn : ""), { outcome: "aborted" });
   t.equal((await shop.get("sum")).value, "lost");
 });

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import { open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
@@ -21,18 +22,19 @@ t.test("the sum never changes, and no balance is below zero", async (t) => {
   const tellers = [start(serving.url), start(serving.url)];
   const audit = start(serving.url, "audit");
   for (const [node, at] of [["n2"], ["c1", "after-decision"], ["n1", "after-vote"]] as const) {
-    await passed(() => tellers.every(({ lines }) => lines.filter(isCommitted).length >= 10));
+    await until("each teller has ten commits", () =>
+      tellers.every(({ lines }) => lines.filter(isCommitted).length >= 10),
+    );
     await cluster.crash(node, at && { at });
     for (const { lines } of tellers) lines.length = 0;
   }
-  await passed(() => tellers.every(({ lines }) => lines.some(isCommitted)));
-  await passed(() => audit.lines.length >= 5);
+  await until("each teller commits again", () => tellers.every(({ lines }) => lines.some(isCommitted)));
+  await until("the audit has run five times", () => audit.lines.length >= 5);
   for (const { child } of [...tellers, audit]) child.kill();
   for (const line of audit.lines) t.match(line, /^sum 1000, least \d+$/);
   const overdraw = () => cluster.transact([{ op: "add", key: ["accounts", 0], delta: -1001 }]);
-  let result = await overdraw();
   // The last node that was to die may do so only now.
-  while ("why" in result && result.why.code !== "constraint") result = await overdraw();
+  const result = await poll(overdraw, (result) => !("why" in result) || result.why.code === "constraint");
   t.match(result, {
     outcome: "aborted",
     why: { code: "constraint", key: ["accounts", 0], constraint: 'min 0 on ["accounts"]' },
@@ -49,11 +51,4 @@ function start(...args: string[]): { child: ChildProcess; lines: string[] } {
 
 function isCommitted(line: string): boolean {
   return line.includes(": committed");
-}
-
-async function passed(holds: () => boolean): Promise<void> {
-  for (const end = Date.now() + 60_000; !holds(); ) {
-    if (Date.now() > end) throw new Error("it takes too long");
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }

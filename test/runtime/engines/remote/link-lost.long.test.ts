@@ -18,7 +18,7 @@ t.test("a lost connection: writes are unknown and can be asked for, reads say so
   proxy.dropsResponses = true;
   const writes = [link.put("lost", 1), link.del("lost too"), link.transact([{ op: "add", key: "n", delta: 1 }])];
   const read = t.rejects(link.get("lost"), { code: "gateway-lost", definite: false });
-  while ((await cluster.get("lost")).value !== 1) await passing(5);
+  await until("the write has committed", async () => (await cluster.get("lost")).value === 1);
   proxy.cut();
   await read;
   const results = await Promise.all(writes);

@@ -1,12 +1,12 @@
 /** The connection behind `connect`: the whole interface over one socket, within its limits, and only what is allowed. */
 
 import { request } from "node:http";
-import { poll } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { GENEROUS, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
-import { linked, passing, rawLink, startLinks } from "./link-session.js";
+import { linked, rawLink, startLinks } from "./link-session.js";
 
 const { cluster, serving } = await startLinks();
 
@@ -30,7 +30,7 @@ t.test("the whole interface", async (t) => {
     { op: "add", key: "count", delta: 3 },
   ] as const;
   const checks = [{ key: "a", is: "equals", value }] as const;
-  t.match(await link.transact(operations, { id: "by name", checks, deadlineMs: 3000 }), { txn: "by name" });
+  t.match(await link.transact(operations, { id: "by name", checks, ...GENEROUS }), { txn: "by name" });
   t.strictSame((await link.get("bytes")).value, new Uint8Array([0, 255]));
   t.match(await link.transact([], { checks: [{ key: "bytes", is: "equals", value: new Uint8Array([0, 255]) }] }), {
     outcome: "committed",
@@ -39,10 +39,10 @@ t.test("the whole interface", async (t) => {
   t.strictSame(await link.outcome("nobody"), { outcome: "not-found", txn: "nobody" });
   t.match(await link.del("a"), { outcome: "committed" });
   // A listing shows what one replica has applied, which may be a moment behind the answer.
-  while ((await link.keys("", 1))[0] === "a") await passing(5);
+  await until("the deletion is listed", async () => (await link.keys("", 1))[0] !== "a");
   t.strictSame(await link.keys("", 2), ["bytes", "count"]);
   t.strictSame(await link.keys("cou"), ["count"]);
-  while ((await link.locks()).length > 0) await passing(5);
+  await until("no key is locked", async () => (await link.locks()).length === 0);
   t.match(await link.log("n1", 1), [Object]);
   // The coordinator can still wait for acknowledgements, and a stalled node is shown as silent.
   const status = await poll(

@@ -1,7 +1,7 @@
 /** Answers that are lost on their way back: nothing is done twice, whatever the caller does then. */
 
 import { PassThrough } from "node:stream";
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import type { Transaction } from "../../../../runtime/api/transactions.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -11,9 +11,10 @@ import type { Engine } from "../../../../runtime/engines/engine.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { connect, GENEROUS, serve } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
-import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
+import { hasNoticed, linkedThroughProxy } from "./link-session.js";
 
 const embedded = await openCluster({ temporary: true, replicas: 2 });
 const cluster = new ClusterStore(embedded);
@@ -63,12 +64,23 @@ t.test(
 t.test("an outcome that cannot be asked for stays unknown", async (t) => {
   const serving = await serve(cluster);
   t.teardown(() => serving.close());
-  const { link, proxy } = await linkedThroughProxy(t, serving.port);
-  proxy.dropsResponses = true;
-  const running = link.transaction((t) => t.put("heard of", "no"), { deadlineMs: 2000 });
-  while ((await cluster.get("heard of")).value === undefined) await passing(5);
-  proxy.close();
-  const result = await running;
+  const result = await withGrowingDeadline(2000, async (deadlineMs) => {
+    const { link, proxy } = await linkedThroughProxy(t, serving.port);
+    const key = `heard of ${deadlineMs}`;
+    const halfTime = performance.now() + deadlineMs / 2;
+    proxy.dropsResponses = true;
+    const running = link.transaction((t) => t.put(key, "no"), { deadlineMs });
+    const { value } = await poll(
+      () => cluster.get(key),
+      ({ value }) => value !== undefined,
+      deadlineMs / 2,
+    );
+    proxy.close();
+    await hasNoticed(link);
+    const wasCutInTime = value !== undefined && performance.now() < halfTime;
+    const ended = await running;
+    return wasCutInTime ? ended : undefined;
+  });
   t.match(result, { outcome: "unknown", why: { code: "gateway-lost" } });
   t.match(await cluster.outcome(result.txn ?? ""), { outcome: "committed" });
 });

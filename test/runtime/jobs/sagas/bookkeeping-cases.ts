@@ -1,6 +1,7 @@
 /** Internal jobs stay out of the application's limits, the retries of steps are visible, and an id belongs to one job at a time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
 import { jobsOf } from "../../../../runtime/jobs/inspection.js";
@@ -167,9 +168,8 @@ export const BOOKKEEPING_CASES: Cases = {
       const mailing = job.call("mail", mail, { retry: { backoffMs: HOUR_MS } });
       if (job.id === "a") return job.transaction(() => 1);
       mailing.catch(() => undefined);
-      return job.call("wait", async () => {
-        while (warningsWith(`"mail" of job raced of queue ${s.name} `).length === 0) await sleep(10);
-      });
+      const isLogged = () => warningsWith(`"mail" of job raced of queue ${s.name} `).length > 0;
+      return job.call("wait", () => until("the failed attempt is logged", isLogged));
     };
     for (const id of ["a", "raced"]) await s.queue.send(null, { id });
     t.same(await s.queue.drain(root, SKIP), { done: 2, failed: 0 });

@@ -8,6 +8,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../cli/terminal/view.js";
 import { settled } from "../../../fixture.js";
+import { timeLimit } from "../../../limits.js";
 import { startsWith, t } from "../../../tap.js";
 import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { linked } from "../../engines/remote/link-session.js";
@@ -88,7 +89,8 @@ t.test("at the prompt: what waits for steps does not block it, and is answered b
   const lines = /^id\tnode\tfrom\twhat\t\n\d+\tc1\tgateway\tbegin \w+\t$/;
   t.match(textOf(plain, listed).result, lines);
   t.match(jsonLines(listed), [{ stepping: {}, held: startsWith([{ kind: "message" }]) }]);
-  for (;;) {
+  const inTime = timeLimit("nothing is held");
+  while (inTime()) {
     const reply = await run("step");
     if (reply.kind !== "released") break;
     answers.push(...reply.answers);

@@ -19,6 +19,7 @@ import { readIntent } from "../../../../runtime/participants/folder/intent.js";
 import { Layout, missing } from "../../../../runtime/participants/folder/layout.js";
 import type { RowGround } from "../../../../runtime/participants/folder/row.js";
 import { FolderStagings } from "../../../../runtime/participants/folder/staging.js";
+import { timeLimit } from "../../../limits.js";
 
 export type FolderPlace = { dir: string; scope: string; store: string };
 
@@ -82,7 +83,9 @@ class FolderParticipant implements CustomParticipant<TransactionFolder> {
     const { name, mark } = this.#folder;
     if (scope !== mark.cluster || store !== name) return;
     // It may be asking its silent cluster just now.
-    while ((await this.prepared(scope)).some((branch) => branch.txn === txn)) await this.#folder.conclude(txn, ending);
+    const inTime = timeLimit("the folder has ended the transaction");
+    while ((await this.prepared(scope)).some((branch) => branch.txn === txn) && inTime())
+      await this.#folder.conclude(txn, ending);
   }
 
   async check(): Promise<Finding[]> {

@@ -6,6 +6,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { GENEROUS, join } from "../../../fixture.js";
+import { timeLimit } from "../../../limits.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { t } from "../../../tap.js";
@@ -61,8 +62,9 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     await other.beginTransaction();
     await other.query("insert into ayes_decisions values (?, 'committed stock')", [txn]);
     const verdict = decider.verdict(txn);
+    const inTime = timeLimit("the question waits");
     // The server makes this list anew when nobody has read it for 0.1 s.
-    while ((await waiting()) === 0) await sleep(150);
+    while ((await waiting()) === 0 && inTime()) await sleep(150);
     await other.commit();
     other.release();
     t.equal(await verdict, "committed");

@@ -3,6 +3,7 @@
 import { Pool } from "pg";
 import { postgres } from "../../../../runtime/client.js";
 import { join, open } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { type Breakpoint, BreakpointProxy } from "../../../servers/breakpoint-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
@@ -20,15 +21,20 @@ async function database(t: Test) {
   });
   await pool.query("create table orders (item text)");
   /** Loses the answer to the commit, and keeps the database unreachable until `write` has ended. */
-  async function withLostAnswer<T>(write: () => Promise<T>): Promise<T> {
-    const action: Breakpoint["action"] = ({ cut }) => {
-      proxy.sequence = new Array(10_000).fill(OUTAGE);
-      cut();
-    };
-    proxy.sequence = [
-      { statement: /ayes_write_|_ayes_decisions|insert into \S*ayes_decisions/, moment: "after", action },
-    ];
-    return write().finally(() => proxy.sequence.splice(0));
+  function withLostAnswer<T extends { outcome: string }>(write: (deadlineMs: number) => Promise<T>): Promise<T> {
+    return withGrowingDeadline(2000, async (deadlineMs) => {
+      let wasSent = false;
+      const action: Breakpoint["action"] = ({ cut }) => {
+        wasSent = true;
+        proxy.sequence = new Array(10_000).fill(OUTAGE);
+        cut();
+      };
+      proxy.sequence = [
+        { statement: /ayes_write_|_ayes_decisions|insert into \S*ayes_decisions/, moment: "after", action },
+      ];
+      const result = await write(deadlineMs).finally(() => proxy.sequence.splice(0));
+      return wasSent || result.outcome !== "aborted" ? result : undefined;
+    });
   }
   return { pool, withLostAnswer };
 }
@@ -41,7 +47,7 @@ t.test(
     await using app = await join({ db: postgres(pool) });
     await app.put("balance", 0);
     const operations = [{ op: "add", key: "balance", delta: 50 }] as const;
-    const { outcome, txn } = await withLostAnswer(() => app.transact(operations, { deadlineMs: 2000 }));
+    const { outcome, txn } = await withLostAnswer((deadlineMs) => app.transact(operations, { deadlineMs }));
     t.equal(outcome, "unknown");
     t.equal((await app.get("balance")).value, 50);
     t.match(await app.transact(operations, { id: txn }), { outcome: "committed", txn });
@@ -52,9 +58,9 @@ t.test(
 t.test("a cluster does not deny a transaction that wrote only to its database", { skip: NO_POSTGRES }, async (t) => {
   const { pool, withLostAnswer } = await database(t);
   await using app = await open({ temporary: true, replicas: 1, stores: { db: postgres(pool) } });
-  const insert = () =>
+  const insert = (deadlineMs: number) =>
     app.transaction(async (t) => void (await (await t.join("db")).query("insert into orders values ('tea')")), {
-      deadlineMs: 2000,
+      deadlineMs,
     });
   const { outcome, txn = "" } = await withLostAnswer(insert);
   t.equal(outcome, "unknown");

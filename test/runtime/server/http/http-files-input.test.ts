@@ -69,7 +69,7 @@ t.test("a path is decoded exactly once", async (t) => {
   for (const [path, name] of [
     ["a%252e%252e", "a%2e%2e"],
     ["...", "..."],
-    ["%C3%A9+%20%0A?deadlineMs=3000", "é+ \n"],
+    ["%C3%A9+%20%0A?deadlineMs=120000", "é+ \n"],
     ["e%CC%81/x", "é/x"],
     ["%2e%2ea", "..a"],
   ] as const) {

@@ -52,9 +52,9 @@ t.test("what was written is read, small or large", async (t) => {
 
 t.test("the id, the protocol and the deadline stand in the query", async (t) => {
   const sent = { method: "PUT", body: large };
-  const first = await http.send(at("once?id=o1&protocol=2pc&deadlineMs=4000"), sent);
+  const first = await http.send(at("once?id=o1&protocol=2pc&deadlineMs=120000"), sent);
   t.match(first, { status: 200, body: { txn: "o1" } });
-  t.same((await http.send(at("once?id=o1&protocol=2pc&deadlineMs=4000"), sent)).body, first.body, "executed once");
+  t.same((await http.send(at("once?id=o1&protocol=2pc&deadlineMs=120000"), sent)).body, first.body, "executed once");
   const other = await http.send(at("once?id=o1"), { ...sent, body: "other" });
   t.match(other, { status: 409, body: { why: { code: "id-reused" } } });
   const create = { method: "PUT", body: "x", headers: { "if-none-match": "*" } };

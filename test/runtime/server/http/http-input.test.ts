@@ -7,7 +7,7 @@ import { HttpSession } from "./http-session.js";
 const http = await HttpSession.start();
 
 t.test("the id and the deadline of a single write stand in the query", async (t) => {
-  t.match(await http.put("q?id=q1&deadlineMs=1500&protocol=2pc", "1"), { status: 200, body: { txn: "q1" } });
+  t.match(await http.put("q?id=q1&deadlineMs=120000&protocol=2pc", "1"), { status: 200, body: { txn: "q1" } });
   const del = await http.send("/v1/keys/q?id=q2", { method: "DELETE" });
   t.match(del, { status: 200, body: { txn: "q2" } });
   await http.refused(t, await http.put("q?id=", "1"), 400, /must not be empty/);

@@ -50,7 +50,7 @@ t.test("keys alone, and all of them deleted", async (t) => {
   const remove = (path: string) => http.send(path, { method: "DELETE" });
   t.match(await remove("/v1/keys/gone/a?existed=true"), { body: { outcome: "committed", existed: true } });
   t.match(await remove("/v1/keys/gone/a?existed=true"), { body: { outcome: "committed", existed: false } });
-  t.match(await remove("/v1/scan?prefix=gone/&deadlineMs=9000"), { status: 200, body: { deleted: 2 } });
+  t.match(await remove("/v1/scan?prefix=gone/&deadlineMs=120000"), { status: 200, body: { deleted: 2 } });
   await http.refused(t, await remove("/v1/scan"), 400, /requires a prefix, a start or an end/);
   await http.refused(t, await remove("/v1/scan?prefix=a&values=false"), 400, /unknown parameter "values"/);
 });

@@ -4,6 +4,7 @@ import { request as httpRequest } from "node:http";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Serving } from "../../../../runtime/server/http/server.js";
 import { open, serve } from "../../../fixture.js";
+import { timeLimit } from "../../../limits.js";
 import { type Test, t } from "../../../tap.js";
 
 /** An answer, its body parsed. */
@@ -71,7 +72,8 @@ export class HttpSession {
 
   /** Sends a body that is refused before its end. A client that stalls for half a second loses the answer, and asks again. */
   async sendTooMuch(path: string, sent: Sent): Promise<Reply> {
-    for (;;) {
+    const inTime = timeLimit("the refusal arrives");
+    for (; ; inTime()) {
       try {
         return await this.send(path, sent);
       } catch (error) {

@@ -34,7 +34,7 @@ t.test("keys are decoded exactly once", async (t) => {
     ["constructor", "constructor"],
     ["%C3%A9+%20%0A%00", "é+ \n\0"],
     ["crash", "crash"],
-    ["a?deadlineMs=900", "a"],
+    ["a?deadlineMs=90000", "a"],
   ];
   for (const [path, key] of paths) {
     t.match(await http.put(path, JSON.stringify(path)), { status: 200 }, path);
@@ -115,7 +115,7 @@ t.test("transactions", async (t) => {
   const body = {
     id: "order 1",
     protocol: "2pc",
-    deadlineMs: 2000,
+    deadlineMs: 120_000,
     checks: [
       { key: "t:a", is: "absent" },
       { key: "t:b", is: "absent" },

@@ -2,11 +2,11 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { defaultDeadlines, serve } from "../../../fixture.js";
+import { open, serve } from "../../../fixture.js";
 import { contains, t } from "../../../tap.js";
 
 // Whoever hears the whole journal has each step told to everybody, however many there are.
-const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, journal: () => undefined });
+const cluster = await open({ temporary: true, replicas: 1, journal: () => undefined });
 const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();

@@ -316,7 +316,9 @@ t.test("a stalled write lets later writes of its file go ahead, and is then abor
   const stream = new PassThrough();
   const stalled = app.files.write("contested", stream);
   // On a busy machine, the first of these can run out of time.
-  while (!(await app.files.write("contested", "later", { deadlineMs: 2000 }).catch(() => false)));
+  await until("a later write commits", () =>
+    app.files.write("contested", "later", { deadlineMs: 2000 }).then(Boolean, () => false),
+  );
   await t.rejects(stalled, { code: "conflict", message: /a later write of this process went ahead/ });
   t.equal(String(await stored("contested")), "later");
 });

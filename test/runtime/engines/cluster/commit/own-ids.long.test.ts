@@ -4,7 +4,7 @@ import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Why } from "../../../../../runtime/api/errors.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { underFreshId } from "../../../../../runtime/encoding/results.js";
-import { defaultDeadlines, serve } from "../../../../fixture.js";
+import { connect, open, serve } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { type Test, t } from "../../../../tap.js";
 
@@ -23,7 +23,7 @@ for (const shape of sample([{ protocol: "2pc" }, { protocol: "3pc" }, { membersh
 })) {
   t.test(`a forgotten id of one's own is not run again: ${Object.values(shape)}`, async (t: Test) => {
     const data = t.testdir();
-    const first = await defaultDeadlines.open({ data, replicas: 2, ...shape, ...SHORT });
+    const first = await open({ data, replicas: 2, ...shape, ...SHORT });
     t.match(await pay(first, "order-17"), { outcome: "committed" });
     t.match(await pay(first, "order-17"), { outcome: "committed" }, "the same answer while it is remembered");
     await fill(first);
@@ -31,7 +31,7 @@ for (const shape of sample([{ protocol: "2pc" }, { protocol: "3pc" }, { membersh
     t.match(await pay(first, "order-18"), { outcome: "committed" }, "a new one runs");
     t.match(await first.verify(), { whole: true });
     await first.close();
-    const second = await defaultDeadlines.open({ data, ...SHORT });
+    const second = await open({ data, ...SHORT });
     t.teardown(() => second.close());
     t.match(await pay(second, "order-17"), { outcome: "unknown", why: { code: "expired" } }, "also after a restart");
     t.equal((await second.get("paid")).value, 60);
@@ -39,9 +39,9 @@ for (const shape of sample([{ protocol: "2pc" }, { protocol: "3pc" }, { membersh
 }
 
 t.test("after a program whose clock is fast, everybody can write", async (t) => {
-  const cluster = await defaultDeadlines.open({ temporary: true, replicas: 1, ...SHORT });
+  const cluster = await open({ temporary: true, replicas: 1, ...SHORT });
   const serving = await serve(cluster);
-  const link = await defaultDeadlines.connect(`http://127.0.0.1:${serving.port}`);
+  const link = await connect(`http://127.0.0.1:${serving.port}`);
   t.teardown(async () => {
     await link.close();
     await serving.close();

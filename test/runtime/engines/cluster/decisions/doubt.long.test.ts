@@ -5,13 +5,14 @@ import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { exitCode, type Reply } from "../../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
-import { until } from "../../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { defaultDeadlines, serve } from "../../../../fixture.js";
+import { withGrowingDeadline } from "../../../../limits.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 import { unplug } from "../maintenance/damaged-cluster.js";
@@ -181,13 +182,23 @@ t.test("a participant that has not voted rules out a commit", async (t) => {
 });
 
 t.test("while its coordinator is up it is nobody else's to decide", async (t) => {
-  await cluster.cut("c1", "n1");
-  const put = cluster.put("a", 1, { id: "t7", deadlineMs: 3000 });
-  await until("others have voted", async () => (await doubt.list()).length === 1);
-  const refused = { code: "contradicted", message: /coordinator c1 is up/ };
-  await t.rejects(doubt.resolve("t7", "abort", { reason: "hurry" }), refused);
-  await cluster.cut("c1", "n1", false);
-  t.match(await put, { outcome: "aborted" });
+  const [refusal, result] = await withGrowingDeadline(3000, async (deadlineMs) => {
+    await cluster.cut("c1", "n1");
+    const [id, endAt] = [`t7-${deadlineMs}`, performance.now() + deadlineMs];
+    const put = cluster.put("a", 1, { id, deadlineMs });
+    await poll(
+      () => doubt.list(),
+      (open) => open.length === 1,
+      deadlineMs,
+    );
+    const refusal = await doubt.resolve(id, "abort", { reason: "hurry" }).catch((error: unknown) => error);
+    const wasUndecided = performance.now() < endAt;
+    await cluster.cut("c1", "n1", false);
+    const result = await put;
+    return wasUndecided ? [refusal, result] : undefined;
+  });
+  t.match(refusal, { code: "contradicted", message: /coordinator c1 is up/ });
+  t.match(result, { outcome: "aborted" });
 });
 
 t.test("over a link, over HTTP, and at the prompt", async (t) => {

@@ -5,7 +5,7 @@ import type { RecordingEntry } from "../../../../../runtime/api/cluster/recordin
 import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
-import { open, settled } from "../../../../fixture.js";
+import { leftInDoubt, open, settled } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { recorded, work } from "./recorded.js";
 
@@ -24,8 +24,7 @@ t.test("random turns, forward and backward, through a crash and a transaction in
   const cluster = await open({ temporary: true, chaos: true, record });
   t.teardown(() => cluster.close());
   await work(cluster, "one");
-  await cluster.crash("c1", { at: "after-decision", restart: false });
-  const blocked = await cluster.put("blocked", 1, { deadlineMs: 2000 });
+  const blocked = await leftInDoubt(cluster, "blocked", 1);
   t.equal(blocked.outcome, "unknown");
   const entries = () => lines.map(entryIn);
   await until("they have asked around", () => lines.filter((line) => line.includes('"inquire"')).length > 3);

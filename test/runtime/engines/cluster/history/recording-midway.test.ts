@@ -1,7 +1,7 @@
 /** Recordings that begin in the middle of a run, and those of an up-set. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import { open, settled } from "../../../../fixture.js";
+import { leftInDoubt, open, settled } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
@@ -10,8 +10,7 @@ t.test("from any moment of its life on, in the middle of transactions", async (t
   const cluster = await open({ temporary: true, chaos: true });
   t.teardown(() => cluster.close());
   await work(cluster, "before");
-  await cluster.crash("c1", { at: "after-decision", restart: false });
-  t.match(await cluster.put("blocked", 1, { deadlineMs: 2000 }), { outcome: "unknown" });
+  t.match(await leftInDoubt(cluster, "blocked", 1), { outcome: "unknown" });
   const running = Promise.all(
     Array.from({ length: 20 }, (_, number) => cluster.put(`k${number}`, 1, { protocol: "3pc" })),
   );

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { Operation } from "../../../../../runtime/api/operations.js";
 import { compactFolder } from "../../../../../runtime/engines/cluster/maintenance/compaction.js";
-import { defaultDeadlines } from "../../../../fixture.js";
+import { open } from "../../../../fixture.js";
 import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
@@ -15,12 +15,12 @@ const KEYS = Array.from({ length: 60 }, (_, index) => `large/${index}`);
 
 const data = temporaryFolder(t);
 for (const value of [LARGE, "little"]) {
-  const filling = await defaultDeadlines.open({ data, replicas: 2 });
+  const filling = await open({ data, replicas: 2 });
   await filling.transact(KEYS.map((key): Operation => ({ op: "put", key, value })));
   // Whoever closes puts all that waits in its place: so the large values are there, and then their room is free.
   await filling.close();
 }
-const cluster = await defaultDeadlines.open({ data });
+const cluster = await open({ data });
 await cluster.put("small", 1, { id: "first" });
 
 t.test("one node after the other, while the cluster is open", async (t) => {
@@ -57,7 +57,7 @@ t.test("a folder that nobody has open", async (t) => {
   await t.rejects(compactFolder(data), { code: "in-use" });
   await cluster.close();
   t.equal((await compactFolder(data)).length, 3);
-  const again = await defaultDeadlines.open({ data });
+  const again = await open({ data });
   t.match(await again.put("small", 3), { outcome: "committed" });
   t.match(await again.verify(), { whole: true });
   await again.close();
@@ -67,7 +67,7 @@ t.test("a folder that nobody has open", async (t) => {
 const disk = smallDisk(t, 16);
 t.test("without room for another copy nothing is begun", { skip: noDisk(disk) }, async (t) => {
   const data = join(disk ?? "", "data");
-  await using cluster = await defaultDeadlines.open({ data, replicas: 1 });
+  await using cluster = await open({ data, replicas: 1 });
   for (const key of KEYS.slice(0, 40)) await cluster.put(key, LARGE);
   for (const key of KEYS.slice(0, 20)) await cluster.del(key);
   const giveBack = fillUp(disk ?? "");

@@ -5,6 +5,7 @@ import { MessageChannel, Worker } from "node:worker_threads";
 import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
 import { attach, type Cluster, type OpenOptions, type SharedCluster } from "../../../../../runtime/client.js";
 import { connect, open, serve, settled } from "../../../../fixture.js";
+import { timeLimit } from "../../../../limits.js";
 import { type Test, t } from "../../../../tap.js";
 import type { Findings, SharerData } from "./sharer.js";
 
@@ -29,7 +30,8 @@ t.test("a thread reads while the main thread does not answer anybody", async (t)
   const { worker, progress } = startSharer(cluster.share());
   const found = once(worker, "message");
   // After its first read it knows which store to read. This thread is stopped from here on, and answers nothing.
-  while (Atomics.load(progress, 0) === 0) await new Promise((resolve) => setImmediate(resolve));
+  const inTime = timeLimit("the thread has read");
+  while (Atomics.load(progress, 0) === 0 && inTime()) await new Promise((resolve) => setImmediate(resolve));
   const waited = Atomics.wait(progress, 1, 0, PATIENCE_MS);
   t.not(waited, "timed-out", "it was done before this thread went on");
   const [{ first, last, page, absent, hidden }] = (await found) as [Findings];

@@ -1,5 +1,6 @@
 /** Votes by people: the transactions that wait, the effect of answers, and missing answers. */
 
+import { timeLimit } from "../../../../limits.js";
 import { sample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
 import { LONG, reasonOf, waiting, withPeople } from "./people.js";
@@ -114,8 +115,9 @@ t.test("a program that asks in a loop hears of a vote", async (t) => {
   const cluster = await opened(t, { temporary: true, replicas: 1 });
   await withPeople(cluster, "n1");
   const proposed = cluster.put("a", 1, { id: "loop", ...LONG });
+  const inTime = timeLimit("n1 is asked for its vote");
   let asked = await cluster.ballots("n1");
-  while (asked.length === 0) asked = await cluster.ballots("n1");
+  while (asked.length === 0 && inTime()) asked = await cluster.ballots("n1");
   await cluster.castVote("loop", "n1", true);
   t.match(await proposed, COMMITTED);
 });

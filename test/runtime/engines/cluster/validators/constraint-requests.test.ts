@@ -2,14 +2,14 @@
 
 import type { ConstraintRules } from "../../../../../runtime/api/cluster/constraints.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
-import { serve } from "../../../../fixture.js";
+import { GENEROUS, generous, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 t.test("over a link and HTTP it is the same", async (t) => {
   const cluster = await opened(t, { temporary: true });
   const serving = await serve(cluster);
-  const link = await connectLink(serving.url);
+  const link = await generous(connectLink)(serving.url);
   t.teardown(async () => {
     link.close();
     await serving.close();
@@ -46,7 +46,7 @@ t.test("over a link and HTTP it is the same", async (t) => {
   t.match(await http("DELETE", "?prefix=users/&kinds=maxBytes"), { status: 404 });
   t.match(await link.unconstrain("users/"), COMMITTED);
   await t.rejects(link.unconstrain("users/"), { code: "not-found" });
-  t.match(await link.unconstrain("log/", ["createOnly"], { deadlineMs: 1000 }), COMMITTED);
+  t.match(await link.unconstrain("log/", ["createOnly"], GENEROUS), COMMITTED);
   t.same(await http("GET"), { status: 200, body: { constraints: [] } });
   for (const body of [
     {},

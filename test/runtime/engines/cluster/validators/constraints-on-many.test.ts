@@ -1,6 +1,7 @@
 /** A rule for many keys is compared with them beside the writes of others, and holds for those, too. */
 
 import { open } from "../../../../fixture.js";
+import { timeLimit } from "../../../../limits.js";
 import { t } from "../../../../tap.js";
 
 const KEYS = 5000;
@@ -28,8 +29,10 @@ t.test("a rule for many keys", async (t) => {
     outcome: "aborted",
     why: { code: "constraint", constraint: "min 6 on k/", detail: /existing keys violate it: "k\/0".* and \d+ more/ },
   });
-  let result = await cluster.constrain("k/", { min: 5, type: "number" });
-  while (result.outcome === "aborted") result = await cluster.constrain("k/", { min: 5, type: "number" });
+  const constrain = () => cluster.constrain("k/", { min: 5, type: "number" });
+  const inTime = timeLimit("the constraint is set");
+  let result = await constrain();
+  while (result.outcome === "aborted" && inTime()) result = await constrain();
   await cluster.put("k/changing", 1);
   isOver = true;
   await writing;

@@ -15,6 +15,11 @@ for (const protocol of sample(["2pc", "3pc"] as const, { first: 1 })) {
     await cluster.transact(accounts.map((key) => ({ op: "put", key, value: 3 })));
     t.match(await cluster.constrain("accounts/", { min: 0, type: "number" }), COMMITTED);
     const ends = new Map<string, number>();
+    const balances = accounts.map(() => 3);
+    const book = (account: string, delta: number) => {
+      const place = accounts.indexOf(account);
+      balances[place] = Number(balances[place]) + delta;
+    };
     const transfer = async (index: number) => {
       const [from = "", to = ""] = [accounts[index % 3], accounts[(index + 1 + (index % 2)) % 3]];
       const result = await cluster.transact([
@@ -23,6 +28,9 @@ for (const protocol of sample(["2pc", "3pc"] as const, { first: 1 })) {
       ]);
       const end = "why" in result ? result.why.code : result.outcome;
       ends.set(end, (ends.get(end) ?? 0) + 1);
+      if (end !== "committed") return;
+      book(from, -2);
+      book(to, 2);
     };
     const client = async (first: number) => {
       for (let index = 0; index < 40; index += 1) await transfer(first + index);
@@ -34,6 +42,8 @@ for (const protocol of sample(["2pc", "3pc"] as const, { first: 1 })) {
       9,
     );
     t.ok(values.every((value) => value >= 0));
+    t.ok(ends.has("committed"), "some transfers commit");
+    t.same(values, balances, "each balance is the sum of its committed transfers");
     t.same(
       [...ends.keys()].filter((end) => !["committed", "conflict", "constraint"].includes(end)),
       [],
