@@ -4,7 +4,6 @@ import { open } from "../fixture.js";
 import { report } from "./kill-loop.js";
 
 const [data = ""] = process.argv.slice(2);
-if (data === "") process.exit(0); // Started by somebody who takes it for a test.
 
 const cluster = await open({ data, replicas: 2, aborts: "throw" });
 for (let count = 1; ; count += 1) {
