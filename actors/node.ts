@@ -231,6 +231,7 @@ export class Node {
     const { nodes, replicas, wasAlone, floor } = turn;
     Object.assign(this.#options, { nodes, replicas, wasAlone, floor });
     this.#convene(turn);
+    if (order.floor !== undefined) for (const output of this.#transactions.raise(order, turn)) this.#take(output, turn);
     this.#excuse(turn);
   }
 

@@ -7,7 +7,7 @@
 
 import { objectionToDeciding } from "../disk-space.js";
 import { isTimeOrdered } from "../forgotten-ids.js";
-import type { Ask, Decide, Inquire, Prepare, VoteReport } from "../message.js";
+import type { Ask, Decide, Inquire, Message, Prepare, VoteReport } from "../message.js";
 import { type Env, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId, Position, TxnId, Why } from "../transaction.js";
 import type { Ballot } from "../vote.js";
@@ -43,6 +43,12 @@ export class SettlingCoordinator extends CarefulCoordinator {
   protected override asking(state: CoordinatorState, { replicas, now: at }: Env): CoordinatorState {
     const about = { attempt: COUNTED, participants: replicas, silent: replicas, yes: say.NOBODY, position: 0, at };
     return changed(state, { phase: "gathering", ...about });
+  }
+
+  /** POS9. A replica that has answered may have committed since, at the client's position. So a raise voids the answers. */
+  protected override onMessage(state: CoordinatorState, source: Address, body: Message, env: Env): Step {
+    if (body.kind !== "enroll" || state.phase !== "gathering") return super.onMessage(state, source, body, env);
+    return this.askAgain(changed(state, { silent: state.participants, yes: say.NOBODY }), UNCOUNTED, env);
   }
 
   /** VOTE2. Records an abort for a client that has given up, if this coordinator remembers all that it has decided. */

@@ -105,8 +105,10 @@ class Player {
         this.#byHand(verb, first, second, rest.slice(2));
         return [];
       case "enroll": {
-        const nodes = rest.slice(1);
-        this.#send(first, { kind: "enroll", nodes, replicas: nodes.filter((node) => node.startsWith("n")) });
+        const hasFloor = rest.at(-2) === "floor";
+        const nodes = rest.slice(1, hasFloor ? -2 : undefined);
+        const replicas = nodes.filter((node) => node.startsWith("n"));
+        this.#send(first, { kind: "enroll", nodes, replicas, ...(hasFloor && { floor: Number(rest.at(-1)) }) });
         return [];
       }
       case "deliver":
