@@ -3,6 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, extname, join, normalize } from "node:path";
 import { t } from "../tap.js";
+import { filesBelow } from "../tree.js";
 import { allPages, linksIn, ROOT, textOf, withoutBlocks } from "./pages.js";
 
 /** What a heading is called in a link, as the places that show Markdown do it. */
@@ -68,7 +69,7 @@ t.test("pages of the manual that the source names exist", async (t) => {
 
 t.test("source files that the pages for contributors name exist", async (t) => {
   const sources = ["actors", "storage", "runtime", "cli", "test"].flatMap((folder) =>
-    readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => `/${folder}/${name}`),
+    filesBelow(join(ROOT, folder)).map((name) => `/${folder}/${name}`),
   );
   const pages = allPages().filter((page) => /^docs\/architecture|^(actors|storage|runtime|cli|test)\//.test(page));
   const named = pages.flatMap((page) =>

@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { filesBelow } from "../tree.js";
 
 export const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const OURS = /^(README\.md|CHANGELOG\.md|\.github|\.docker|docs|actors|storage|runtime|cli|test)$/;
@@ -12,9 +13,8 @@ export function allPages(): string[] {
   const tops = readdirSync(ROOT, { withFileTypes: true }).filter(({ name }) => OURS.test(name));
   return tops.flatMap((top) => {
     if (top.isFile()) return [top.name];
-    const names = readdirSync(join(ROOT, top.name), { recursive: true, encoding: "utf8" });
-    return names
-      .filter((name) => name.endsWith(".md") && !/node_modules/.test(name))
+    return filesBelow(join(ROOT, top.name))
+      .filter((name) => name.endsWith(".md"))
       .map((name) => join(top.name, name));
   });
 }

@@ -121,7 +121,7 @@ export async function rebuildLog(
 ): Promise<void> {
   try {
     const { logRecords } = await repairs.repair(node, false);
-    const says = `coordinator ${node} was rebuilt from the participants, with the outcomes of ${logRecords} transactions`;
+    const says = `coordinator ${node} was rebuilt from the participants, with the outcomes of ${logRecords} transactions. A rebuild restores no tokens`;
     log?.({ level: "info", event: "coordinator-rebuilt", says, node });
   } catch (error) {
     const says = `the rebuild is not finished, and writes fail until \`ayes repair ${node}\` has succeeded: ${messageOf(error)}`;

@@ -1,6 +1,5 @@
 /** Transaction functions over each library: statements that nobody awaits, and the lock at a contended key. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "ayes";
 import { sql as drizzleSql } from "drizzle-orm";
 import { sql as kyselySql } from "kysely";
@@ -120,7 +119,7 @@ describe.skipIf(NO_POSTGRES)("PostgreSQL", () => {
       await retriesLocked(await appOn(open(server.options, 1)), rows);
       const app = await appOn(open(server.options, 2));
       // After a stall of the machine, an instance goes on without locks for a while.
-      while (!(await retriesLocked(app, rows))) await sleep(100);
+      await expect.poll(() => retriesLocked(app, rows), { interval: 100, timeout: 60_000 }).toBe(true);
     },
   );
 });

@@ -63,7 +63,7 @@ t.test(
     await using app = await join({ db: postgres(pool) });
     await app.put("balance", 0);
     const operations = [{ op: "add", key: "balance", delta: 50 }] as const;
-    const { outcome, txn } = await withLostAnswer(() => app.transact(operations, { deadlineMs: 2000 }));
+    const { outcome, txn } = await withLostAnswer((deadlineMs) => app.transact(operations, { deadlineMs }));
     t.equal(outcome, "unknown");
     await app.put("later", 1);
 
