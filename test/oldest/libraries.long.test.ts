@@ -155,7 +155,7 @@ t.test("MariaDB", { skip: NO_LIBRARIES || SKIP.MariaDB }, async (t) => {
     const sending = (await source.initialize()).transaction((transaction: object) =>
       app.send("mails", 0, { transaction }),
     );
-    await t.rejects(sending, { code: "invalid", message: /TypeORM before 0\.3\.18/ });
+    await t.rejects(sending, { code: "invalid", message: /TypeORM without query events.*0\.3\.18/ });
   });
 });
 

@@ -104,11 +104,17 @@ const LOOKALIKES: Readonly<Record<string, (given: object) => boolean>> = {
   "the package sqlite3": (given) => hasAll(given, ["prepare", "exec", "each"]),
   "the package mysql": (given) => hasAll(given, ["query", "escapeId"]) && !("execute" in given || "batch" in given),
   "Sequelize 7": (given) => hasAll(given, ["afterCommit", "afterRollback", "getConnection"]),
+  // No member proves that a version marks its ended transactions as version 6 does.
+  "another version of Sequelize than 6": (given) =>
+    hasAll(given, ["afterCommit"]) &&
+    sequelizeOf(given) !== undefined &&
+    !String(propertyAt(given, "sequelize", "constructor", "version")).startsWith("6."),
 };
 
 export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
 /** Jobs, events and uploads take the option `transaction`, so this sentence must fit all three. */
 export const NOT_WRITTEN = "This call has written nothing";
+const NOT_OPEN = "is not an open transaction";
 const OR_T = "Inside `app.transaction()`, use `t.send` for a job, and `{ transaction: t }` for an upload";
 
 /** Throws `invalid` unless one of the `supported` libraries has made the object for this kind of database. */
@@ -198,8 +204,15 @@ export function notATransaction(name: LibraryName): AyesError {
 /** In autocommit mode, the job would exist even if the application's other writes were rolled back. */
 export function notOpen(name: LibraryName, cause?: unknown): AyesError {
   const next = `await the call before the transaction ends, and ${adviceFor(name)}`;
-  const error = refusal("is not an open transaction: the transaction has not begun, or has already ended", next);
+  const error = refusal(`${NOT_OPEN}: the transaction has not begun, or has already ended`, next);
   return cause === undefined ? error : Object.assign(error, { cause });
+}
+
+/** For a call that may have written in an earlier request, so `notOpen` must not claim the opposite. Other errors stay as they are. */
+export function endedDuringCall(error: unknown): unknown {
+  if (!(error instanceof AyesError && error.message.includes(NOT_OPEN))) return error;
+  const detail = `the option "transaction" ${NOT_OPEN}: it ended during the call. If it has committed, it may contain some or all of the call's writes`;
+  return new AyesError("invalid", detail, { next: "await the call before the transaction ends" });
 }
 
 function adviceFor(name: LibraryName): string {

@@ -45,7 +45,10 @@ export const PRIVATE_MEMBERS = {
   "TypeORM query runner": { required: ["databaseConnection", "broadcaster"], optional: ["releasePostgresConnection"] },
   "TypeORM broadcaster": { optional: ["broadcastBeforeQueryEvent"] },
   // Ayes also reads `sql` of the query that the hook `beforeQuery` receives.
-  "Sequelize transaction": { required: ["sequelize.runHooks"], optional: ["parent", "finished"] },
+  "Sequelize transaction": {
+    required: ["sequelize.runHooks"],
+    optional: ["parent", "finished", "sequelize.constructor.version"],
+  },
   // Ayes also passes the option `onexecute`, and sets `onclose` on the connection that this hook receives.
   "postgres.js query": {
     required: ["handler", "reject", "strings|parts"],

@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import { isSynchronous, NOT_WRITTEN } from "../../../participants/database/application-transaction.js";
+import { endedDuringCall, isSynchronous, NOT_WRITTEN } from "../../../participants/database/application-transaction.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import { type Fragment, q, trusted } from "../../../participants/database/fragment.js";
@@ -40,7 +40,8 @@ export class ApplicationSends {
   send(given: unknown, jobs: readonly NewJob[], ready?: Promise<unknown>): Promise<void> | undefined {
     const { home } = this.#database;
     const { adapter } = home ?? this.#database.expected;
-    const transaction = adapter.connections.transactionOf(given);
+    const isBatch = jobs.length > 1;
+    const transaction = writingInParts(adapter.connections.transactionOf(given), isBatch || jobs[0]?.replace === true);
     const queue = jobs[0]?.queue;
     const announce = (): undefined =>
       void (queue !== undefined && this.#notifications.announceAfter(transaction, queue));
@@ -48,7 +49,6 @@ export class ApplicationSends {
       const sending = home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
       return sending ? sending.then(announce) : announce();
     };
-    const isBatch = jobs.length > 1;
     const start = (): Promise<void> | undefined => {
       if (adapter.jobs.dialect.abortsOnError) return send();
       return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);
@@ -65,7 +65,7 @@ export class ApplicationSends {
     ready?: Promise<unknown>,
   ): Promise<void> | undefined {
     const { member, adapter } = this.#database.home ?? this.#database.expected;
-    const transaction = adapter.connections.transactionOf(given);
+    const transaction = writingInParts(adapter.connections.transactionOf(given), jobs.length > 0);
     const write = (statements: readonly Fragment[]): Promise<void> | undefined => {
       const send = (): Promise<void> | undefined => {
         const answer = transaction.ask(statements);
@@ -155,6 +155,23 @@ export class ApplicationSends {
     this.#newScope = { replaces: member.scope, scope };
     await this.#insert(transaction, jobs, home);
   }
+}
+
+/** The application can commit between two requests of a call that it does not await. The error must then admit the earlier writes. */
+function writingInParts(transaction: ApplicationTransaction, hasParts: boolean): ApplicationTransaction {
+  let hasBegun = false;
+  const ask: ApplicationTransaction["ask"] = (statements) => {
+    const answer = transaction.ask(statements);
+    if (!("then" in answer)) return answer;
+    return answer.then(
+      (rows) => {
+        hasBegun = true;
+        return rows;
+      },
+      (error: unknown) => Promise.reject(hasBegun ? endedDuringCall(error) : error),
+    );
+  };
+  return hasParts ? { ...transaction, ask } : transaction;
 }
 
 /** Returns false, and writes nothing, if the transaction belongs to another database. */

@@ -50,7 +50,7 @@ export function throughTypeorm(given: object): Run {
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
   const broadcaster = objectAt(runner, "broadcaster");
   if (!hasAll(broadcaster, ["broadcastBeforeQueryEvent"]))
-    throw unsupported("TypeORM before 0.3.18", "MariaDB or MySQL", "upgrade TypeORM");
+    throw unsupported("TypeORM without query events", "MariaDB or MySQL", "use TypeORM 0.3.18 to 1.x");
   const source = propertyAt(runner, "dataSource") ?? propertyAt(runner, "connection");
   const subscribers = propertyAt(source, "subscribers") as object[];
   if (!subscribers.includes(SUBSCRIBER)) subscribers.push(SUBSCRIBER);
@@ -60,8 +60,10 @@ export function throughTypeorm(given: object): Run {
     broadcastBeforeQueryEvent: { value: () => pin.requireOpen() },
     broadcastAfterQueryEvent: { value: () => undefined },
   });
+  // The runner must connect by itself, because nobody would release a connection of the derived object.
+  const overrides = { broadcaster: { value: withoutSubscribers }, connect: { value: () => call(runner, "connect") } };
   return async (text) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
-    return call(Object.create(runner, { broadcaster: { value: withoutSubscribers } }), "query", text);
+    return call(Object.create(runner, overrides), "query", text);
   };
 }

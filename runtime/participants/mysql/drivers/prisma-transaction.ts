@@ -6,9 +6,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import type { Row } from "../../database/adapter.js";
-import { NOT_WRITTEN, notATransaction, notOpen, unsupported } from "../../database/application-transaction.js";
+import {
+  endedDuringCall,
+  NOT_WRITTEN,
+  notATransaction,
+  notOpen,
+  unsupported,
+} from "../../database/application-transaction.js";
 import type { Statement } from "../../database/fragment.js";
 import { hasAll, PRISMA_SCOPE, prismaScopesOf, propertyAt, runPrisma } from "../../database/library-objects.js";
+import { requireMembers } from "../../database/private-members.js";
 import { failuresIn } from "../../error-causes.js";
 import { askOne, failIf, messagesOf, NO_TRANSACTION, type Product, REQUIRE_TRANSACTION } from "../session.js";
 
@@ -28,6 +35,7 @@ const takenSlots = new Set<number>();
 
 export function prismaTransaction(tx: object): { ask: Ask; send: Send } {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
+  if (propertyAt(tx, "_engine")) requireMembers("Prisma transaction", tx);
   // Prisma runs the queries of one turn of the event loop as a batch, and skips the rest of a batch after a failure.
   const ask: Ask = (text) => nextTurn().then(() => rowsOf(tx, text));
   const own = propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeId");
@@ -93,10 +101,7 @@ function skipped(error: unknown): never {
 }
 
 function tooLate(error: unknown): never {
-  if (!(error instanceof AyesError)) throw error;
-  const detail =
-    'the transaction in the option "transaction" ended during the call. If it has committed, the job is stored';
-  throw new AyesError("invalid", detail, { next: "await the call before the transaction ends" });
+  throw endedDuringCall(error);
 }
 
 async function rowsOf(tx: object, text: string): Promise<readonly Row[]> {

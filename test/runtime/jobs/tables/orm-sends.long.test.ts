@@ -100,9 +100,59 @@ async function checkUnawaited({ t, client, queue, drained }: Scene): Promise<voi
         await Promise.allSettled([client.run(transaction, last)]);
       });
       const [said, isStored] = [await answer, (await drained()).length > 0];
-      t.match(said, isStored ? /^sent$|the job is stored/ : /has written nothing/, `${last} after ${lead} statements`);
+      t.match(said, isStored ? /^sent$|may contain/ : /has written nothing/, `${last} after ${lead} statements`);
     }
   }
+}
+
+/** These calls need several requests, and the commit comes after each of them in turn. */
+async function checkOvertaken({ t, client, queue, drained }: Scene): Promise<void> {
+  const calls = {
+    sendMany: (transaction: object) => queue.sendMany([{ data: 1 }, { data: 2 }], { transaction }),
+    replace: (transaction: object, id: string) => queue.send(1, { id, replace: true, transaction }),
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    let said = "";
+    for (let lead = 0; said !== "sent"; lead += 1) {
+      let answer = Promise.resolve("");
+      await client.begin(async (tx) => {
+        answer = call(tx, `overtaken ${lead}`).then(() => "sent", String);
+        for (let count = 0; count < lead; count += 1) await client.run(tx, "select 1");
+      });
+      said = await answer;
+      const expected = (await drained()).length > 0 ? /^sent$|may contain/ : /not an open transaction/;
+      if (!t.match(said, expected, `${name} after ${lead} statements`)) break;
+    }
+  }
+}
+
+/** The runner has no connection yet, and would never release a second one. */
+async function checkUnstarted({ t, client: { db }, send, drained }: Scene): Promise<void> {
+  const runner = db.createQueryRunner();
+  const { driver } = db;
+  const obtain = driver.obtainMasterConnection.bind(driver);
+  let [checkouts, connection]: [number, unknown] = [0, undefined];
+  driver.obtainMasterConnection = () => {
+    checkouts += 1;
+    connection ??= obtain();
+    return connection;
+  };
+  await Promise.allSettled([runner.startTransaction(), send("early", runner)]);
+  await runner.rollbackTransaction().finally(() => runner.release());
+  driver.obtainMasterConnection = obtain;
+  t.same([checkouts, await drained()], [1, []], "a send takes no connection of its own");
+}
+
+/** Other versions may lack the undocumented members that tell when a transaction has ended. */
+async function checkOtherVersion({ t, name, client, send, drained }: Scene): Promise<void> {
+  const scope = Symbol.for("prisma.client.transaction.scope_context");
+  const sequelize = Object.create(client.db, { constructor: { value: { version: "5.22.5" } } });
+  const [key, value, message] = name.startsWith("Prisma")
+    ? [scope, undefined, /does not recognize this Prisma transaction/]
+    : ["sequelize", sequelize, /another version of Sequelize than 6, which Ayes does not support/];
+  const other = (tx: object) => new Proxy(tx, { get: (_, asked) => (asked === key ? value : Reflect.get(tx, asked)) });
+  await client.begin((tx) => t.rejects(send("other version", other(tx)), { code: "invalid", message }));
+  t.same(await drained(), []);
 }
 
 /** A hook delays each query by less than the one before. Replacing a finished job needs two statements in their order. */
@@ -152,6 +202,9 @@ async function checkAll(scene: Scene, database: string): Promise<void> {
   const { name } = scene;
   await checkTexts(scene);
   await checkScopes(scene);
+  await checkOvertaken(scene);
+  if (name.startsWith("TypeORM")) await checkUnstarted(scene);
+  if (/^(Sequelize|Prisma)/.test(name)) await checkOtherVersion(scene);
   if (name.startsWith("Prisma")) await checkUnawaited(scene);
   if (name.startsWith("Sequelize")) await checkUnmanaged(scene);
   if (database !== "PostgreSQL") for (const loser of ["send", "update"] as const) await checkDeadlock(scene, loser);
