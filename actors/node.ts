@@ -231,7 +231,9 @@ export class Node {
     const { nodes, replicas, wasAlone, floor } = turn;
     Object.assign(this.#options, { nodes, replicas, wasAlone, floor });
     this.#convene(turn);
-    if (order.floor !== undefined) for (const output of this.#transactions.raise(order, turn)) this.#take(output, turn);
+    // POS9. A coordinator must not count answers from before a raise.
+    const raise = { kind: "message", source: turn.self, body: order } as const;
+    if (order.floor) for (const output of this.#transactions.stepCoordinated(raise, turn)) this.#take(output, turn);
     this.#excuse(turn);
   }
 

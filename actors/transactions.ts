@@ -10,17 +10,7 @@ import { type ForcedOrder, orderOf } from "./forced.js";
 import { beginningAt, isAhead, isTimeOrdered, rowsWith, withNewest } from "./forgotten-ids.js";
 import { Ledger, type LedgerSnapshot } from "./ledger.js";
 import { type HeldLocks, LockTable } from "./locks.js";
-import type {
-  Ask,
-  Begin,
-  Enroll,
-  Force,
-  Forget,
-  Prepare,
-  ProtocolMessage,
-  VerdictReport,
-  VoteReport,
-} from "./message.js";
+import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
 import { type AnyParticipant, Participation, type Protocols } from "./participation.js";
 import type { DueVote, PendingVotes } from "./pending-votes.js";
 import { Positions, type PositionsSnapshot } from "./positions.js";
@@ -228,9 +218,9 @@ export class Transactions {
     for (const due of this.#pending.resume(turn.now, (txn) => this.locks.holds(txn))) yield this.#askOrVote(due, turn);
   }
 
-  /** POS9. Tells the open transactions of the coordinator that the positions are raised. */
-  raise(order: Enroll, turn: Turn): Iterable<Output> {
-    return this.#coordinating.stepOpen({ kind: "message", source: turn.self, body: order }, turn);
+  /** Offers an event to the open transactions that this node coordinates. */
+  stepCoordinated(event: Event, turn: Turn): Iterable<Output> {
+    return this.#coordinating.stepOpen(event, turn);
   }
 
   /** MEM1. Promises, and then acknowledges commits, in place of nodes that have left the cluster. */
