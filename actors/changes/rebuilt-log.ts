@@ -79,8 +79,7 @@ function* draft(node: NodeId, replicas: readonly NodeId[]): Procedure<number> {
   // Of ids that carry no time, and of those from fast clocks, the replicas remember which were used.
   const horizon = { ordered: `${beginningAt(yield* step("date"))}${LAST_OF_INSTANT}`, other: true };
   let [epoch, clock] = [0, 0];
-  for (const replica of replicas) {
-    const log = yield* step("readLog", replica);
+  for (const log of yield* step("readLogs", replicas)) {
     for (const end of endsIn(log.records)) if (isNews(end, ends.get(end.txn))) ends.set(end.txn, end);
     epoch = log.records.reduce((most, record) => ("attempt" in record ? Math.max(most, record.attempt) : most), epoch);
     clock = Math.max(clock, log.clock);

@@ -113,7 +113,7 @@ export interface Steps {
   orphansOf(coordinator: NodeId): Orphan[];
   /** Commits a transaction by a heuristic decision. */
   force(txn: TxnId, reason: string): void;
-  readLog(replica: NodeId): { records: LogRecord[]; clock: Position };
+  readLogs(replicas: readonly NodeId[]): { records: LogRecord[]; clock: Position }[];
   /** Writes a draft of a coordinator's storage. Its first epoch is above `epoch`. */
   draftLog(coordinator: NodeId, log: Remembered & { epoch: number; clock: Position }): void;
 }

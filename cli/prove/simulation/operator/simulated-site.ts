@@ -226,10 +226,11 @@ export class SimulatedSite {
       place: (node) => this.#place(node),
       soundOf: (sources) => [...sources],
       spreadUploads: () => undefined,
-      readLog: (replica) => {
-        const storage = new MemoryStorage(this.#cluster.actor(replica).disk.copy());
-        return { records: [...storage.replay()], clock: storage.reach.clock };
-      },
+      readLogs: (replicas) =>
+        replicas.map((replica) => {
+          const storage = new MemoryStorage(this.#cluster.actor(replica).disk.copy());
+          return { records: [...storage.replay()], clock: storage.reach.clock };
+        }),
       draftLog: (node, { clock, ...known }) => {
         const disk = new MemoryDisk();
         const records = recordsOf(node, { ...this.#around.folder.members, membership: "all" }, known);

@@ -51,7 +51,7 @@ export async function orphansOf(node: NodeId, doubt: Pick<Doubts, "list">, super
   }));
 }
 
-export function readLog(spec: NodeSpec, reader: Examiner): Promise<ReturnType<Steps["readLog"]>> {
+export function readLog(spec: NodeSpec, reader: Examiner): Promise<ReturnType<Steps["readLogs"]>[number]> {
   return reader.closeAfter(async (examiner) => {
     await examiner.ready;
     await examiner.open(targetOf(spec));

@@ -165,7 +165,8 @@ export class Site {
       },
       soundOf,
       spreadUploads: () => files.uploads.spread(),
-      readLog: (replica) => readLog(supervisor.child(replica).spec, examinerOf(replica, parts, examiners)),
+      readLogs: (replicas) =>
+        Promise.all(replicas.map((node) => readLog(supervisor.child(node).spec, examinerOf(node, parts, examiners)))),
       draftLog: (node, log) => {
         const epoch = Math.max(log.epoch, ...supervisor.children().map(({ host }) => host?.seenEpoch ?? 0));
         // POS8. The note of the last raise may have been lost with the log.
