@@ -194,7 +194,9 @@ export class Turn implements Env {
     return peer !== undefined && (peer.epoch > epoch || (peer.epoch === epoch && !peer.up));
   }
 
+  /** POS9. A crash may have kept the raise from this replica, although the coordinator has the floor. An up-set counts no votes. */
   propose(count?: number): Position {
+    if (this.floor !== undefined && this.view === undefined) this.#positions.raise(this.floor);
     return this.#positions.propose(count);
   }
 

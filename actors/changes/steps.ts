@@ -104,7 +104,7 @@ export interface Steps {
 
   /** The highest position that these replicas have, or that an earlier change has raised any replica to. */
   highestPosition(replicas: readonly NodeId[]): Position;
-  /** Writes the floor of the order to disk. Each coordinator takes the order, or is ended and gets the floor at its start. */
+  /** Writes the floor of the order to disk. Each coordinator takes the order, or is ended. Every node gets the floor at its start. */
   saveFloor(order: Enroll): void;
   /** Sends the order to these replicas, and returns those that have made their new clock durable. */
   raise(replicas: readonly NodeId[], order: Enroll): NodeId[];

@@ -200,6 +200,7 @@ export class Site {
       saveFloor: async (order) => {
         const { floor = 0 } = order;
         writeRaised(folder, floor);
+        for (const { spec } of supervisor.children()) spec.floor = floor;
         const tell = (node: NodeId): Promise<void> =>
           supervisor.configure(node, { floor }, (own) => own.obey(order)).catch(() => supervisor.host(node)?.kill());
         await Promise.all(shape.coordinators.filter((node) => !shape.replicas.includes(node)).map(tell));

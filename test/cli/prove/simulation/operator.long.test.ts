@@ -33,3 +33,11 @@ t.test("an operator breaks no guarantee", async (t) => {
   const succeeded = new Set(runs.flatMap(({ changes = {} }) => Object.keys(changes)));
   t.same([...succeeded].sort(), ["add", "rebuild", "remove", "repair", "replace"]);
 });
+
+t.test("POS9: a crash between the floor and the raise keeps the positions in order", async (t) => {
+  const lines: string[] = [];
+  const { violations } = simulate(planOf(30162, "2pc", { operator: true }), (line) => lines.push(line));
+  const steps = lines.filter((line) => / step |the server crashes/.test(line)).join("\n");
+  t.match(steps, /step saveFloor.*\n.*the server crashes/, "this seed still has that crash");
+  t.same(violations, []);
+});
