@@ -19,6 +19,17 @@ export const COPIED: Position = Number.MAX_SAFE_INTEGER;
 /** POS8. More than a member can be ahead of the others. Numbers suffice for a million of these. */
 const LEAP = 2 ** 33;
 
+/** POS8. A copy and a removal together put a replica ahead by three eighths of this. Positions suffice for 250,000 changes. */
+export const RAISE: Position = 2 ** 35;
+
+/**
+ * POS9. The position of a transaction whose highest proposal may have left with a replica's storage. Transactions from before the
+ * raise to `floor` keep their order, and land between that proposal and the floor.
+ */
+export function aboveLostProposal(position: Position, floor: Position): Position {
+  return position >= floor ? position : Math.max(position + RAISE / 2, floor - (RAISE * 9) / 16);
+}
+
 export class Positions {
   #clock: Position;
   #begin: Position;

@@ -6,15 +6,13 @@
  * any step therefore has the old members or the new ones, and needs no record of the change.
  */
 
-import type { Millis, NodeId, Position } from "../transaction.js";
+import { RAISE } from "../positions.js";
+import type { Millis, NodeId } from "../transaction.js";
 import { awaitVotes, inStandstill, requireAbsent, requireOthers } from "./standstill.js";
 import { type Keeper, type Layout, type Members, orderOf, type Procedure, Refusal, step } from "./steps.js";
 
 /** `waitedMs`: how long transactions had to wait. */
 export type Changed = { source: NodeId; waitedMs: Millis };
-
-/** POS8. More than a copy and a removal together can put a replica ahead. Positions suffice for 250,000 changes. */
-const RAISE: Position = 2 ** 35;
 
 export function* add(node: NodeId, layout: Layout): Procedure<Changed> {
   const sources = yield* checked(node, layout);

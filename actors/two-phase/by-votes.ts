@@ -8,6 +8,7 @@
 import { objectionToDeciding } from "../disk-space.js";
 import { isTimeOrdered } from "../forgotten-ids.js";
 import type { Ask, Decide, Inquire, Message, Prepare, VoteReport } from "../message.js";
+import { aboveLostProposal } from "../positions.js";
 import { type Env, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId, Position, TxnId, Why } from "../transaction.js";
 import type { Ballot } from "../vote.js";
@@ -94,11 +95,8 @@ export class SettlingCoordinator extends CarefulCoordinator {
     // VOTE4. It may have forgotten that it has recorded an abort.
     const isCommitted = promised.silent.length === 0 && promised.memory === "unseen";
     if (!isCommitted) return say.also(still(promised), ...answers);
-    // POS9. The highest proposal may have left with a replica's storage.
-    return say.also(
-      decide(changed(promised, { position: Math.max(promised.position, env.floor ?? 0) }), env),
-      ...answers,
-    );
+    const position = aboveLostProposal(promised.position, env.floor ?? 0);
+    return say.also(decide(changed(promised, { position }), env), ...answers);
   }
 
   /**

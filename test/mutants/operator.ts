@@ -27,8 +27,8 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     "finish?.(true);",
   ),
   changed("ONE6, the commits of an only replica are unknown", BY_VOTES, " || wasAlone === true", ""),
-  changed("POS8, positions do not rise", CHANGES, "const RAISE = 2 ** 35;", "const RAISE = 0;"),
-  changed("POS9, a commit lies below the floor", BY_VOTES, "env.floor ?? 0", "0"),
+  changed("POS8, positions do not rise", "actors/positions.js", "const RAISE = 2 ** 35;", "const RAISE = 0;"),
+  changed("POS9, a commit lies below a lost proposal", BY_VOTES, "env.floor ?? 0", "0"),
   changed("MEM1, a removal is not written to disk", CHANGES, 'else\n        yield* step("saveMembers", after);', ""),
   changed(
     "MEM2, the nodes do not learn of a new replica",

@@ -34,6 +34,17 @@ t.test("an operator breaks no guarantee", async (t) => {
   t.same([...succeeded].sort(), ["add", "rebuild", "remove", "repair", "replace"]);
 });
 
+t.test("POS9: transactions in doubt keep their order across a raise", async (t) => {
+  const lines: string[] = [];
+  const { violations } = simulate(planOf(40056, "2pc", { operator: true }), (line) => lines.push(line));
+  t.match(
+    lines.join("\n"),
+    /step raise[\s\S]*! decided \w+ committed, decided \w+ committed/,
+    "this seed still has two",
+  );
+  t.same(violations, []);
+});
+
 t.test("POS9: a crash between the floor and the raise keeps the positions in order", async (t) => {
   const lines: string[] = [];
   const { violations } = simulate(planOf(30162, "2pc", { operator: true }), (line) => lines.push(line));
