@@ -138,9 +138,11 @@ export class Coordinator {
 }
 
 /** PA2. Decides to commit. The decision is durable before any message names it, unless it is on disk elsewhere. */
-export function decide(state: CoordinatorState, { settings, now }: Env, forced = true): Step {
-  if (state.yes.length === 0) return end(state);
-  const { txn, attempt, position, yes, fingerprint, at } = state;
+export function decide(state: CoordinatorState, { settings, now, nodes }: Env, forced = true): Step {
+  // MEM1. A replica that has left since its vote owes no acknowledgement.
+  const yes = state.yes.filter((node) => nodes.includes(node));
+  if (yes.length === 0) return end(state);
+  const { txn, attempt, position, fingerprint, at } = state;
   const [outcome, participants] = ["committed" as const, [...yes]];
   const record: Decided = { kind: "decided", txn, attempt, outcome, position, participants, fingerprint, at };
   const decided = changed(apply(state, record), { alarmAt: now + settings.resendAfterMs });

@@ -86,9 +86,8 @@ export class ClaimingCoordinator extends Coordinator {
   #onDecide(state: CoordinatorState, said: Decide, env: Env): leading.Step {
     const { outcome, attempt, position = 0, why = leading.PRESUMED } = said;
     if (state.phase === "asking") {
-      // The decision is on disk there. A replica may have left since its vote (MEM1).
-      const yes = state.yes.filter((node) => env.nodes.includes(node));
-      if (outcome === "committed") return decide(changed(state, { attempt, position, yes }), env, false);
+      // The decision is on disk there.
+      if (outcome === "committed") return decide(changed(state, { attempt, position }), env, false);
       return releasing(abort(state, why), env);
     }
     // A commit of which only the register knew may be news to participants.
