@@ -2,6 +2,7 @@
 
 import { isOwnKey } from "../../../../actors/data/key-order.js";
 import { isChangeId, VIEW_KEY } from "../../../../actors/membership/view.js";
+import { RAISE } from "../../../../actors/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
 import type { SimulatedCluster } from "../cluster.js";
 import type { SimulatedFollower } from "../follower.js";
@@ -10,6 +11,9 @@ import type { Evidence } from "./evidence.js";
 
 /** The changes that a replica can report, and from which position on. */
 type ReportedChanges = { node: NodeId; begin: Position; changes: Change[] };
+
+/** A lost proposal may have been ahead of the known ones, so a commit moves by less than half of the raise. */
+const LEAST_MOVE = RAISE / 16;
 
 const ALL = { upTo: Number.MAX_SAFE_INTEGER, limit: Number.MAX_SAFE_INTEGER, bytes: Number.MAX_SAFE_INTEGER };
 
@@ -104,7 +108,11 @@ function misheard({ begin, changes }: ReportedChanges, { address, heard, gaps, s
     const writes = change.writes.filter(({ key }) => !isOwnKey(key));
     return writes.length > 0 ? [{ ...change, writes }] : [];
   });
-  const [wanted, found] = [visible.filter(isKnown).filter(isMeant), heard.filter(isKnown)].map(textOf);
+  // POS9. Storage that has left may have reported a commit before its coordinator had to move it.
+  const wasMoved = ({ txn, position }: Change) =>
+    changes.some((kept) => kept.txn === txn && kept.position - position >= LEAST_MOVE);
+  const counted = heard.filter((change) => isKnown(change) && !wasMoved(change));
+  const [wanted, found] = [visible.filter(isKnown).filter(isMeant), counted].map(textOf);
   return wanted === found ? [] : [`${address} received ${found} instead of ${wanted}`];
 }
 
