@@ -120,7 +120,7 @@ t.test("a burst of requests for tickets shares its claims and its polls for expi
   const take = () => takeTickets(cluster, { queue: "tickets" }, new AbortController().signal);
   const tickets = (await Promise.all(numbers(300).map(take))).flat();
   t.equal(new Set(tickets.map(({ id }) => id)).size, 300);
-  t.equal(polls, 5);
+  t.equal(polls, 1);
   t.ok((await cluster.status()).traffic.committed - before < 30);
 });
 
