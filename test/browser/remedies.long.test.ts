@@ -2,7 +2,9 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
+import { TraceFile } from "../../runtime/engines/cluster/tracing/trace-file.js";
 import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { Stage } from "./stage.js";
@@ -11,6 +13,11 @@ const browser = await browserFor(t);
 if (browser) {
   const stage = await Stage.begin(t);
   await stage.run("put tea 5");
+  // The answer comes before the replicas commit. After a kill in between, the page would rightly report a recovery.
+  await until("the trace on disk has the end of the write at all four nodes", async () => {
+    const records = new TraceFile(stage.data).entries().flatMap((entry) => ("step" in entry ? entry.step.records : []));
+    return records.filter(({ record }) => record.kind === "concluded" || record.kind === "ended").length === 4;
+  });
   await stage.leave();
   await stage.comeBack();
   const visit = await Visit.begin(browser, stage.url);
