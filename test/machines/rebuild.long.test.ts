@@ -1,6 +1,7 @@
 /** A coordinator is rebuilt from its participants, and its predecessor decides nothing afterwards. */
 
-import { readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
@@ -9,8 +10,10 @@ import type { LogEntry } from "../../runtime/api/log.js";
 import { adoptCluster } from "../../runtime/engines/cluster/machines/rebuild.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
+import { Shell } from "../cli/shell.js";
 import { silentUrl } from "../contract/ports.js";
 import { open, settled } from "../fixture.js";
+import { sample } from "../sample.js";
 import { EtcdProxy } from "../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
@@ -219,6 +222,64 @@ t.test("the external decision log refuses the late claim of a replaced coordinat
   t.match(await payment, { outcome: "unknown" });
   t.match(await pay(successor, "next"), { outcome: "committed" });
   t.match(await successor.get("paid"), { value: 1 });
+});
+
+t.test("after all machines went back to before a rebuild, the advice works", { skip: NO_ETCD }, async (t) => {
+  const etcd = await EtcdServer.start(1);
+  const client = etcd.client("lab");
+  t.teardown(() => etcd.stop());
+  t.teardown(() => client.close());
+  const [today, yesterday] = [temporaryFolder(t), temporaryFolder(t)];
+  let advice = "";
+  const run = async (folder: string, rebuild: boolean, work: (cluster: Cluster) => Promise<unknown>) => {
+    const [b, c] = await Promise.all([machine(t, "B", `${folder}/b`), machine(t, "C", `${folder}/c`)]);
+    const log = ({ says }: LogEntry) => (advice ||= /delete the keys that contain (\S+)/.exec(says)?.[1] ?? "");
+    const participants = { B: b.at, C: c.at };
+    const cluster = await open({ data: `${folder}/a`, participants, register: etcd.url("lab"), rebuild, log });
+    await work(cluster).finally(() => cluster.close());
+    await Promise.all([b.stop(), c.stop()]);
+  };
+  await run(today, false, (cluster) => pay(cluster, "kept"));
+  cpSync(today, yesterday, { recursive: true });
+  rmSync(`${today}/a`, { recursive: true });
+  await run(today, true, (cluster) => pay(cluster, "lost"));
+  await run(yesterday, false, async (cluster) => {
+    const waiting = cluster.put("waiting", 1);
+    await until("the log has advice", () => advice !== "");
+    const { found } = await client.transact({ do: [{ get: advice, end: `${advice}~` }] });
+    await client.remove(...found.flatMap(({ entries }) => entries.map(({ key }) => key)));
+    await waiting;
+    t.match(await pay(cluster, "next"), { outcome: "committed" });
+    t.match(await cluster.get("paid"), { value: 2 });
+  });
+});
+
+/** Each of these files marks a step of a rebuild. */
+const KILL_AFTER = ["a/cluster.json", "b/participant.json", "a/nodes", "a/nodes/c1"];
+
+t.test("a rebuild that is killed can be repeated", async (t) => {
+  const folder = temporaryFolder(t);
+  const [b, c] = await Promise.all([machine(t, "B", `${folder}/b`), machine(t, "C")]);
+  const options = { data: `${folder}/a`, participants: { B: b.at, C: c.at } };
+  const words = `coordinator --rebuild --participants B=${b.at},C=${c.at} --data a --port 0`.split(" ");
+  let cluster = await open(options);
+  t.teardown(() => cluster.close());
+  for (const [round, file] of sample(KILL_AFTER).entries()) {
+    await pay(cluster, `payment-${round}`);
+    await cluster.close();
+    rmSync(options.data, { recursive: true });
+    const changedAt = () => statSync(`${folder}/${file}`, { throwIfNoEntry: false })?.ctimeMs;
+    const before = changedAt();
+    const rebuilding = new Shell(t, folder).start(...words);
+    const ended = once(rebuilding, "exit");
+    await until(`the rebuild has changed ${file}`, () => changedAt() !== before);
+    rebuilding.kill("SIGKILL");
+    t.same(await ended, [null, "SIGKILL"]);
+
+    cluster = await open({ ...options, rebuild: true });
+    t.match(await pay(cluster, `payment-${round}`), { outcome: "committed" });
+    t.match(await cluster.get("paid"), { value: round + 1 }, `after a kill at ${file}, no payment runs again`);
+  }
 });
 
 t.test("a rebuild that has ended early can be repeated, here or elsewhere", async (t) => {

@@ -53,9 +53,13 @@ function entriesOf(cluster: string): string {
   return `register/${cluster}/txn/`;
 }
 
+function generationsOf(cluster: string): string {
+  return `register/${cluster}/generation/`;
+}
+
 /** These keys sort by generation. */
 function keyOfGeneration(cluster: string, generation: number): string {
-  return `register/${cluster}/generation/${String(generation).padStart(16, "0")}`;
+  return generationsOf(cluster) + String(generation).padStart(16, "0");
 }
 
 /** Reaches the register, and everybody else over `others`. */
@@ -123,7 +127,8 @@ export class RegisterLink implements Transport {
       else: [...others, ...this.#successors.map(({ key, end }) => ({ get: key, end, limit: 1 }))],
     });
     if (answer.held || !answer.found[others.length]?.entries.length) return answer;
-    throw new AyesError("stale-store", "the coordinator was rebuilt on another data folder. Stop this one");
+    const next = `stop this one. If all machines were restored to a moment before that rebuild, delete the keys that contain ${generationsOf(this.#options.cluster)} from etcd instead`;
+    throw new AyesError("stale-store", "the coordinator was rebuilt on another data folder", { next });
   }
 
   /** REG2. */
