@@ -87,15 +87,10 @@ t.test("programs", { skip }, async (t) => {
   const [postgres, mariadb] = await Promise.all([PostgresServer.start(), MariadbServer.start()]);
   const servers = { postgres, mariadb, pooler: await PgBouncerServer.start(postgres, "transaction", 4) };
   t.teardown(() => Promise.all(Object.values(servers).map((server) => server.stop())));
-  const packages = new Map<Release, Promise<string>>();
-  const packageOf = (release: Release) => {
-    if (!packages.has(release)) packages.set(release, releasedPackage(release));
-    return packages.get(release) as Promise<string>;
-  };
   for (const name of Object.keys(PROGRAMS) as ProgramName[]) {
     await t.test(name, async (t) => {
       const observeWith = async (release: Release) =>
-        (await runWith(t, servers, name, await packageOf(release))).observed;
+        (await runWith(t, servers, name, await releasedPackage(release))).observed;
       const right = CORRECTIONS[name]?.right ?? LAST_RELEASE;
       const [now, expected] = await Promise.all([
         runWith(t, servers, name, ROOT),

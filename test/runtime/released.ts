@@ -40,38 +40,44 @@ function unpack(release: Release, more: readonly string[] = []): string {
 }
 
 /** Runs the release's own build, without the dashboard, and resolves with the folder of the package. */
-export async function releasedPackage(release: Release): Promise<string> {
-  const cwd = unpack(release, ["cli", "package.json", "package-lock.json"]);
-  symlinkSync(`${ROOT}node_modules`, `${cwd}/node_modules`);
-  await promisify(execFile)(`${ROOT}node_modules/.bin/tsc`, ["-b", "cli", "--noCheck"], { cwd });
-  await promisify(execFile)(process.execPath, ["dist/cli/build/bundle.js"], { cwd });
-  return cwd;
+export function releasedPackage(release: Release): Promise<string> {
+  return builtOnce(`package-${RELEASES[release]}`, async () => {
+    const cwd = unpack(release, ["cli", "package.json", "package-lock.json"]);
+    symlinkSync(`${ROOT}node_modules`, `${cwd}/node_modules`);
+    await promisify(execFile)(`${ROOT}node_modules/.bin/tsc`, ["-b", "cli", "--noCheck"], { cwd });
+    await promisify(execFile)(process.execPath, ["dist/cli/build/bundle.js"], { cwd });
+    return cwd;
+  });
 }
 
 /** Resolves with only the library of a release. It can join a database or connect to a server, but not open a cluster. */
 export async function released(release: Release = "keyJobs"): Promise<typeof current> {
-  const kept = `${ROOT}dist/.library-${RELEASES[release]}-${version}`;
-  if (!existsSync(kept)) await buildLibrary(release, kept);
+  const kept = await builtOnce(`library-${RELEASES[release]}-${version}`, async () => {
+    const folder = unpack(release);
+    await build({
+      entryPoints: [`${folder}/runtime/client.ts`],
+      outdir: `${folder}/built`,
+      bundle: true,
+      splitting: true,
+      format: "esm",
+      platform: "node",
+      packages: "external",
+    });
+    return folder;
+  });
   return import(pathToFileURL(`${kept}/built/client.js`).href);
 }
 
-/** A build takes three seconds of processor time, so all test files share it. */
-async function buildLibrary(release: Release, target: string): Promise<void> {
-  const folder = unpack(release);
-  const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
-  await build({
-    entryPoints,
-    outdir,
-    bundle: true,
-    splitting: true,
-    format: "esm",
-    platform: "node",
-    packages: "external",
-  });
+/** A build takes seconds of processor time, so all test files share it. `make` resolves with a new folder. */
+async function builtOnce(name: string, make: () => Promise<string>): Promise<string> {
+  const target = `${ROOT}dist/.${name}`;
+  if (existsSync(target)) return target;
+  const folder = await make();
   try {
     renameSync(folder, target);
   } catch (error) {
     // Another test file may have been faster.
     if (!existsSync(target)) throw error;
   }
+  return target;
 }
