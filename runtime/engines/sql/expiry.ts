@@ -19,6 +19,8 @@ type Parts = {
   expire(keys: readonly Key[]): Promise<unknown>;
   /** Updates what this process has cached about the database. */
   refresh(): Promise<unknown>;
+  /** Resolves with a number up to which no change can still appear, or with undefined while a writer is in doubt. */
+  settle(): Promise<number | undefined>;
   /** Receives the failure of a round, or undefined when the round has succeeded. */
   report(error: unknown): void;
 };
@@ -96,7 +98,9 @@ export class KeyMaintenance {
       `(select max(number) from (select number, made from ${table} order by number ${rows}) c where made < ${now} - ${ageMs})`;
     const afterFullBatch = newest(`limit 1 offset ${CHANGES_MOST}`, KEPT_MS);
     const inLastBatch = newest(`limit ${CHANGES_MOST} offset 1`, LAST_BATCH_MS);
-    return `select ${asText(`coalesce(${afterFullBatch}, ${inLastBatch})`)} as number`;
+    // SQLite reads a whole value to reach `made`, so the batch is searched only if it begins with an old change.
+    const ifAnyIsOld = `case when ${newest("limit 1 offset 1", LAST_BATCH_MS)} is not null then ${inLastBatch} end`;
+    return `select ${asText(`coalesce(${afterFullBatch}, ${ifAnyIsOld})`)} as number`;
   }
 
   async #refresh(state: string | undefined): Promise<number> {
@@ -127,7 +131,8 @@ export class KeyMaintenance {
     const { tables } = this.#parts;
     const table = (await tables.make()) + CHANGES_TABLE;
     const [[number = null] = []] = await tables.ask([this.#oldChange(table)]);
-    if (number === null) return ROUND_MS;
+    // Readers treat all numbers before the oldest change as final, so a transaction in doubt must not hold one of them.
+    if (number === null || (await this.#parts.settle()) === undefined) return ROUND_MS;
     const first = Number(number);
     await tables.ask([`delete from ${table} where number < ${first}`]);
     // A delete that a trigger or a policy has ignored must not be repeated without a pause.

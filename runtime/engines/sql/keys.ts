@@ -311,6 +311,7 @@ export class SqlKeys {
       expire: (keys) => this.#expire(home, keys),
       // The read keeps the known position recent, so that no read within a transaction has to search for it.
       refresh: () => Promise.resolve(tables.refresh?.()).then(() => reader.latest()),
+      settle: () => order.settle(),
       report: reportOf("key maintenance"),
     });
     if (!this.#homes.isReadOnly) maintenance.wake(0);

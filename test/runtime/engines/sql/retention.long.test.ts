@@ -1,6 +1,7 @@
 /** A quiet database deletes its changes after a day, and a watch that was up to date continues afterwards. */
 
 import { join as joinPath } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type Decider, type Participant, sqlite } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
@@ -57,3 +58,28 @@ t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => checkRetention(t, await (await startSqlServer(t, kind)).database()));
 }
+
+t.test("old changes stay until an earlier writer has ended", { skip: SKIP.PostgreSQL }, async (t) => {
+  const { store, query } = await (await startSqlServer(t, "PostgreSQL")).database();
+  const count = async (rows: string) => ((await query(`select 1 from ${rows}`)) as unknown[]).length;
+  await using app = await join({ db: store() }, { aborts: "throw" });
+  await app.put("a", 0);
+  await query(`create table released (at int);
+    create function hold() returns trigger language plpgsql as $$ begin
+      while new.txn = 'late' and not exists (select from public.released) loop perform pg_sleep(0.1); end loop;
+      return new;
+    end $$;
+    create trigger hold after insert on ayes_changes for each row execute function hold()`);
+  await using writer = await join({ db: store() }, { aborts: "throw" });
+  const late = writer.put("late", 1, { id: "late" });
+  await until("it has its number", async () => (await count("pg_stat_activity where wait_event = 'PgSleep'")) === 1);
+  for (const value of [1, 2]) await app.put("a", value);
+  const changes = await count("ayes_changes");
+  await query(`update ayes_changes set made = made - ${25 * HOUR_MS}`);
+  // A round of maintenance begins every five seconds.
+  await sleep(7000);
+  t.equal(await count("ayes_changes"), changes);
+  await query("insert into released values (1)");
+  await late;
+  await until("the old changes are deleted afterwards", async () => (await count("ayes_changes")) < changes);
+});
