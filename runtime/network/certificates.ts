@@ -11,6 +11,8 @@ import { Renewal } from "./renewal.js";
 export type Certificates = { name: string; ca: string; cert: string; key: string };
 
 const FILES = ["ca.pem", "cert.pem", "key.pem"];
+/** OpenSSL recognizes a block only at the start of a line. */
+const PEM_BLOCK = /(?<=^\uFEFF?|\n)-----BEGIN [A-Z0-9 ]*CERTIFICATE.*?(?=\n-----BEGIN|$)/gs;
 
 /** Whether files that are outside their period of validity are refused. */
 type Dates = "checked" | "ignored";
@@ -89,7 +91,7 @@ function read(path: string): string {
 
 /** Reads all certificates of a PEM text. Throws if one is cut off, because TLS would silently leave it out. */
 export function parseCertificates(text: string, path: string): [X509Certificate, ...X509Certificate[]] {
-  const [first = "", ...others] = text.match(/-----BEGIN [A-Z0-9 ]*CERTIFICATE.*?(?=-----BEGIN|$)/gs) ?? [];
+  const [first = "", ...others] = text.match(PEM_BLOCK) ?? [];
   try {
     return [new X509Certificate(first), ...others.map((other) => new X509Certificate(other))];
   } catch {

@@ -158,3 +158,15 @@ t.test("a folder that is wrong is refused with the file and the reason", async (
   writeFileSync(join(copy, "ca.pem"), (await newAuthority("another")).certificate);
   t.throws(() => readCertificates(copy), { message: /was not signed by the certificate authority in/ });
 });
+
+t.test("a list of authorities is read as OpenSSL reads it", async (t) => {
+  const copy = copyOfB(t);
+  const ca = readCertificates(copy).ca.trimEnd();
+  const readWith = (text: string) => {
+    writeFileSync(join(copy, "ca.pem"), text);
+    return readCertificates(copy);
+  };
+  t.match(readWith(`${ca}\n${ca.replaceAll(/^/gm, "# ")}`), { name: "B" }, "an authority is commented out");
+  t.match(readWith(`\uFEFF${ca}\r\n${ca}`), { name: "B" });
+  t.throws(() => readWith(ca + ca), { message: /ca\.pem is not a certificate/ }, "the newline between two is missing");
+});
