@@ -21,9 +21,11 @@ export type { OpenOptions };
 /** Opens a cluster in this process. `registerCa` is a file here, and the flags of a command may be among the options. */
 export async function open({
   registerCa: file,
+  retain,
   retainChanges,
   ...flags
-}: OpenOptions & { retainChanges?: number }): Promise<Cluster> {
+}: OpenOptions & { retain?: number; retainChanges?: number }): Promise<Cluster> {
+  if (retain !== undefined) flags.settings = { ...flags.settings, retainedOutcomes: retain };
   if (retainChanges !== undefined) flags.settings = { ...flags.settings, retainedChanges: retainChanges };
   const trusted = file === undefined ? {} : { registerCa: certificateIn(file) };
   const options = Object.fromEntries(Object.entries(flags).filter(([name]) => Object.hasOwn(OPEN_RULES, name)));
@@ -123,7 +125,9 @@ async function openFolder(folder: string, { register, registerCa }: RegisterFlag
   requireSchemaFits(folder);
   const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
   requireCluster(folder);
-  return open({ data: folder, register, registerCa }).catch((error: unknown) => {
+  // The folder does not record its server's retention, and the default could be shorter.
+  const keepAll = { retain: Number.MAX_SAFE_INTEGER, retainChanges: Number.MAX_SAFE_INTEGER };
+  return open({ data: folder, register, registerCa, ...keepAll }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
     throw new Problem(
       `${withoutAdvice(error)}. Pass the cluster's URL instead, for example ${liveNoteIn(folder)?.url ?? DEFAULT_URL}`,

@@ -13,6 +13,8 @@ export const MEMBERSHIP =
 /** The help of `--chaos`. */
 export const CHAOS = "allow fault injection (crash, pause, cut and similar commands) and heuristic decisions";
 
+/** The help of `--retain`. */
+export const RETAIN = "number of transaction outcomes that each node retains (default: 50000)";
 /** The help of `--retain-changes`. */
 export const RETAIN_CHANGES = "number of commits that each replica retains for watches, up to 64 MiB (default: 100000)";
 
@@ -36,6 +38,7 @@ export function clusterOptions(command: Command): Command {
       ),
     )
     .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
+    .option("--retain <n>", RETAIN, count)
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
     .option("--chaos", CHAOS);
   return withRegister(sized);

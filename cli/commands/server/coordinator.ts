@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import { Option } from "commander";
 import type { Command } from "../../terminal/command.js";
-import { CHAOS, count, none, port, protocol, RETAIN_CHANGES, withRegister } from "../../terminal/options.js";
+import { CHAOS, count, none, port, protocol, RETAIN, RETAIN_CHANGES, withRegister } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { withLog } from "./log.js";
 import {
@@ -51,7 +51,7 @@ export function addCoordinator(program: Command): void {
     .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port);
   withTls(command)
     .addOption(protocol("commit protocol for transactions that do not specify one (default: 2pc)"))
-    .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
+    .option("--retain <n>", RETAIN, count)
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
     .option("--chaos", CHAOS)
     .option("--json", "print the ready line as JSON")

@@ -59,7 +59,6 @@ export function addUp(program: Command): void {
   withTls(command)
     .option("--json", "print the ready line as JSON")
     .option("-q, --quiet", "print only the ready line")
-    .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
     .option("--no-trace", "do not keep traces for `ayes trace` and the dashboard")
     .option("--record <file>", "record all activity to a new file, for `ayes replay`")
     .option("--show-requests", "print each message of `ayes room` as an HTTP request")
@@ -85,7 +84,7 @@ export function withTls(command: Command): Command {
  * it is known that it can be served.
  */
 export async function up(flags: UpFlags): Promise<number> {
-  const { retain, record, quiet, showRequests, ...options } = flags;
+  const { record, quiet, showRequests, ...options } = flags;
   const folder = resolve(options.data ?? "ayes-data");
   const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
   const { requireFree } = await import("../../../runtime/engines/cluster/data-folder/lock-file.js");
@@ -106,8 +105,7 @@ export async function up(flags: UpFlags): Promise<number> {
   const entrance = await listenFirst(place, folder, () => starting.reason);
   try {
     const recording = record === undefined ? undefined : await recordingIn(record);
-    const settings = retain === undefined ? {} : { settings: { retainedOutcomes: retain } };
-    const more = { ...settings, record: recording?.take, log: starting.hear };
+    const more = { record: recording?.take, log: starting.hear };
     log({ level: "info", event: "opening", says: `opening the cluster in ${folder}`, url: entrance.url });
     try {
       const opening = open({ trace: true, ...options, ...more });

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
 import { freePorts } from "../../../contract/ports.js";
 import { connect, open } from "../../../fixture.js";
+import { takesAll } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { runAyes, startAyes } from "../../ayes.js";
@@ -95,3 +96,17 @@ t.test("a backup and the cluster that is restored from it lack deleted values", 
   t.match(await runAyes(cwd, ["restore", "new.ayes", "new"]), { code: 0 });
   t.same([holds("new", "Secret Street"), holds("new/nodes", "Open Street")], [false, true]);
 });
+
+// Exceeding the default takes twenty seconds of processor time.
+if (takesAll)
+  t.test("a backup of a folder, and a prompt with --retain, keep more outcomes than the default", async (t) => {
+    const cwd = temporaryFolder(t);
+    const app = await open({ data: join(cwd, "data"), replicas: 1, settings: { retainedOutcomes: 60_000 } });
+    const { txn } = await app.put("first", 1);
+    for (let round = 0; round < 52; round += 1)
+      await Promise.all(Array.from({ length: 1000 }, (_, key) => app.put(`${key}`, round)));
+    await app.close();
+    t.match(await runAyes(cwd, ["backup", "data", "all.ayes"]), { code: 0 });
+    const words = ["--data", "data", "--retain", "60000", "--execute", `outcome ${txn}`];
+    t.match(await runAyes(cwd, words), { out: /^committed/ });
+  });
