@@ -10,7 +10,7 @@ import { Hash } from "./data/hash.js";
 import { OWN } from "./data/key-order.js";
 import type { VoteReport } from "./message.js";
 import type { Env, Outgoing, Output } from "./protocol.js";
-import type { Horizon } from "./record.js";
+import type { Forgotten, Horizon } from "./record.js";
 import type { Key, Millis, TxnId, Write } from "./transaction.js";
 
 /** The prefix of these rows. */
@@ -64,6 +64,13 @@ export function isNeverForgotten(txn: TxnId, env: Pick<Env, "read">): boolean {
   return sums.length < SUMS_MOST && !sums.includes(sum);
 }
 
+/** Logs that outcomes are forgotten. Their ids stay known as used. */
+export function forgetting(records: readonly Forgotten[], env: Env): Output {
+  const beginning = beginningAt(env.now);
+  const named = records.flatMap(({ txns }) => txns.filter((txn) => !isTimeOrdered(txn) || isAhead(txn, beginning)));
+  return { records: records.map((record) => ({ record, forced: false })), writes: rowsWith(named, env), messages: [] };
+}
+
 /** The rows after these ids were added. */
 export function rowsWith(txns: readonly TxnId[], env: Pick<Env, "read">): Write[] {
   const rows = new Map<Key, Write>();
@@ -75,6 +82,13 @@ export function rowsWith(txns: readonly TxnId[], env: Pick<Env, "read">): Write[
     rows.set(row, { key: row, value: JSON.stringify([...sums, sum].slice(-SUMS_MOST)), version: txn });
   }
   return [...rows.values()];
+}
+
+/** A row that is copied from another replica. A row of hashes keeps the hashes that only this replica has. */
+export function withOwnSums(copy: Write, env: Pick<Env, "read">): Write {
+  if (!copy.key.startsWith(FORGOTTEN_ROWS)) return copy;
+  const sums = new Set([...sumsIn(copy.key, env), ...(copy.value === undefined ? [] : sumsOf(copy))]);
+  return { ...copy, value: JSON.stringify([...sums].slice(-SUMS_MOST)) };
 }
 
 function placeOf(txn: TxnId): { row: Key; sum: number } {

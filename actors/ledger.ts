@@ -97,8 +97,13 @@ export class Ledger<State, Rec extends TransactionRecord> {
       txns.push(txn);
       if (others === 0 || !isRemovalId(txn)) rest -= 1;
     }
-    const beyond = beyondAt(now);
-    const record: Forgotten = { kind: "forgotten", role: this.#name, txns, horizon: beyond(this.#horizon, txns) };
+    return this.forgetNow(txns, now);
+  }
+
+  /** Forgets these finished transactions, whatever their age. The horizon also moves up to `atLeast`. */
+  forgetNow(txns: TxnId[], now: Millis, atLeast: Horizon = this.#horizon): Forgotten {
+    const horizon = beyondAt(now)(furthest(this.#horizon, atLeast), txns);
+    const record: Forgotten = { kind: "forgotten", role: this.#name, txns, horizon };
     this.replayForgotten(record);
     return record;
   }
@@ -119,9 +124,8 @@ export class Ledger<State, Rec extends TransactionRecord> {
     return [...this.#open.values()];
   }
 
-  /** The newest forgotten id that carries its time. */
-  get newestForgotten(): TxnId {
-    return this.#horizon.ordered;
+  get horizon(): Horizon {
+    return this.#horizon;
   }
 
   get remembered(): number {
@@ -206,6 +210,11 @@ function beyondAt(now: Millis) {
     }
     return { ordered, ...(ahead !== "" && { ahead }), other };
   };
+}
+
+function furthest(one: Horizon, other: Horizon): Horizon {
+  const ahead = later(one.ahead ?? "", other.ahead ?? "");
+  return { ordered: later(one.ordered, other.ordered), ahead, other: one.other || other.other };
 }
 
 function later(one: TxnId, other: TxnId): TxnId {

@@ -1,8 +1,8 @@
 /** All messages that nodes and clients send. */
 
 import type { RangeQuery } from "./data/key-order.js";
-import type { Outlive } from "./membership/view.js";
-import type { Concluded, RoleName } from "./record.js";
+import type { Outlive, View } from "./membership/view.js";
+import type { Concluded, Horizon, RoleName } from "./record.js";
 import type {
   Address,
   Change,
@@ -86,6 +86,8 @@ export type OutcomeReport = {
   txn: TxnId;
   standing: TransactionStatus;
   refused?: Why;
+  /** Marks an abort in the log of a two-phase participant. That record can leave with its storage (MEM1). */
+  tentative?: true;
 };
 
 // A client asks a replica.
@@ -245,9 +247,9 @@ export type Claim = Omit<Decide, "kind" | "presumed" | "fingerprint" | "way"> & 
 /**
  * The answer of a node that does not know the outcome. In two-phase commit it is no information (CT3); in three-phase
  * commit it says that its sender does not recover, and takes part in this round; if it has pre-committed, with the
- * position.
+ * position. `obsolete`: the sender has no record, and has gone on without the asker in this view (UP6).
  */
-export type Undecided = { kind: "undecided"; txn: TxnId; round?: number; position?: Position };
+export type Undecided = { kind: "undecided"; txn: TxnId; round?: number; position?: Position; obsolete?: View };
 
 // Two-phase commit.
 
@@ -293,7 +295,7 @@ export type StateReport = {
 
 /**
  * A process asks its coordinator for the outcome, or asks all after it has failed itself. `bound`: it has agreed to
- * this round since then, so it has not failed in it.
+ * this round since then, so it has not failed in it. `bystander`: the target has not taken part (UP6).
  */
 export type Consult = {
   kind: "consult";
@@ -301,6 +303,7 @@ export type Consult = {
   attempt: number;
   round: number;
   recovering: boolean;
+  bystander?: true;
   bound?: true;
 };
 
@@ -343,8 +346,8 @@ export type Rows = { kind: "rows"; step: number; entries: (Pick<Entry, "key"> & 
 /** All changes between two positions, for those that follow the newcomer later. Answered by `want`. */
 export type Past = { kind: "past"; step: number; since: Position; upTo: Position; changes: Change[] };
 
-/** How transactions ended. Answered by `want`. */
-export type Ends = { kind: "ends"; step: number; records: Concluded[] };
+/** How transactions ended, and which outcomes the leader may have forgotten. Answered by `want`. */
+export type Ends = { kind: "ends"; step: number; records: Concluded[]; horizon?: Horizon };
 
 // A participant asks a person or a function before it votes.
 

@@ -89,9 +89,7 @@ export class Node {
     turn.send(this.#readers.wake(this.#transactions.locks, turn));
     turn.send(this.#counts.advance(turn));
     turn.send(this.#followers.wake(turn));
-    for (const record of this.#transactions.forget(turn)) {
-      turn.add({ records: [{ record, forced: false }], writes: [], messages: [] });
-    }
+    this.#take(this.#transactions.forget(turn), turn);
     if (this.#expiries.endTurn(turn)) turn.output.isForced = true;
     return turn.output;
   }
@@ -368,7 +366,8 @@ export class Node {
     return {
       isQuiet: () => transactions.isQuiet(),
       ends: () => transactions.ends(),
-      adopt: (records) => transactions.adopt(records),
+      horizon: () => transactions.horizon,
+      adopt: (ends) => transactions.adopt(ends, turn),
       begin: (begin) => transactions.onMessage(this.#options.self, begin, turn),
     };
   }
@@ -393,5 +392,6 @@ export class Node {
     if (!this.#membership) return;
     turn.replicas = this.#membership.electorate;
     turn.view = this.#membership.version;
+    turn.servedView = this.#membership.servedView;
   }
 }

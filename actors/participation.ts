@@ -113,7 +113,7 @@ function refusal(state: FreeState, target: Address, body: Message, env: Env): Ou
   if (body.kind !== "begin" && body.kind !== "ask") return undefined;
   const refused = body.kind === "begin" ? { refused: why } : {};
   const answer = { kind: "outcome", request: body.request, txn, standing: statusOfAny(state), ...refused } as const;
-  return { target, body: answer, rests: true };
+  return { target, body: { ...answer, ...(state.phase === "aborted" && { tentative: true }) }, rests: true };
 }
 
 function statusOfAny(state: FreeState) {

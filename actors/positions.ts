@@ -83,6 +83,12 @@ export class Positions {
     this.#begin = COPIED;
   }
 
+  /** UP6. The changes that this node has recorded so far may lack a commit, so it never reports them again. */
+  disown(): void {
+    this.interrupt();
+    this.#after = this.#upTo;
+  }
+
   /**
    * POS8. Leaps ahead when a member has left. That one may have told followers that no more commits come below a
    * position that only it had reached: a replica that was copied begins 2^32 ahead. Commits without it have to stand

@@ -79,6 +79,8 @@ export interface Env extends World {
   readonly floor?: Position | undefined;
   /** The view of a new transaction. Only with membership `up-set`. */
   readonly view: TxnId | undefined;
+  /** The number of that view, if this node serves in it. */
+  readonly servedView?: number | undefined;
   readonly settings: Settings;
   /** The register that keeps the decisions of two-phase commit, if there is one. */
   readonly register: Address | undefined;

@@ -7,9 +7,10 @@ import { isOfExpiry } from "./data/expiry.js";
 import { concernsOwn } from "./data/key-order.js";
 import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./doubt.js";
 import { type ForcedOrder, orderOf } from "./forced.js";
-import { beginningAt, isAhead, isTimeOrdered, rowsWith, withNewest } from "./forgotten-ids.js";
+import { forgetting, withNewest } from "./forgotten-ids.js";
 import { Ledger, type LedgerSnapshot } from "./ledger.js";
 import { type HeldLocks, LockTable } from "./locks.js";
+import { adopt, discard, type Outcomes } from "./membership/missed-outcomes.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
 import { type AnyParticipant, Participation, type Protocols } from "./participation.js";
 import type { DueVote, PendingVotes } from "./pending-votes.js";
@@ -18,8 +19,8 @@ import { assert, type Event, type Output, type Role, SILENCE, say } from "./prot
 import {
   type Concluded,
   type CoordinatorRecord,
-  type Forgotten,
   type HandRecord,
+  type Horizon,
   type LogRecord,
   letsGo,
   type ParticipantRecord,
@@ -138,14 +139,13 @@ export class Transactions {
     return this.#participating.ends().flatMap((record) => (record.kind === "concluded" ? [record] : []));
   }
 
-  /** Takes over how transactions ended that this node does not know, or of which it knows only an abandoned attempt. */
-  adopt(records: readonly Concluded[]): Output {
-    const news = records.filter(({ txn, attempt }) => {
-      const known = this.#participating.look(txn);
-      return !this.#knows(txn) || (known.phase === "aborted" && known.attempt !== attempt);
-    });
-    for (const record of news) this.#participating.replay(record);
-    return { records: news.map((record) => ({ record, forced: false })), writes: [], messages: [] };
+  /** Which outcomes this node may have forgotten as a participant. */
+  get horizon(): Horizon {
+    return this.#participating.horizon;
+  }
+
+  adopt(ends: Outcomes, turn: Turn): Output {
+    return adopt(ends, this.#participating, turn);
   }
 
   /** The incarnations that take part in a three-phase commit. */
@@ -239,6 +239,7 @@ export class Transactions {
   onMessage(source: Address, body: Subject | VerdictReport, turn: Turn): Output {
     const waiting = this.#openParts.answer(source, body);
     if (waiting) return waiting;
+    if (body.kind === "undecided" && body.obsolete) return discard(body, this.#participating, this.positions, turn);
     switch (body.kind) {
       case "prepare":
         return this.#onPrepare(source, body, turn);
@@ -270,17 +271,13 @@ export class Transactions {
     for (const { record } of output.records) this.#note(record);
   }
 
-  /** Forgets old outcomes, and returns the records of that. The ids stay known as used. */
-  forget(turn: Turn): Forgotten[] {
+  /** Forgets old outcomes. */
+  forget(turn: Turn): Output {
     const { retainedOutcomes } = this.#actor.settings;
     const records = [this.#coordinating, this.#participating].flatMap(
       (ledger) => ledger.forget(retainedOutcomes, turn.now, turn.lean) ?? [],
     );
-    if (records.length === 0) return records;
-    const beginning = beginningAt(turn.now);
-    const named = records.flatMap(({ txns }) => txns.filter((txn) => !isTimeOrdered(txn) || isAhead(txn, beginning)));
-    if (named.length > 0) turn.add({ records: [], writes: rowsWith(named, turn), messages: [] });
-    return records;
+    return records.length === 0 ? SILENCE : forgetting(records, turn);
   }
 
   #onPrepare(source: NodeId, body: Prepare, turn: Turn): Output {
@@ -342,7 +339,7 @@ export class Transactions {
   }
 
   #ruled(ruled: Output, turn: Turn): Output {
-    const output = withNewest(ruled, () => [this.#coordinating.newestForgotten, this.#participating.newestForgotten]);
+    const output = withNewest(ruled, () => [this.#coordinating.horizon.ordered, this.#participating.horizon.ordered]);
     const lapsed = this.#pending.onVote(turn.ruling, output, this.#actor.self);
     turn.ruling = this.validator;
     return lapsed.length === 0 ? output : { ...output, messages: [...output.messages, ...lapsed] };

@@ -57,6 +57,7 @@ export class Turn implements Env {
   wasAlone: boolean | undefined;
   floor: Position | undefined;
   view: TxnId | undefined;
+  servedView: number | undefined;
   readonly settings: Settings;
   readonly register: Address | undefined;
   readonly judge: Address | undefined;

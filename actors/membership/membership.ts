@@ -73,6 +73,10 @@ export class Membership {
     return this.#serves;
   }
 
+  get servedView(): number | undefined {
+    return this.#serves ? this.#view?.number : undefined;
+  }
+
   get electorate(): readonly NodeId[] {
     return this.#up;
   }
@@ -200,14 +204,11 @@ export class Membership {
       case "offer":
         return isOld ? say() : this.#newcomer.onOffer(sponsor, body, env);
       case "rows":
-        return isOld ? say() : this.#newcomer.onRows(sponsor, body);
+        return isOld ? say() : this.#newcomer.onRows(sponsor, body, env);
       case "past":
         return isOld ? say() : this.#newcomer.onPast(sponsor, body.step, this.#positions.learn(body), env);
       case "ends":
-        return both(
-          local.adopt(body.records),
-          say({ target: source, body: { kind: "want", step: body.step, keys: [] } }),
-        );
+        return both(local.adopt(body), say({ target: source, body: { kind: "want", step: body.step, keys: [] } }));
     }
   }
 

@@ -9,9 +9,10 @@
 
 import { afterKey } from "../data/key-order.js";
 import { entriesIn } from "../data/page.js";
-import type { Begin, Message, Offer, Past, Rows, Want } from "../message.js";
+import { FORGOTTEN_ROWS, withOwnSums } from "../forgotten-ids.js";
+import type { Begin, Ends, Message, Offer, Past, Rows, Want } from "../message.js";
 import type { Env, Outgoing, Output } from "../protocol.js";
-import type { Concluded } from "../record.js";
+import type { Concluded, Horizon } from "../record.js";
 import type {
   Change,
   Effect,
@@ -39,8 +40,10 @@ export type LocalTransactions = {
   isQuiet(): boolean;
   /** How they ended here. */
   ends(): Concluded[];
+  /** Which outcomes may have been forgotten here. */
+  horizon(): Horizon;
   /** Notes how transactions ended that are not known here. */
-  adopt(records: readonly Concluded[]): Output;
+  adopt(ends: Ends): Output;
   /** Begins a transaction as if a client had asked. */
   begin(begin: Begin): Output;
 };
@@ -169,11 +172,13 @@ export class Sponsor {
     for (let past = this.#past(goal, moment.env); past; past = this.#past(goal, moment.env)) moment = yield past;
     const isTold = ({ position = 0 }: Concluded) => position <= (this.#told ?? position);
     const records = this.#untold(moment.local).filter(isTold);
+    const horizon = moment.local.horizon();
+    const hasForgotten = horizon.other || horizon.ordered !== "" || horizon.ahead !== undefined;
     for (let first = 0; first === 0 || first < records.length; first += RECORDS) {
       const page = records.slice(first, first + RECORDS);
       for (const { txn, attempt } of page) this.#ended.set(txn, attempt);
       this.#step += 1;
-      moment = yield { kind: "ends", step: this.#step, records: page };
+      moment = yield { kind: "ends", step: this.#step, records: page, ...(first === 0 && hasForgotten && { horizon }) };
     }
     return moment;
   }
@@ -243,7 +248,9 @@ export class Newcomer {
     const own = offer.exact
       ? ownOf([...versions.keys()], env)
       : [...entriesIn({ start: offer.start, end: offer.end }, env)];
+    // A replica that lost a hash could later rule out a transaction that it has committed.
     const writes = own
+      .filter(({ key }) => !key.startsWith(FORGOTTEN_ROWS))
       .filter(({ key }) => key !== VIEW_KEY && (versions.get(key) ?? undefined) === undefined)
       .map(({ key }): Write => ({ key, value: undefined, version: "" }));
     const keys = [...versions].filter(
@@ -269,13 +276,13 @@ export class Newcomer {
   }
 
   /** Writes rows. They are on disk before it asks for more. */
-  onRows(sponsor: Incarnation, { step, entries }: Rows): Output {
+  onRows(sponsor: Incarnation, { step, entries }: Rows, env: Env): Output {
     const arrived = new Set(entries.map(({ key }) => key));
     const writes = entries.map(({ key, stored }): Write => {
       return stored ? { key, ...stored } : { key, value: undefined, version: "" };
     });
     this.#wanted = { sponsor, step, keys: (this.#wanted?.keys ?? []).filter((key) => !arrived.has(key)) };
-    return { records: [], writes, messages: [this.#ask(sponsor.node)] };
+    return { records: [], writes: writes.map((write) => withOwnSums(write, env)), messages: [this.#ask(sponsor.node)] };
   }
 
   /**

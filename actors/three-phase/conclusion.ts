@@ -76,12 +76,25 @@ export function giveUp(state: ProcessState, source: Address, attempt: number): S
 
 /**
  * Answers a process in doubt about a transaction of which this log has no record. A rebuilt coordinator lacks the hashes of its
- * old log, but no transaction of that log is in doubt (MEM8). An in-sync replica may have lost hashes while it caught up.
+ * old log, but no transaction of that log is in doubt (MEM8). An in-sync replica keeps its hashes while it catches up.
  */
 export function answerUnknown(state: ProcessState, source: Address, attempt: number, env: Env): Step {
   const { txn, memory } = state;
-  const isUnseen = memory === "unseen" || (memory === "unsure" && env.view === undefined && isNeverForgotten(txn, env));
-  return isUnseen ? giveUp(state, source, attempt) : still(state, { target: source, body: { kind: "undecided", txn } });
+  const isUnseen = memory === "unseen" || (memory === "unsure" && isNeverForgotten(txn, env));
+  return isUnseen ? giveUp(state, source, attempt) : cannotTell(state, source, env);
+}
+
+/** An in-sync replica that has not taken part in an attempt cannot rule it out. It can only report an outcome that it has copied. */
+export function answerAsBystander(state: ProcessState, source: Address, attempt: number, env: Env): Step {
+  const knows = state.phase === "committed" || (state.phase === "aborted" && state.attempt === attempt);
+  return knows ? still(state, tell(state, source, attempt)) : cannotTell(state, source, env);
+}
+
+/** UP6. A replica outside of the up-set gets a copy of the data, so it does not need the outcome. */
+function cannotTell(state: ProcessState, source: Address, env: Env): Step {
+  const { servedView: number, replicas, self: leader } = env;
+  const obsolete = number !== undefined && !replicas.includes(source) && { number, members: [...replicas], leader };
+  return still(state, { target: source, body: { kind: "undecided", txn: state.txn, ...(obsolete && { obsolete }) } });
 }
 
 /** The outcome for another process. Another attempt lacks the vote of this process, so it is aborted. */

@@ -9,7 +9,7 @@
 import type { Consult, Recovering, Undecided } from "../message.js";
 import type { Env, Outgoing } from "../protocol.js";
 import type { NodeId } from "../transaction.js";
-import { answerUnknown, positionIn, tell } from "./conclusion.js";
+import { answerAsBystander, answerUnknown, positionIn, tell } from "./conclusion.js";
 import { elect, onDown } from "./election.js";
 import {
   andThen,
@@ -31,20 +31,24 @@ export function consultAll(state: ProcessState, env: Env): Step {
   return andThen(formIfLast(state, env), (trying) => {
     const waiting: ProcessState = { ...trying, alarmAt: env.now + env.settings.inquireAfterMs };
     if (stage(trying) !== "open" || trying.duty.is !== "recovering") return still(trying);
-    return still(waiting, ...informants(state, env).map((node) => consult(state, node, true)));
+    return still(waiting, ...consultations(state, env));
   });
 }
 
 /** MEM1. Processes may have left the cluster while this one was down. A replica that has joined since is a copy of one of them. */
-function informants(state: ProcessState, { self, nodes, replicas, view }: Env): readonly NodeId[] {
+function consultations(state: ProcessState, { self, nodes, replicas, view }: Env): Outgoing[] {
   const processes = processesOf(state);
-  const hasLost = view === undefined && processes.some((node) => !nodes.includes(node));
-  return without(hasLost ? [...new Set([...processes, ...replicas])] : processes, self);
+  const hasLost = processes.some((node) => !nodes.includes(node));
+  const candidates = view === undefined ? replicas : nodes;
+  const copies = hasLost ? candidates.filter((node) => !processes.includes(node)) : [];
+  const isBystander = (node: NodeId): boolean => view !== undefined && copies.includes(node);
+  return without([...processes, ...copies], self).map((node) => consult(state, node, true, isBystander(node)));
 }
 
-export function consult(state: ProcessState, target: NodeId, recovering: boolean): Outgoing {
+export function consult(state: ProcessState, target: NodeId, recovering: boolean, bystander = false): Outgoing {
   const { txn, attempt, round } = state;
-  return { target, body: { kind: "consult", txn, attempt, round, recovering, ...(isBound(state) && { bound: true }) } };
+  const body: Consult = { kind: "consult", txn, attempt, round, recovering, ...(isBound(state) && { bound: true }) };
+  return { target, body: bystander ? { ...body, bystander } : body };
 }
 
 export function processesOf({ coordinator, participants }: ProcessState): NodeId[] {
@@ -54,6 +58,7 @@ export function processesOf({ coordinator, participants }: ProcessState): NodeId
 export function onConsult(state: ProcessState, source: NodeId, consult: Consult, env: Env): Step {
   const { txn, attempt, recovering } = consult;
   const undecided: Outgoing = { target: source, body: { kind: "undecided", txn } };
+  if (consult.bystander) return answerAsBystander(state, source, attempt, env);
   if (state.phase === "blank") return answerUnknown(state, source, attempt, env);
   if (stage(state) === "finished" || state.attempt !== attempt) return still(state, tell(state, source, attempt));
   if (!isOperational(state)) {

@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "outcome forgotten too early",
-    patches: [{ file: LEDGER, find: "horizon: beyond(this.#horizon, txns) };", put: "horizon: this.#horizon };" }],
+    patches: [{ file: LEDGER, find: "txns, horizon };", put: "txns, horizon: this.#horizon };" }],
   },
   {
     name: "same id executed twice",

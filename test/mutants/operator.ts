@@ -7,6 +7,15 @@ const STANDSTILL = "actors/changes/standstill.js";
 const REBUILT_LOG = "actors/changes/rebuilt-log.js";
 const BY_VOTES = "actors/two-phase/by-votes.js";
 const VOUCHING = "actors/vouching/vouching.js";
+const MISSED = "actors/membership/missed-outcomes.js";
+const CONCLUSION = "actors/three-phase/conclusion.js";
+const SIMULATED = "test/cli/prove/simulation/forgetful.test.js";
+const HISTORY = "test/actors/missed-outcomes.test.js";
+const REAL = "test/runtime/engines/cluster/maintenance/forgotten.long.test.js";
+
+function forgotten(name: string, test: string, file: string, find: string, put: string): Mutant {
+  return { name: `forgotten outcomes: ${name}`, test, patches: [{ file, find, put }] };
+}
 
 function restored(name: string, file: string, find: string, put: string): Mutant {
   return { name: `restored disk: ${name}`, faults: "restore", patches: [{ file, find, put }] };
@@ -17,6 +26,10 @@ function changed(name: string, file: string, find: string, put: string, faults: 
 }
 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
+  forgotten("UP2, the horizon is not copied", SIMULATED, MISSED, "= horizon ? adopt", "= false ? adopt"),
+  forgotten("UP6, the history counts as whole", HISTORY, MISSED, "positions.disown();", ""),
+  forgotten("UP6, a bystander rules out", SIMULATED, CONCLUSION, "return knows ?", 'return state.phase !== "blank" ?'),
+  forgotten("UP6, the old view stays", REAL, MISSED, "= isChange(state.writes)", "= false"),
   restored("VOUCH1, no node is checked", VOUCHING, "options.epoch === 1 ? 0 : NEVER", "0"),
   restored("VOUCH1, a node acts while it waits", VOUCHING, "return this.#awaited.length > 0;", "return false;"),
   restored("VOUCH2, testimony is ignored", VOUCHING, "throw stale(this.#options.self, witness, commit);", ";"),

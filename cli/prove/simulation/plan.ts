@@ -64,6 +64,8 @@ type Variant = {
   restore?: boolean;
   /** An operator also changes the members and repairs nodes, and disks fill up. */
   operator?: boolean;
+  /** The nodes forget outcomes soon, whatever the protocol. */
+  forgets?: boolean;
 };
 
 /** The plan of a seed: always the same. */
@@ -95,7 +97,7 @@ function withOperator(plan: Plan, endMs: Millis): Plan {
 function usualPlanOf(
   seed: number,
   protocol: Mix,
-  { membership = "all", partition = false, register = false }: Variant,
+  { membership = "all", partition = false, register = false, forgets = false }: Variant,
 ): Plan {
   const random = new Random(seed, "plan");
   const drawn = drawNodes(random, protocol);
@@ -104,7 +106,7 @@ function usualPlanOf(
   const coordinators = membership === "up-set" ? replicas : drawn.coordinators;
   const wait = random.pick([60, 150, 400]);
   // A participant that missed the end of a three-phase commit asks for it: outcomes are forgotten without acknowledgements.
-  const forgetful = random.chance(0.35) && protocol === "2pc";
+  const forgetful = (random.chance(0.35) && protocol === "2pc") || forgets;
   const ledEvery = new Random(seed, "leaders").pick(LED_EVERY);
   const joinsEvery = new Random(seed, "joint").pick(JOINS_EVERY);
   const setting = { protocol, coordinators, replicas, forgetful, ledEvery, joinsEvery };

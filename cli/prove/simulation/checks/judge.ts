@@ -2,8 +2,16 @@
 
 import { EXPIRIES, expiryIn, expiryKey, isExpiry } from "../../../../actors/data/expiry.js";
 import { prefixRange } from "../../../../actors/data/key-order.js";
+import { FORGOTTEN_ROWS } from "../../../../actors/forgotten-ids.js";
 import { VIEW_KEY } from "../../../../actors/membership/view.js";
-import { type NodeId, type Operation, storedBy, type TxnId, type Write } from "../../../../actors/transaction.js";
+import {
+  type Key,
+  type NodeId,
+  type Operation,
+  storedBy,
+  type TxnId,
+  type Write,
+} from "../../../../actors/transaction.js";
 import type { SimulatedCluster } from "../cluster.js";
 import { ACCOUNTS } from "../deeds.js";
 import type { SimulatedFollower } from "../follower.js";
@@ -141,7 +149,7 @@ function sightOf(writes: readonly Write[]): Sight {
 /** Finds data that a replica should not have in the end. */
 function leftOver(replica: NodeId, cluster: SimulatedCluster, model: Model): string[] {
   const storage = cluster.actor(replica).storage;
-  const keys = new Set([...model.data.keys(), ...(storage?.keys("", EVERYTHING) ?? [])]);
+  const keys = new Set([...model.data.keys(), ...replicatedKeys(cluster, replica)]);
   keys.delete(VIEW_KEY);
   return [...keys].flatMap((key) => differences(`${replica} ends with ${key}`, storage?.get(key), model.data.get(key)));
 }
@@ -163,7 +171,13 @@ function unequal(cluster: SimulatedCluster): string[] {
 
 function rowsOf(cluster: SimulatedCluster, node: string): string {
   const storage = cluster.actor(node).storage;
-  return JSON.stringify(storage?.keys("", EVERYTHING).map((key) => [key, storage.get(key)]));
+  return JSON.stringify(replicatedKeys(cluster, node).map((key) => [key, storage?.get(key)]));
+}
+
+/** Each node keeps the hashes of forgotten ids for itself, and no transaction writes them. */
+function replicatedKeys(cluster: SimulatedCluster, node: NodeId): Key[] {
+  const keys = cluster.actor(node).storage?.keys("", EVERYTHING) ?? [];
+  return keys.filter((key) => !key.startsWith(FORGOTTEN_ROWS));
 }
 
 /** The operations without the removals that found nothing to remove: where those stand among others, nothing says. */

@@ -21,6 +21,7 @@ import { compact } from "../../../support/defined-properties.js";
 import { warnOfOptions } from "../../../validation/options.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { requireRoom } from "../data-folder/room-for-copy.js";
+import { waitUntilAdmitted } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import type { Validators } from "../validators/validators.js";
 import { cancelCopy, requireVacant } from "./machine-changes.js";
@@ -40,6 +41,8 @@ export type NodeServiceOptions = SiteParts & {
 };
 
 const CANCELLED_WITHIN_MS = 10_000;
+/** After this time, the change resolves while the status still shows the replica as `catching-up`. */
+const JOINED_WITHIN_MS = 60_000;
 
 export class NodeService implements Nodes {
   readonly #options: NodeServiceOptions;
@@ -72,7 +75,7 @@ export class NodeService implements Nodes {
           throw site.hasDialled ? new AyesError(code, `${node} was not added: ${message}`, { node }) : error;
         });
       return this.#filled(node, added, site);
-    });
+    }).then((added) => this.#joined(added));
   }
 
   async remove(asked: string): Promise<Removed> {
@@ -115,7 +118,7 @@ export class NodeService implements Nodes {
       }
       const site = new Site(this.#options, { task, at, check });
       return this.#filled(node, await site.run((layout) => replace(node, layout)), site);
-    });
+    }).then((added) => this.#joined(added));
   }
 
   /** Resolves when no change is under way. To end a copy, close the examiners first. */
@@ -155,6 +158,13 @@ export class NodeService implements Nodes {
     const done = tasks.run(work, run);
     this.#last = done.catch(() => undefined);
     return done;
+  }
+
+  /** UP2. An in-sync replica votes only after it has joined the view. Other commands may run during this wait. */
+  async #joined(added: Added): Promise<Added> {
+    const { parts, supervisor } = this.#options;
+    if (parts.shape.membership === "up-set") await waitUntilAdmitted(added.node, supervisor, JOINED_WITHIN_MS);
+    return added;
   }
 
   /** Waits until a new replica has the contents of all files. */

@@ -109,6 +109,15 @@ export async function waitUntilServing(
   }
 }
 
+/** Waits while a replica is catching up and another one serves, or until the time is over. */
+export async function waitUntilAdmitted(node: NodeId, supervisor: Supervisor, withinMs: number): Promise<void> {
+  for (const end = performance.now() + withinMs; performance.now() < end; await sleep(LOOK_EVERY_MS)) {
+    const running = supervisor.children().flatMap(({ spec, state }) => (state === "up" ? [spec.self] : []));
+    const serving = await servingOf(running, supervisor);
+    if (!running.includes(node) || serving.includes(node) || serving.length === 0) return;
+  }
+}
+
 /** Whether a node catches up, and needs no person for that. */
 async function mayComeToServe(child: Child, away: readonly string[]): Promise<boolean> {
   const report = await reportOf(child);
