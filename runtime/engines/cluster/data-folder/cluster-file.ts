@@ -321,6 +321,9 @@ function writable(folder: string, work: () => void): void {
   try {
     work();
   } catch (error) {
-    throw new AyesError("not-writable", `cannot write to ${folder}: ${messageOf(error)}`);
+    const { code } = error as NodeJS.ErrnoException;
+    const advice =
+      code === "ENOSPC" || code === "EDQUOT" ? { next: "free some space on that disk, and try again" } : {};
+    throw new AyesError("not-writable", `cannot write to ${folder}: ${messageOf(error)}`, advice);
   }
 }

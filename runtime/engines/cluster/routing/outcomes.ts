@@ -1,7 +1,8 @@
 /** Looks up how a transaction has ended. */
 
+import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
 import type { Ask, OutcomeReport } from "../../../../actors/message.js";
-import type { Millis, NodeId, ProtocolName, TransactionStatus, TxnId } from "../../../../actors/transaction.js";
+import type { Millis, NodeId, ProtocolName, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { OutcomeAnswer } from "../../../api/operations.js";
 import { answerOf, isDown } from "../../../encoding/results.js";
@@ -17,10 +18,12 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
   try {
     // A node answers from its log as a coordinator for "2pc", and from its log as a participant for "3pc".
     const protocol = first === coordinator && router.members.membership === "all" ? "2pc" : "3pc";
-    let standing = await standingAt(first, exchange, txn, protocol);
+    let report = await reportOf(first, exchange, txn, protocol);
     const [replica] = router.liveReplicas();
-    if (standing.state === "unseen" && first === coordinator && replica !== undefined && replica !== coordinator)
-      standing = await standingAt(replica, exchange, txn, "3pc");
+    if (report.standing.state === "unseen" && first === coordinator && replica !== undefined && replica !== coordinator)
+      report = await reportOf(replica, exchange, txn, "3pc");
+    const { standing, tentative } = report;
+    if (tentative && (await mayStillCommit(router, exchange, txn))) return answerOf(txn, { state: "undecided" });
     if (standing.state !== "unseen") return answerOf(txn, standing);
     // Only the coordinator and a replica together can say that they have never seen the id.
     if (!router.isUp(coordinator)) throw isDown(coordinator);
@@ -31,17 +34,22 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
   }
 }
 
-async function standingAt(
-  node: NodeId,
-  exchange: Exchange,
-  txn: TxnId,
-  protocol: ProtocolName,
-): Promise<TransactionStatus> {
+/** MEM1. If the replica with the abort leaves, VOTE3 commits at a replica that is still prepared. Clients count votes only for ULIDs. */
+async function mayStillCommit(router: Router, exchange: Exchange, txn: TxnId): Promise<boolean> {
+  if (!isTimeOrdered(txn)) return false;
+  for (const node of [...router.members.replicas]) {
+    if (!router.isUp(node)) return true;
+    if ((await reportOf(node, exchange, txn, "3pc")).standing.state === "undecided") return true;
+  }
+  return false;
+}
+
+async function reportOf(node: NodeId, exchange: Exchange, txn: TxnId, protocol: ProtocolName): Promise<OutcomeReport> {
   const ask = { kind: "ask", txn, protocol, settle: false } as const;
   exchange.send(node, ask);
   for (;;) {
     const event = await exchange.next();
-    if (event.kind === "answer" && event.source === node) return (event.answer as OutcomeReport).standing;
+    if (event.kind === "answer" && event.source === node) return event.answer as OutcomeReport;
     if (event.kind === "timeout") throw new AyesError("timeout", `${node} did not respond in time`, { node });
     if (event.kind === "up") exchange.send(node, ask);
   }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
-import { open } from "../../../../fixture.js";
+import { open, settled } from "../../../../fixture.js";
 import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
@@ -51,6 +51,50 @@ t.test("a veto that the coordinator cannot log is not reported as an abort", { s
   await cluster.validate("n2", () => "no");
   t.match(await cluster.put("b", 1), { outcome: "unknown", why: { node: "c1", detail: /disk is too full/ } });
   giveBack();
+});
+
+t.test("an abort that can leave with its replica is not reported", async (t) => {
+  await using cluster = await open({ data: temporaryFolder(t), replicas: 2, hosts: "processes", chaos: true });
+  await cluster.put("balance", 100);
+  await settled(cluster);
+  const kill = (node: string) => cluster.crash(node, { restart: false });
+  const logs = (node: string, txn: string) =>
+    until(`${node} has a record`, async () => JSON.stringify(await cluster.log(node, 5)).includes(txn));
+  // With `pause`, a coordinator would lead the write.
+  for (const { id, pid } of (await cluster.status()).nodes) if (id !== "n2") process.kill(Number(pid), "SIGSTOP");
+  const { txn, outcome } = await cluster.put("balance", 200, { deadlineMs: 3000, retry: false });
+  t.equal(outcome, "unknown");
+  await logs("n2", txn);
+  for (const node of ["n2", "c1", "n1"]) await kill(node);
+  await cluster.restart("n1");
+  await cluster.restart("n2");
+  await logs("n1", txn);
+  await settled(cluster);
+  t.match(await cluster.outcome(txn), { outcome: "aborted" }, "no replica is in doubt");
+  await kill("n2");
+  t.match(await cluster.outcome(txn), { outcome: "undecided" }, "nothing shows that n2 has received the abort");
+});
+
+const shared = smallDisk(t, 64);
+t.test("a removal on a full data disk asks for space", { skip: noDisk(shared) }, async (t) => {
+  await using cluster = await open({ data: `${shared}/data`, replicas: 2 });
+  const giveBack = fillUp(shared ?? "");
+  await t.rejects(cluster.nodes.remove("n2"), { code: "not-writable", message: /free some space/i });
+  giveBack();
+  t.match(await cluster.nodes.remove("n2"), { node: "n2" });
+});
+
+t.test("an in-sync replica holds the data as soon as it is added", async (t) => {
+  const data = temporaryFolder(t);
+  {
+    await using cluster = await open({ data, membership: "up-set", replicas: 1, aborts: "throw" });
+    await cluster.put("a", 1);
+    await cluster.nodes.add("n2");
+    await cluster.nodes.replace("n1");
+  }
+  rmSync(join(data, "nodes", "n2"), { recursive: true });
+  await using cluster = await open({ data });
+  t.match(await cluster.get("a"), { value: 1 });
 });
 
 t.test("a removal names the validator that it drops", async (t) => {
