@@ -25,6 +25,9 @@ const SAVE_AFTER_MS = 2000;
 /** Only Node's own loader can serve a dynamic import, including one that a library evaluates from a string. */
 const DYNAMIC_IMPORT = /(?<![\w.{<])import\s*\(/;
 
+/** The command imports only Node's modules and our dependencies on demand, so this file can import them in its place. */
+const COMMAND = join(DIST, "bundled", "cli-main.cjs");
+
 /** The scripts whose used code has not been saved yet. */
 const unsaved = [];
 
@@ -75,7 +78,9 @@ const compile = Module.prototype._compile;
 Module.prototype._compile = function (code, filename, format) {
   let script;
   try {
-    if (format !== "module" && code.length >= MIN_LENGTH && !DYNAMIC_IMPORT.test(code)) script = scriptOf(code, filename);
+    const text = filename === COMMAND ? code.replace(/^#!/, "//").replaceAll(/\bimport(?=\("\w)/g, "module.import") : code;
+    if (text !== code) this.import = (name) => import(name);
+    if (format !== "module" && text.length >= MIN_LENGTH && !DYNAMIC_IMPORT.test(text)) script = scriptOf(text, filename);
   } catch {
     // Node's loader reports the error, or loads the file as an ES module.
   }
@@ -95,9 +100,11 @@ if (threads.isMainThread) {
   const { prototype } = require("node:child_process").ChildProcess;
   const { spawn } = prototype;
   prototype.spawn = function (options) {
-    const [command, ...words] = options.args;
+    // `ip netns exec NAME` comes before the programs of another machine.
+    const start = options.args[0] === "ip" ? 4 : 0;
+    const [command, ...words] = options.args.slice(start);
     const needsPreload = command === process.execPath && isOurProgram(words.find((word) => !word.startsWith("-")));
-    return spawn.call(this, needsPreload ? { ...options, args: [command, PRELOAD, ...words] } : options);
+    return spawn.call(this, needsPreload ? { ...options, args: options.args.toSpliced(start + 1, 0, PRELOAD) } : options);
   };
   Module.syncBuiltinESMExports();
 }
