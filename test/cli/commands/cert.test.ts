@@ -167,6 +167,7 @@ t.test("a list of authorities is read as OpenSSL reads it", async (t) => {
     return readCertificates(copy);
   };
   t.match(readWith(`${ca}\n${ca.replaceAll(/^/gm, "# ")}`), { name: "B" }, "an authority is commented out");
-  t.match(readWith(`\uFEFF${ca}\r\n${ca}`), { name: "B" });
+  const other = (await newAuthority("another")).certificate.trimEnd();
+  t.match(readWith(`\uFEFF${other}\r\n\uFEFF${ca}`), { name: "B" }, "two files with byte order marks are joined");
   t.throws(() => readWith(ca + ca), { message: /ca\.pem is not a certificate/ }, "the newline between two is missing");
 });
