@@ -184,6 +184,12 @@ export function isEnd(record: LogRecord): record is EndRecord {
   return record.kind === "concluded" || record.kind === "decided" || record.kind === "ended";
 }
 
+/** UP6. This record only releases locks, and says nothing about the outcome. A real refusal of an old id names its node. */
+export function isDiscard(record: LogRecord): boolean {
+  if (record.kind !== "concluded" || !record.membership) return false;
+  return record.why?.code === "expired" && record.why.node === undefined;
+}
+
 // Log compaction: which records a later one of the same role makes superfluous. A storage drops exactly these.
 
 /** Whether this record says all that is still to be known of its transaction in its role. */

@@ -162,6 +162,8 @@ export class Sponsor {
     let moment = begun;
     const keys = [...this.#written];
     this.#written = new Set();
+    // An outcome that is forgotten during this round has no hash among those keys.
+    const early = this.#untold(begun.local);
     for (let first = 0; first === 0 || first < keys.length; first += PAGE) {
       const { env } = moment;
       const versions = keys.slice(first, first + PAGE).map((key) => versionOf(key, env.read(key)));
@@ -171,7 +173,7 @@ export class Sponsor {
     const goal = moment.env.frontier;
     for (let past = this.#past(goal, moment.env); past; past = this.#past(goal, moment.env)) moment = yield past;
     const isTold = ({ position = 0 }: Concluded) => position <= (this.#told ?? position);
-    const records = this.#untold(moment.local).filter(isTold);
+    const records = [...new Set([...early, ...this.#untold(moment.local)])].filter(isTold);
     const horizon = moment.local.horizon();
     const hasForgotten = horizon.other || horizon.ordered !== "" || horizon.ahead !== undefined;
     for (let first = 0; first === 0 || first < records.length; first += RECORDS) {

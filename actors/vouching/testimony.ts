@@ -8,6 +8,7 @@
 
 import { isChangeId } from "../membership/view.js";
 import type { AnyParticipant } from "../participation.js";
+import { COPIED } from "../positions.js";
 import type { World } from "../protocol.js";
 import { type Concluded, type LogRecord, wayOf } from "../record.js";
 import { processesOf } from "../three-phase/recovery.js";
@@ -95,6 +96,8 @@ export function lackedInDoubt(
   { threePhase = [] }: Testimony,
   inDoubt: readonly Attempt[],
 ): Commit | undefined {
+  // An in-sync replica that awaits a copy may have discarded the transaction (UP6).
+  if (node.positions.begin === COPIED) return undefined;
   const open = openIn(node);
   const isAwaited = ({ txn, attempt }: Attempt): boolean =>
     inDoubt.some((other) => other.txn === txn && other.attempt === attempt);

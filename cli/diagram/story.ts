@@ -1,6 +1,6 @@
 /** Tells the end of a transaction and its reason in one sentence, and what nodes learned from each other. */
 
-import { isEnd } from "../../actors/record.js";
+import { isDiscard, isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import type { Why } from "../../runtime/api/errors.js";
@@ -52,6 +52,7 @@ function splitIn({ trace }: Order): string | undefined {
   const last = new Map<string, Outcome | undefined>();
   for (const { node, records } of trace.steps) {
     for (const { record } of records) {
+      if (isDiscard(record)) continue;
       if (record.kind === "prepared") last.set(node, undefined);
       if (record.kind === "concluded" || record.kind === "decided") last.set(node, record.outcome);
     }
@@ -65,7 +66,7 @@ function splitIn({ trace }: Order): string | undefined {
 
 function outcomeIn({ trace, passages }: Order): { outcome: End["outcome"]; why?: CoreWhy | undefined } {
   const records = trace.steps.flatMap(({ records }) => records.map(({ record }) => record));
-  const ends = records.filter(isEnd);
+  const ends = records.filter(isEnd).filter((end) => !isDiscard(end));
   const told = passages.flatMap(({ body }) => (body.kind === "outcome" ? [body] : []));
   const decides = passages.flatMap(({ body }) => (body.kind === "decide" ? [body] : []));
   const said = told.flatMap(({ standing }) => {

@@ -1,12 +1,14 @@
-/** UP6: what a replica may report to watches after it has discarded a transaction. */
+/** UP2 and UP6: a replica catches up while outcomes are forgotten. */
 
 import { Ledger } from "../../actors/ledger.js";
 import { discard } from "../../actors/membership/missed-outcomes.js";
+import { type LocalTransactions, Sponsor } from "../../actors/membership/state-transfer.js";
 import { Participation } from "../../actors/participation.js";
 import { Positions } from "../../actors/positions.js";
 import type { Env } from "../../actors/protocol.js";
 import { member } from "../../actors/three-phase/member.js";
 import { participant } from "../../actors/two-phase/ways.js";
+import { comparableText } from "../../runtime/engines/cluster/history/comparison.js";
 import { t } from "../tap.js";
 
 t.test("the history begins after a later commit that the replica had applied before its crash", async (t) => {
@@ -26,4 +28,19 @@ t.test("the history begins after a later commit that the replica had applied bef
   positions.close(9);
   positions.resume(10);
   t.equal(positions.begin, 5);
+});
+
+t.test("an outcome that the sponsor forgets during its last round still reaches the newcomer", async (t) => {
+  const ledger = new Ledger("participant", new Participation({ "2pc": participant, "3pc": member }));
+  ledger.replay({ kind: "concluded", txn: "order-1", attempt: 1, outcome: "committed", position: 1 });
+  const local = { isQuiet: () => true, ends: () => ledger.ends(), horizon: () => ledger.horizon } as LocalTransactions;
+  const env = { scan: () => [] } as unknown as Env;
+  const sponsor = new Sponsor({ node: "n2", since: undefined }, 0);
+  sponsor.begin(local, env);
+  t.match(sponsor.goOn(local, env), [{ body: { kind: "offer", exact: true } }]);
+  ledger.forgetNow(["order-1"], 0);
+  const [{ body = {} } = {}] = sponsor.goOn(local, env);
+  t.match(body, { kind: "ends", records: [{ txn: "order-1" }], horizon: { other: true } });
+  const { horizon: _horizon, ...recorded } = Object(body);
+  t.equal(comparableText(body), comparableText(recorded), "a recording of 0.5.0 has no horizon, and still replays");
 });

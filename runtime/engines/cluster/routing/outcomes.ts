@@ -38,8 +38,9 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
 async function mayStillCommit(router: Router, exchange: Exchange, txn: TxnId): Promise<boolean> {
   if (!isTimeOrdered(txn)) return false;
   for (const node of [...router.members.replicas]) {
-    if (!router.isUp(node)) return true;
-    if ((await reportOf(node, exchange, txn, "3pc")).standing.state === "undecided") return true;
+    // A replica that does not answer may be prepared.
+    const report = router.isUp(node) && (await reportOf(node, exchange, txn, "3pc").catch(() => undefined));
+    if (!report || report.standing.state === "undecided" || report.standing.state === "committed") return true;
   }
   return false;
 }

@@ -1,7 +1,7 @@
 /** Sums up traced transactions by their steps, whether these come from the journal, a recording or logs. */
 
 import type { Message, OutcomeReport } from "../../../../actors/message.js";
-import { type LogRecord, wayOf } from "../../../../actors/record.js";
+import { isDiscard, type LogRecord, wayOf } from "../../../../actors/record.js";
 import type { Key, Millis, NodeId, Outcome, ProtocolName, TxnId, Way, Why } from "../../../../actors/transaction.js";
 import type { Step, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { isTurnedAway, shownLocks, shownWhy } from "../../../encoding/user-keys.js";
@@ -130,6 +130,7 @@ function noteRecord(logged: LogRecord, node: NodeId, found: Findings): void {
   const record = logged.kind === "mismatched" ? logged.real : logged;
   if (record.kind === "claimed") found.way = "register";
   if (record.kind === "concluded") found.waiting.delete(node);
+  if (isDiscard(record)) return;
   if (record.kind === "concluded" || record.kind === "prepared") found.way ??= wayOf(record);
   if (record.kind === "prepared") {
     found.waiting.add(node);

@@ -31,7 +31,8 @@ t.test("a leader that crashes between two vote requests stops no writes", async 
   await using cluster = await open({ data: temporaryFolder(t), ...OPTIONS });
   await forgetAll(cluster);
   await cluster.crash("n1", { at: "partial-vote-request", targets: ["n2"] });
-  t.match(await pay(cluster, { id: "order-1", retry: false }), { outcome: "aborted" });
+  // The answer is `unknown` if the client's question reaches n2 before the vote request does.
+  t.match(await pay(cluster, { id: "order-1", retry: false }), { outcome: /aborted|unknown/ });
   await settled(cluster);
   t.match(await pay(cluster), { outcome: "committed" });
   t.match(await cluster.get("paid"), { value: 1 });
@@ -40,13 +41,14 @@ t.test("a leader that crashes between two vote requests stops no writes", async 
 for (const more of [{}, { id: "order-1" }]) {
   t.test(`a replica rejoins after its transaction is forgotten: ${JSON.stringify(more)}`, async (t) => {
     const data = temporaryFolder(t);
-    await using cluster = await open({ data, replicas: 2, ...OPTIONS });
+    await using cluster = await open({ data, replicas: 2, trace: true, ...OPTIONS });
     const { position: since } = await cluster.changes();
     const { txn, outcome } = await payWithoutN2(cluster, more);
     t.equal(outcome, "committed");
     await forgetAll(cluster);
     await cluster.restart("n2");
     await becomes(cluster, "n2", "up");
+    t.same(await cluster.tracing.traces({ id: txn, outcome: "aborted" }), []);
     await cluster.nodes.remove("n1");
     await cluster.close();
 
