@@ -41,6 +41,8 @@ export class Evidence {
   readonly #vetoes = new Map<Attempt, Set<NodeId>>();
   /** Transactions that committed, and in which attempt. */
   readonly #committed = new Map<TxnId, number>();
+  /** MEM9. The commits without writes whose only record has left with a coordinator's log. */
+  readonly #unrecorded = new Set<TxnId>();
   /** Writers that a transaction found on its keys and in its ranges when it was first promised. */
   readonly #found = new Map<Attempt, ReadWriters>();
   /** The keys and ranges of transactions that a replica was to decide alone. */
@@ -96,6 +98,11 @@ export class Evidence {
   storageLeaves(node: NodeId): void {
     for (const [name, nodes] of this.#vetoes)
       if (nodes.delete(node) && nodes.size === 0) this.#outcomes.get(name)?.delete("aborted");
+  }
+
+  /** MEM9. No replica logs a transaction that only reads (PA7), so its id can run again. It must still write nothing then. */
+  coordinatorLogLeaves(): void {
+    for (const txn of this.#committed.keys()) if (this.writesOf(txn).length === 0) this.#unrecorded.add(txn);
   }
 
   /** Also what a replica was copied by another one. A deletion does not say there whose it was. */
@@ -331,7 +338,7 @@ export class Evidence {
     if (known.size > 1) {
       this.findings.push(`${txn} is committed for ${known.get("committed")} and aborted for ${known.get("aborted")}`);
     }
-    if (outcome === "aborted") return;
+    if (outcome === "aborted" || (this.#unrecorded.has(txn) && !this.#writes.get(name)?.length)) return;
     const other = this.#committed.get(txn) ?? attempt;
     if (other !== attempt) this.findings.push(`${txn} committed twice, in the attempts ${other} and ${attempt}`);
     this.#committed.set(txn, attempt);

@@ -238,6 +238,7 @@ export class SimulatedSite {
         const adopt = (): void => {
           this.#cluster.isRebuilt = true;
           this.#around.history.forgetAborts();
+          this.#around.evidence.coordinatorLogLeaves();
         };
         this.#draft = { node, disk, adopt };
       },
