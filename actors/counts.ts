@@ -21,7 +21,7 @@ export class Counts {
     const { pages } = first;
     if (!pages?.some(({ more }) => more) || !ranges.every(({ counted, whole }) => counted && whole))
       return answer(client, first);
-    const date = Math.max(read.date ?? 0, env.expiries.upTo);
+    const date = env.expiries.dateOfRead(read.date ?? 0);
     // EXP4. No later transaction may extend a key that a later page leaves out.
     env.expiries.foundAll(date, env);
     const tallies = ranges.map((query, index) => tallyAfter(query, 0, pages[index] as Page));

@@ -87,7 +87,7 @@ export interface Env extends World {
   /** The client that is asked for what no node knows: a vote, or how a store has decided. */
   readonly judge: Address | undefined;
   readonly constraints: Constraints;
-  readonly expiries: Pick<Expiries, "upTo" | "found" | "foundAll">;
+  readonly expiries: Pick<Expiries, "upTo" | "found" | "foundAll" | "voted" | "dateOfRead">;
   /** False only if no stored key has an expiry. */
   hasExpiries(): boolean;
   /** POS4. All commits up to here had taken effect when the turn began, and no more will come. */

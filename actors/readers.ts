@@ -204,7 +204,7 @@ function seeWith(
 function look(read: Read, covered: Wait["covered"], locks: LockTable, env: Env): Seen | Wait {
   if (read.date === undefined || !env.hasExpiries()) return lookAt(env, read, covered, locks);
   let extended: Blocked | undefined;
-  const live = new LiveData(env, Math.max(read.date, env.expiries.upTo), (key) => {
+  const live = new LiveData(env, env.expiries.dateOfRead(read.date), (key) => {
     // EXP5. Whether this key has expired is undecided, so a `committed` read has to wait too.
     const txn = locks.writer(key);
     if (txn !== undefined && locks.isReader(txn, BEFORE_EXPIRY)) extended ??= { key, txn };

@@ -45,6 +45,7 @@ export function castBallot(prepare: Prepare, env: Judged): Ballot {
   if (prepare.view !== undefined && env.view !== prepare.view) {
     return no(env, { code: "unavailable", detail: "the cluster's membership changed during the transaction" });
   }
+  if (prepare.date !== undefined) env.expiries.voted(prepare.date);
   if (prepare.date === undefined || !env.hasExpiries()) return judge(prepare, keys, env, env);
   return judgeLive(prepare, keys, new LiveData(env, prepare.date), env);
 }

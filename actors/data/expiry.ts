@@ -90,6 +90,8 @@ type Rows = Pick<Env, "scan">;
 export class Expiries {
   /** EXP4. The latest expiry that a read or a vote here has found passed, or 0 if all those keys have been removed. */
   #upTo: Millis;
+  /** EXP7. The date of the last vote. It is not the latest one, so that it follows a clock that was set back. */
+  #votedAt: Millis = 0;
   #isUsed: boolean | undefined;
   #hasRisen = false;
   #mayBeRemoved = false;
@@ -106,6 +108,15 @@ export class Expiries {
   isUsed(rows: Rows): boolean {
     this.#isUsed ??= rows.scan(EXPIRIES, 1).length > 0;
     return this.#isUsed;
+  }
+
+  voted(date: Millis): void {
+    this.#votedAt = date;
+  }
+
+  /** EXP4, EXP7. The date at which a read with this date is answered. */
+  dateOfRead(date: Millis): Millis {
+    return Math.max(date, this.#upTo, this.#votedAt);
   }
 
   /** Notes that a read or a vote has found this expiry passed. */

@@ -148,6 +148,8 @@ export class Membership {
     this.#view = { ...decodeView(change.value), version: change.version };
     const isMember = this.#view.members.includes(env.self);
     const incarnations = this.#promised.get(change.version);
+    // EXP7. A newcomer has copied commits without their dates.
+    if (!this.#serves && this.#view.since !== undefined) env.expiries.voted(env.date);
     this.#serves = incarnations !== undefined && isMember;
     if (isMember) {
       this.#positions.close(this.#view.since);

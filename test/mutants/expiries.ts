@@ -11,7 +11,7 @@ const NODE = "actors/node.js";
 export const EXPIRY_MUTANTS: readonly Mutant[] = [
   {
     name: "expiry by the local clock alone: a reader does not see what is past its instant",
-    patches: [{ file: READERS, find: "Math.max(read.date, env.expiries.upTo)", put: "env.date" }],
+    patches: [{ file: READERS, find: "env.expiries.dateOfRead(read.date)", put: "env.date" }],
   },
   {
     name: "expiry by the local clock alone: a participant says when",

@@ -52,3 +52,7 @@ t.test("POS9: a crash between the floor and the raise keeps the positions in ord
   t.match(steps, /step saveFloor.*\n.*the server crashes/, "this seed still has that crash");
   t.same(violations, []);
 });
+
+t.test("EXP7: a read that has waited for a catch-up shows no expired key next to a later write", async (t) => {
+  t.same(simulate(planOf(304063, "3pc", { membership: "up-set", operator: true })).violations, []);
+});
