@@ -1,5 +1,6 @@
 /** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
 
+import { poll } from "../../cli/terminal/polling.js";
 import { openCluster } from "../../runtime/engines/cluster/open.js";
 import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
@@ -149,7 +150,12 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     await t.rejects(async () => engine.snapshot({ keys: [7 as never] }), { code: "invalid" });
     await t.rejects(engine.changes({ since: "nowhere" }), { code: "invalid" });
     t.strictSame(await valuesOf(engine, "f"), [undefined]);
-    t.strictSame(await engine.doubt.list(), []);
+    // A cluster may still be removing a key that has expired in an earlier case.
+    const open = await poll(
+      () => engine.doubt.list(),
+      (list) => list.length === 0,
+    );
+    t.strictSame(open, []);
   },
 
   "each declared capability works": async (t, engine) => {
