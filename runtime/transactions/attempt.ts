@@ -42,7 +42,7 @@ import type { Stagings } from "./files/stagings.js";
 import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { PendingCalls, returnedBefore } from "./pending-calls.js";
 import { NOTHING, Reads, readsTooMuch, together, type Wanted } from "./read-set.js";
-import { entriesInGrowingPages, keysOf, pageOf } from "./scans.js";
+import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
@@ -110,7 +110,7 @@ export class Attempt implements Transaction {
   }
 
   keys(query: ScanQuery = {}): Promise<KeyPage> {
-    return handled(keysOf(query, (part) => this.#page(part)));
+    return handled(pageOf(query, (part) => this.#page({ ...part, values: false })).then(keyPageOf));
   }
 
   async #page(given: SnapshotScan): Promise<ScanPage> {

@@ -15,7 +15,7 @@ import type {
 } from "../api/reads.js";
 import { checkKey } from "../validation/keys.js";
 import { checkScan } from "../validation/reads.js";
-import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scans.js";
+import { entriesOf, isQuery, keyPageOf, pageOfOneSnapshot, scanOfOneMoment } from "./scans.js";
 
 /** The read methods. `Cluster` documents their guarantees. */
 export abstract class ReadMethods {
@@ -36,7 +36,7 @@ export abstract class ReadMethods {
   /** Reads one page of a range from a consistent snapshot. */
   async scan(query: ScanQuery = {}, options?: ReadOptions): Promise<ScanPage> {
     checkScan(query);
-    return pageOf(query, async (part) => (await this.snapshot({ scans: [part] }, options)).pages[0] as ScanPage);
+    return pageOfOneSnapshot(query, (asked) => this.snapshot(asked, options));
   }
 
   /** Iterates over all entries of a range, page by page. */
@@ -53,9 +53,8 @@ export abstract class ReadMethods {
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
   async keys(asked?: Key | ScanQuery, how?: number | ReadOptions): Promise<Key[] | KeyPage> {
     if (!isQuery(asked)) return this.listKeys(asked, how as number | undefined);
-    return keysOf(asked, async (part) => {
-      return (await this.snapshot({ scans: [part] }, how as ReadOptions | undefined)).pages[0] as ScanPage;
-    });
+    const options = how as ReadOptions | undefined;
+    return keyPageOf(await pageOfOneSnapshot({ ...asked, values: false }, (query) => this.snapshot(query, options)));
   }
 
   /** The first keys with a prefix. Large values can end a page early, so each further page checks the earlier ones. */

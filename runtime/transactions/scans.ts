@@ -4,6 +4,7 @@ import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Check, Key } from "../api/operations.js";
 import type { Entry, KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
+import { compact } from "../support/defined-properties.js";
 import { grouped } from "../support/text.js";
 import { Prefixes } from "../validation/reads.js";
 
@@ -12,15 +13,13 @@ export function isQuery(asked: Key | ScanQuery | undefined): asked is ScanQuery 
   return typeof asked === "object" && !Array.isArray(asked) && !(asked instanceof Prefixes);
 }
 
-/** The first page that has keys, without their values. */
-export async function keysOf(query: ScanQuery, scan: (query: SnapshotScan) => Promise<ScanPage>): Promise<KeyPage> {
-  const { entries, ...page } = await pageOf(query, (part) => scan({ ...part, values: false }));
+export function keyPageOf({ entries, ...page }: ScanPage): KeyPage {
   return { keys: entries.map(({ key }) => key), ...page };
 }
 
 /**
- * The first page that has entries. A token for several prefixes gets pages of one part each, and some may be empty.
- * Each names its range, so that a transaction relies on no more than it has read.
+ * Returns the first page that has entries. A token for several prefixes gets a page for each prefix, and some may be empty.
+ * `scan` must check later that the ranges of these empty pages are unchanged, as a transaction does.
  */
 export async function pageOf<Query extends ScanQuery | undefined>(
   query: Query,
@@ -29,6 +28,23 @@ export async function pageOf<Query extends ScanQuery | undefined>(
   let page = await scan(query);
   while (page.entries.length === 0 && page.next !== undefined) page = await scan(page.next);
   return page;
+}
+
+/**
+ * Like `pageOf`, for a read outside a transaction. Each snapshot reads the empty pages again, because a transaction may move
+ * a key into a prefix that the scan has passed. The key would then be missing from both of its places.
+ */
+export async function pageOfOneSnapshot(
+  query: SnapshotScan,
+  snapshot: (query: SnapshotQuery) => Promise<Snapshot>,
+): Promise<ScanPage> {
+  let scans = [query];
+  for (;;) {
+    const { pages } = await snapshot({ scans });
+    const page = pages.find(({ entries }) => entries.length > 0) ?? (pages.at(-1) as ScanPage);
+    if (page.entries.length > 0 || page.next === undefined || scans.length === LIMITS.readScans) return page;
+    scans = [...scans, compact({ ...page.next, values: query.values })];
+  }
 }
 
 /** Entries that are checked again in one go. Others wait for a replica meanwhile. */

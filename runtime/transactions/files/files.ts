@@ -17,7 +17,7 @@ import {
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { Result, TransactOptions } from "../../api/operations.js";
-import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { readUnlessAborted } from "../../async/abort-signals.js";
 import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
@@ -27,7 +27,7 @@ import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
 import { asArgument, checkOperations } from "../../validation/transactions.js";
 import type { WriteOrder } from "../contention/write-order.js";
-import { pageOf } from "../scans.js";
+import { pageOfOneSnapshot } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
 
@@ -89,9 +89,7 @@ export class ClusterFiles implements Files {
   }
 
   async list(query: ListFilesQuery = {}, options?: ReadOptions): Promise<FilePage> {
-    const scan = async (part: ScanQuery) =>
-      (await this.#ground.snapshot({ scans: [part] }, options)).pages[0] as ScanPage;
-    return filesIn(query, await pageOf(scanFor(query), scan));
+    return filesIn(query, await pageOfOneSnapshot(scanFor(query), (asked) => this.#ground.snapshot(asked, options)));
   }
 
   async *listAll(query: ListFilesQuery = {}, options?: ReadOptions): AsyncIterable<FileStat> {

@@ -153,3 +153,34 @@ t.test("a replica that is down, misses a commit, and catches up", async (t) => {
   await back;
   await trial.readAll(t);
 });
+
+t.test("a token's listing finds a key that moves into a prefix which the listing has passed", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1 });
+  t.teardown(() => cluster.close());
+  const token = restricted(cluster, { grant: { role: "reader", prefixes: ["a/", "m/", "z/"] }, chaos: false });
+  const snapshot = cluster.snapshot.bind(cluster);
+  const moveTo = (place: string) =>
+    cluster.transaction(async (t) => {
+      await t.clear({ prefix: "" });
+      for (const { path } of (await t.files.list()).files) await t.files.delete(path);
+      t.put(place, 1);
+      await t.files.write(place, "");
+    });
+  const ways = [
+    ["z/1", "a/1", async () => (await token.scan()).entries.map(({ key }) => key)],
+    ["a/1", "z/1", async () => (await token.scan({ reverse: true })).entries.map(({ key }) => key)],
+    ["z/1", "m/1", async () => (await token.keys({})).keys],
+    ["z/1", "a/1", async () => (await token.files.list()).files.map(({ path }) => path)],
+  ] as const;
+  for (const [from, to, list] of ways) {
+    await moveTo(from);
+    let snapshots = 0;
+    // The key moves after the listing has found two prefixes empty.
+    cluster.snapshot = async (...asked) => {
+      const result = await snapshot(...asked);
+      if (++snapshots === 2) await moveTo(to);
+      return result;
+    };
+    t.same(await list(), [to], `from ${from} to ${to}`);
+  }
+});
