@@ -35,7 +35,7 @@ export type Judged = Pick<
   Env,
   "self" | "view" | "ruling" | "constraints" | "read" | "scan" | "writtenSince" | "misfit" | "holds"
 > &
-  Pick<Env, "room" | "spare" | "conflict" | "expiries" | "hasExpiries">;
+  Pick<Env, "room" | "spare" | "conflict" | "expiries" | "hasExpiries" | "date">;
 
 /** Judges a transaction against committed data and held locks. Changes no data and takes no lock. */
 export function castBallot(prepare: Prepare, env: Judged): Ballot {
@@ -45,7 +45,7 @@ export function castBallot(prepare: Prepare, env: Judged): Ballot {
   if (prepare.view !== undefined && env.view !== prepare.view) {
     return no(env, { code: "unavailable", detail: "the cluster's membership changed during the transaction" });
   }
-  if (prepare.date !== undefined) env.expiries.voted(prepare.date);
+  if (prepare.date !== undefined) env.expiries.voted(prepare.date, env.date);
   if (prepare.date === undefined || !env.hasExpiries()) return judge(prepare, keys, env, env);
   return judgeLive(prepare, keys, new LiveData(env, prepare.date), env);
 }

@@ -13,6 +13,8 @@ const ROWS = `${OWN}expires/`;
 export const EXPIRIES: KeyRange = prefixRange(ROWS);
 /** Digits for every instant that a number can hold exactly. */
 const DIGITS = 16;
+/** EXP7. A request that is older than an earlier one by more than the default deadline comes from a clock that was set back. */
+const MAX_REQUEST_DELAY_MS = 5000;
 
 /** EXP5. A transaction that rests on a key before its expiry locks this name for reading. No transaction writes it. */
 export const BEFORE_EXPIRY: Key = `${OWN}before-expiry`;
@@ -90,7 +92,7 @@ type Rows = Pick<Env, "scan">;
 export class Expiries {
   /** EXP4. The latest expiry that a read or a vote here has found passed, or 0 if all those keys have been removed. */
   #upTo: Millis;
-  /** EXP7. The date of the last vote. It is not the latest one, so that it follows a clock that was set back. */
+  /** EXP7. The latest date of a vote since the clock was last set back. */
   #votedAt: Millis = 0;
   #isUsed: boolean | undefined;
   #hasRisen = false;
@@ -110,8 +112,10 @@ export class Expiries {
     return this.#isUsed;
   }
 
-  voted(date: Millis): void {
-    this.#votedAt = date;
+  /** EXP7. `today` is the date by this node's clock. A delayed request must not lower the date, but a clock that was set back must. */
+  voted(date: Millis, today: Millis): void {
+    const isSetBack = date < this.#votedAt - MAX_REQUEST_DELAY_MS;
+    this.#votedAt = isSetBack ? date : Math.max(date, Math.min(this.#votedAt, today));
   }
 
   /** EXP4, EXP7. The date at which a read with this date is answered. */

@@ -149,7 +149,7 @@ export class Membership {
     const isMember = this.#view.members.includes(env.self);
     const incarnations = this.#promised.get(change.version);
     // EXP7. A newcomer has copied commits without their dates.
-    if (!this.#serves && this.#view.since !== undefined) env.expiries.voted(env.date);
+    if (!this.#serves && this.#view.since !== undefined) env.expiries.voted(env.date, env.date);
     this.#serves = incarnations !== undefined && isMember;
     if (isMember) {
       this.#positions.close(this.#view.since);

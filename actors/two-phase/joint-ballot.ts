@@ -66,9 +66,9 @@ class Earlier {
   #hasExpiries = false;
 
   constructor(env: Judged) {
-    const { self, view, ruling, constraints, expiries } = env;
+    const { self, view, ruling, constraints, expiries, date } = env;
     this.view = {
-      ...{ self, view, ruling, constraints, expiries },
+      ...{ self, view, ruling, constraints, expiries, date },
       read: (key) => {
         const write = this.#latest.get(key);
         return write ? storedBy(write) : env.read(key);
