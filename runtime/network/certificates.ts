@@ -12,7 +12,7 @@ export type Certificates = { name: string; ca: string; cert: string; key: string
 
 const FILES = ["ca.pem", "cert.pem", "key.pem"];
 /** OpenSSL recognizes a block only at the start of a line, where a byte order mark may precede it. */
-const PEM_BLOCK = /(?<=(?:^|\n)\uFEFF?)-----BEGIN [A-Z0-9 ]*CERTIFICATE.*?(?=\n\uFEFF?-----BEGIN|$)/gs;
+const PEM_BLOCK = /(?<=(?:^|\n)\uFEFF?)-----BEGIN [A-Z0-9 ]*CERTIFICATE(?! REQUEST).*?(?=\n\uFEFF?-----BEGIN|$)/gs;
 
 /** Whether files that are outside their period of validity are refused. */
 type Dates = "checked" | "ignored";

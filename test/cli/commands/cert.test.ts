@@ -169,5 +169,7 @@ t.test("a list of authorities is read as OpenSSL reads it", async (t) => {
   t.match(readWith(`${ca}\n${ca.replaceAll(/^/gm, "# ")}`), { name: "B" }, "an authority is commented out");
   const other = (await newAuthority("another")).certificate.trimEnd();
   t.match(readWith(`\uFEFF${other}\r\n\uFEFF${ca}`), { name: "B" }, "two files with byte order marks are joined");
+  const request = "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----";
+  t.match(readWith(`${request}\n${ca}`), { name: "B" }, "the file also holds its signing request");
   t.throws(() => readWith(ca + ca), { message: /ca\.pem is not a certificate/ }, "the newline between two is missing");
 });
