@@ -107,7 +107,7 @@ export interface Collection<T, Input = T> extends ReadingCollection<T> {
   del(id: CollectionId, options?: DelOptions): Promise<Result>;
   /** Deletes all entries, or those in a range, 1,000 per transaction. The `value` of the result is their number. */
   clear(query?: CollectionQuery, options?: ClearOptions): Promise<FunctionResult<number>>;
-  /** Reads one page of entries from a consistent snapshot. */
+  /** Reads one page of entries from a consistent snapshot. Skipping over 10,000 keys or 4 MiB of nested collections takes further snapshots. */
   scan(query?: CollectionQuery, options?: ReadOptions): Promise<CollectionPage<T>>;
   /** Iterates over the committed changes of this collection, in commit order. */
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T>;

@@ -19,8 +19,9 @@ import {
   type TransactionCollection,
 } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
+import { DEFAULT_ENTRIES } from "../api/limits.js";
 import type { DelOptions, Key, PutOptions, Result, Value } from "../api/operations.js";
-import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
+import type { Entry, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
@@ -32,7 +33,7 @@ import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { type Clearing, clear, clearIn } from "./clear.js";
 import { PendingCalls } from "./pending-calls.js";
-import { entriesOf } from "./scans.js";
+import { entriesOf, widerScan } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";
@@ -142,20 +143,27 @@ class Layout<T, Input> {
   }
 
   /** The first page of a query that has entries. A page of longer keys, which are of other collections, has none. */
-  async page(query: CollectionQuery, scan: (range: ScanQuery) => Promise<ScanPage>): Promise<CollectionPage<T>> {
+  async page(
+    query: CollectionQuery,
+    scan: (range: ScanQuery) => Promise<ScanPage>,
+    following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
+  ): Promise<CollectionPage<T>> {
     warnOfOptions("collection.scan", query, COLLECTION_QUERY_RULES);
-    let page = await scan(this.range(query));
-    let entries = await this.#entries(page);
-    while (entries.length === 0 && page.next) {
-      page = await scan(page.next);
-      entries = await this.#entries(page);
+    const { limit = DEFAULT_ENTRIES } = query;
+    let range = this.range(query);
+    let page = await scan(range);
+    while (page.next && !page.entries.some(({ key }) => this.has(key))) {
+      range = following(range, page);
+      page = await scan(range);
     }
     const { next, ...about } = page;
-    const last = entries.at(-1);
-    return { ...about, entries, ...(next && last && { next: { ...query, after: last.id } }) };
+    const own = page.entries.filter(({ key }) => this.has(key));
+    const entries = await this.#entries(own.slice(0, limit));
+    const last = next || own.length > limit ? entries.at(-1) : undefined;
+    return { ...about, entries, ...(last && { next: { ...query, after: last.id } }) };
   }
 
-  #entries({ entries }: ScanPage): Promise<CollectionEntry<T>[]> {
+  #entries(entries: readonly Entry[]): Promise<CollectionEntry<T>[]> {
     const fitting = entries.flatMap(({ key, ...entry }) => {
       const id = this.idOf(key);
       return id === undefined ? [] : [this.fit(entry.value, key).then((value) => ({ ...entry, id, key, value }))];
@@ -224,7 +232,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
-    return this.layout.page(query, (range) => this.#ground.scan(range, options));
+    return this.layout.page(query, (range) => this.#ground.scan(range, options), widerScan);
   }
 
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {

@@ -31,19 +31,27 @@ export async function pageOf<Query extends ScanQuery | undefined>(
 }
 
 /**
- * Like `pageOf`, for a read outside a transaction. Each snapshot reads the empty pages again, because a transaction may move
+ * Like `pageOf`, for a read outside a transaction. The last snapshot reads the empty pages again, because a transaction may move
  * a key into a prefix that the scan has passed. The key would then be missing from both of its places.
  */
 export async function pageOfOneSnapshot(
   query: SnapshotScan,
   snapshot: (query: SnapshotQuery) => Promise<Snapshot>,
 ): Promise<ScanPage> {
-  let scans = [query];
+  const scans = [query];
+  const firstPageOf = async (some: SnapshotScan[]): Promise<ScanPage> => {
+    const { pages } = await snapshot({ scans: some });
+    return pages.find(({ entries }) => entries.length > 0) ?? (pages.at(-1) as ScanPage);
+  };
+  const isResult = ({ entries, next }: ScanPage): boolean =>
+    entries.length > 0 || next === undefined || scans.length === LIMITS.readScans;
   for (;;) {
-    const { pages } = await snapshot({ scans });
-    const page = pages.find(({ entries }) => entries.length > 0) ?? (pages.at(-1) as ScanPage);
-    if (page.entries.length > 0 || page.next === undefined || scans.length === LIMITS.readScans) return page;
-    scans = [...scans, compact({ ...page.next, values: query.values })];
+    let page = await firstPageOf([...scans]);
+    if (isResult(page)) return page;
+    while (!isResult(page)) {
+      scans.push(compact({ ...page.next, values: query.values }));
+      page = await firstPageOf(scans.slice(-1));
+    }
   }
 }
 
@@ -74,6 +82,16 @@ export function scanOfOneMoment(snapshot: (query: SnapshotQuery) => Promise<Snap
 }
 
 const PAGE_GROWTH = 4;
+
+/**
+ * The scan that follows a page without a wanted entry, outside a transaction. It begins at the same key with a larger limit, so
+ * that one snapshot covers the skipped keys too. After the largest possible page, it goes on with the next page.
+ */
+export function widerScan(query: ScanQuery, { entries, next }: ScanPage): ScanQuery {
+  const { limit = DEFAULT_ENTRIES } = query;
+  if (entries.length < limit || limit === LIMITS.pageEntries) return next as ScanQuery;
+  return { ...query, limit: Math.min(LIMITS.pageEntries, limit * PAGE_GROWTH) };
+}
 
 /** A transaction checks all earlier pages again with each page. So its pages grow, unless the query has a limit. */
 export function entriesInGrowingPages(

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster, OpenOptions } from "../../../../runtime/client.js";
+import type { Cluster, CollectionPage, CollectionQuery, OpenOptions } from "../../../../runtime/client.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { connect, GENEROUS, open, serve, settled } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
@@ -183,4 +183,38 @@ t.test("a token's listing finds a key that moves into a prefix which the listing
     };
     t.same(await list(), [to], `from ${from} to ${to}`);
   }
+});
+
+t.test("a collection's page finds an entry that moves past the keys of a nested collection", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1 });
+  t.teardown(() => cluster.close());
+  const putLines = (order: number, count: number) =>
+    cluster.transact(
+      Array.from({ length: count }, (_, line) => ({ op: "put", key: ["orders", order, line], value: 1 })),
+    );
+  // Unlike the cluster's own collections, this one reads through the public `snapshot`.
+  const orders = restricted(cluster, { grant: { role: "client" }, chaos: false }).collection(["orders"]);
+  await putLines(5, 350);
+  await orders.put(9, "moves");
+  const snapshot = cluster.snapshot.bind(cluster);
+  cluster.snapshot = async (...asked) => {
+    cluster.snapshot = snapshot;
+    const result = await snapshot(...asked);
+    await cluster.transact([
+      { op: "del", key: ["orders", 9] },
+      { op: "put", key: ["orders", 1], value: "moves" },
+    ]);
+    return result;
+  };
+  t.match(await orders.scan(), { entries: [{ id: 1 }] });
+
+  for (const id of [6, 7, 8, 20]) await orders.put(id, "stays");
+  for (const order of [10, 11]) await putLines(order, 6000);
+  const pages = [];
+  for (let query: CollectionQuery | undefined = { limit: 2 }; query; ) {
+    const page: CollectionPage<unknown> = await orders.scan(query);
+    pages.push(page.entries.map(({ id }) => id));
+    query = page.next;
+  }
+  t.same(pages, [[1], [6, 7], [8], [20]], "a wider scan keeps the limit, and goes on after the largest page");
 });
