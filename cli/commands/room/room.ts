@@ -6,11 +6,12 @@ import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Log } from "../../../runtime/api/log.js";
 import { isPrivate } from "../../../runtime/server/access/network.js";
 import type { Door } from "../../../runtime/server/http/room-door.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
 import type { Command } from "../../terminal/command.js";
 import { credentialsFor } from "../../terminal/credentials.js";
 import { connect, open } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
-import { port, type RemoteFlags, remote } from "../../terminal/options.js";
+import { count, port, RETAIN, RETAIN_CHANGES, type RemoteFlags, remote } from "../../terminal/options.js";
 import { DEFAULT_PORT, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { clientSetting } from "../../terminal/settings-file.js";
@@ -21,7 +22,14 @@ import { serve } from "../serving.js";
 import { ownAddress } from "./own-address.js";
 
 type Address = { host: string; port: number | undefined };
-type RoomFlags = RemoteFlags & { data?: string; port?: number; share?: Address | true; showRequests?: boolean };
+type RoomFlags = RemoteFlags & {
+  data?: string;
+  port?: number;
+  retain?: number;
+  retainChanges?: number;
+  share?: Address | true;
+  showRequests?: boolean;
+};
 
 /** The server of the room. `close` ends it if this command has started it. */
 type Server = { url: string; close?(): Promise<void> };
@@ -42,6 +50,8 @@ export function addRoom(program: Command): void {
     )
     .option("--data <folder>", "start a cluster in this folder (default: ./ayes-data, if no cluster is running)")
     .option("--port <port>", "start a cluster on this HTTP port, or 0 for any free port", port)
+    .option("--retain <n>", RETAIN, count)
+    .option("--retain-changes <n>", RETAIN_CHANGES, count)
     .option("--show-requests", "print each message as an HTTP request (only if this command starts the cluster)")
     .examples("ayes room", "ayes room --share", "ayes room --share 192.168.1.5:8080")
     .runs(room);
@@ -93,12 +103,13 @@ async function serverFor(flags: RoomFlags): Promise<Server> {
 }
 
 /** With chaos, so that people can see what happens when a node dies. */
-async function start({ data, port = DEFAULT_PORT, quiet, json, showRequests }: RoomFlags): Promise<Server> {
+async function start(flags: RoomFlags): Promise<Server> {
+  const { data, retain, retainChanges, port = DEFAULT_PORT, quiet, json, showRequests } = flags;
   const all = await logTo(process.stderr, {}, quiet ? "error" : "info");
   // The terminal shows who comes and goes, and not how nodes start.
   const log: Log = (entry) => (entry.level === "error" || entry.event.startsWith("person-")) && all(entry);
   const onRoomRequest = showRequests ? (text: string) => showRequest(text, { json: json === true }) : undefined;
-  const cluster = await open({ trace: true, chaos: true, log, ...(data !== undefined && { data }) });
+  const cluster = await open({ trace: true, chaos: true, log, ...compact({ data, retain, retainChanges }) });
   try {
     const serving = await serve(cluster, { port, chaos: true, log, onRoomRequest });
     return { url: serving.url, close: () => serving.close().finally(() => cluster.close()) };

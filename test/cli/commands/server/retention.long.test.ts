@@ -20,7 +20,7 @@ type Started = { ready: string; stop(): Promise<unknown> };
 async function checkServer(t: Test, start: () => Promise<Started>) {
   const run = async <T>(work: (app: Awaited<ReturnType<typeof connect>>) => Promise<T>) => {
     const server = await start();
-    const app = await connect(server.ready.trim().replace("ready ", ""));
+    const app = await connect(server.ready.trim().replace(/^\w+ |\/room$/g, ""));
     return work(app).finally(() => app.close().then(server.stop));
   };
   const since = await run(async (app) => {
@@ -43,6 +43,11 @@ async function checkServer(t: Test, start: () => Promise<Started>) {
 t.test("ayes up", async (t) => {
   const cwd = temporaryFolder(t);
   await checkServer(t, () => startAyes(cwd, ["up", "--port", "0", "--replicas", "1", ...FLAG]));
+});
+
+t.test("ayes room", async (t) => {
+  const cwd = temporaryFolder(t);
+  await checkServer(t, () => startAyes(cwd, ["room", "--port", "0", ...FLAG]));
 });
 
 t.test("ayes coordinator", async (t) => {
