@@ -116,6 +116,12 @@ async function postgresRows(): Promise<Row[]> {
     const fillerFor = (store: Store) => (count: number) =>
       repeat(count, 8, (index) => store.put(keyOf(index), VALUE, PATIENT));
     await measure({ name: "a commit of one key", count: 3000, fillerFor }, "ayes_changes");
+    const idFillerFor = (store: Store): Filler => {
+      let next = 0;
+      return (count) =>
+        repeat(count, 8, (index) => store.put(keyOf(index % 8), VALUE, { ...PATIENT, id: keyOf(next++) }));
+    };
+    await measure({ name: "the id of a write", count: 10_000, fillerFor: idFillerFor }, "ayes_keys");
     return rows;
   } finally {
     await pool.end();
