@@ -14,9 +14,9 @@ export function newsBetween(before: Status, after: Status): News {
     const earlier = before.nodes.find(({ id }) => id === node.id);
     return newRecordsOf(earlier, node).flatMap(({ txn }) => txn ?? []);
   });
-  // The first read of a trace adds the events of earlier runs to the status.
-  const since = before.lives[0]?.at ?? 0;
-  const lives = after.lives.filter((life) => life.at >= since && !before.lives.some((one) => isSame(one, life)));
+  // The first read of a trace inserts the events of earlier runs, so only the events after the last known one are new.
+  const known = after.lives.findLastIndex((life) => before.lives.some((one) => isSame(one, life)));
+  const lives = after.lives.slice(known + 1);
   // A crash or a restart continues the story of an open transaction, although no new record may show that.
   const struck = lives.length > 0 ? [...after.inDoubt, ...before.inDoubt].slice(0, 1).map(({ txn }) => txn) : [];
   return { txns: [...new Set([...txns, ...struck])], lives };
