@@ -202,6 +202,10 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   await first.see(/(\.\.\.|\|) /);
   first.type('"name": "Ann"}\r');
   await first.see(/committed {2}\w+/);
+  // Tab reads any replica without waiting. A replica votes on this second write only after it has applied the first one.
+  first.type("put release 1.10\r");
+  await first.see(/1\.10 is stored as the number 1\.1\. Quote it to store it exactly as typed/);
+  await first.see(/ayes> /);
   first.type("get us");
   await first.see(/get us/);
   first.type("\t");
@@ -214,8 +218,6 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   await first.see(/\^C\r\n.*ayes> /s);
   first.type(".exit\r");
   await first.see(/unknown command "\.exit"\. Did you mean exit\?/);
-  first.type("put release 1.10\r");
-  await first.see(/1\.10 is stored as the number 1\.1\. Quote it to store it exactly as typed/);
   first.type("put old/1 x; del old/ --prefix\r");
   await first.see(/Delete 1 key with the prefix "old\/"\? \[y\/N\] /);
   first.type("\u0003");
