@@ -1,25 +1,36 @@
-/** Runs on a machine: clients that write down what they do, until the input ends. */
+/** Runs on a machine: a client that records its history until the input ends. It commits once before the faults, and once after them. */
 
-import { newBoard, STOP } from "../../cli/prove/bench/load.js";
-import type { TapeFile } from "../../cli/prove/bench/tape.js";
-import { share } from "../../cli/prove/bench/worker.js";
+import { writeFileSync } from "node:fs";
+import { drive, newBoard, STOP } from "../../cli/prove/bench/load.js";
+import { type TapeFile, Tapes } from "../../cli/prove/bench/tape.js";
+import { connect } from "../../cli/terminal/engine.js";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 
-/** Their place, and the file of their history. Plain data, but for the origin, which is a text on its way. */
-export type ClientsAt = { url: string; history: Omit<TapeFile, "origin"> & { origin: string } };
+/** The client creates the file `ready` after its first commit. The origin of the history travels as text. */
+export type ClientsAt = { url: string; ready: string; history: Omit<TapeFile, "origin"> & { origin: string } };
 
-export type Seen = { committed: number; reads: number };
+export type Seen = { hasRecovered: boolean };
 
-const { url, history } = JSON.parse(process.argv[2] ?? "") as ClientsAt;
+const { url, ready, history } = JSON.parse(process.argv[2] ?? "") as ClientsAt;
 const board = newBoard();
 process.stdin.once("end", () => Atomics.store(board, STOP, 1)).resume();
 
 /** Few keys, so that clients of different machines meet. */
-const load = { clients: 1, forMs: 600_000, keys: 5, prefix: "load/", reads: 0.4, operations: 2, functions: true };
-const tally = await share({
-  url,
-  load: { ...load, valueBytes: 12 },
-  board,
-  history: { ...history, origin: BigInt(history.origin) },
-});
-const seen: Seen = { committed: tally.committed, reads: tally.reads };
+const load = { clients: 1, keys: 5, prefix: "load/", reads: 0.4, operations: 2, functions: true, valueBytes: 12 };
+const cluster = await connect(url);
+const tapes = new Tapes({ ...history, origin: BigInt(history.origin) });
+
+async function commits(): Promise<boolean> {
+  for (const end = performance.now() + PATIENCE_MS; performance.now() < end; ) {
+    const { committed } = await drive(cluster, { ...load, forMs: 100 }, newBoard(), () => tapes.newTape());
+    if (committed > 0) return true;
+  }
+  return false;
+}
+
+if (await commits()) writeFileSync(ready, "");
+await drive(cluster, { ...load, forMs: 600_000 }, board, () => tapes.newTape());
+const seen: Seen = { hasRecovered: await commits() };
+tapes.close();
+await cluster.close();
 process.stdout.write(JSON.stringify(seen));

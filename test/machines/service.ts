@@ -27,7 +27,7 @@ const ETCD = "10.0.0.4";
 const LOOK_MS = 300;
 
 type Server = Awaited<ReturnType<typeof startAyes>>;
-type Clients = { file: string; end(): Promise<Seen> };
+type Clients = { file: string; ready: string; end(): Promise<Seen> };
 
 export class Service {
   readonly laboratory: Laboratory;
@@ -54,7 +54,7 @@ export class Service {
     await Promise.all(own.map(({ name }) => this.start(name)));
     const origin = String(process.hrtime.bigint());
     this.#clients = own.map((machine, first) => this.#clientsAt(machine, origin, first));
-    await until("all clients are connected", () => this.#clients.every(({ file }) => existsSync(file)));
+    await until("all clients have committed", () => this.#clients.every(({ ready }) => existsSync(ready)));
   }
 
   /** Resolves when it is ready. */
@@ -90,7 +90,7 @@ export class Service {
   /** Ends clients and servers, and returns what does not fit together: an empty list. */
   async end(): Promise<unknown[]> {
     const seen = await Promise.all(this.#clients.map(({ end }) => end()));
-    const idle = seen.filter(({ committed }) => committed === 0).map(() => "clients that have written nothing");
+    const idle = seen.filter(({ hasRecovered }) => !hasRecovered).map(() => "a client no longer commits");
     await until("nothing is left", async () => {
       const { nodes, inDoubt } = JSON.parse((await this.#run("status --json")).out) as Status;
       return inDoubt.length === 0 && nodes.every(({ state }) => state === "up");
@@ -139,7 +139,8 @@ export class Service {
 
   #clientsAt({ name, within }: Machine, origin: string, first: number): Clients {
     const file = join(this.#folder, `history-${name}`);
-    const asked: ClientsAt = { url: this.#settings.AYES_URL ?? "", history: { file, origin, first, step: 3 } };
+    const ready = `${file}.ready`;
+    const asked: ClientsAt = { url: this.#settings.AYES_URL ?? "", ready, history: { file, origin, first, step: 3 } };
     const [program = "", ...words] = [
       ...within,
       process.execPath,
@@ -153,7 +154,7 @@ export class Service {
       stdin.end();
       return json(stdout) as Promise<Seen>;
     };
-    return { file, end };
+    return { file, ready, end };
   }
 }
 
