@@ -115,7 +115,7 @@ async function postgresRows(): Promise<Row[]> {
     for (const kind of KINDS) await measure(kind, kind.fillerFor === keyFiller ? "ayes_keys" : "ayes_jobs");
     const fillerFor = (store: Store) => (count: number) =>
       repeat(count, 8, (index) => store.put(keyOf(index), VALUE, PATIENT));
-    await measure({ name: "a commit of one key", count: 3000, fillerFor }, "ayes_changes");
+    await measure({ name: "a commit of one key", count: 20_000, fillerFor }, "ayes_changes");
     const idFillerFor = (store: Store): Filler => {
       let next = 0;
       return (count) =>
