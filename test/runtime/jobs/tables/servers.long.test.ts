@@ -362,7 +362,8 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     const ignore = () => undefined;
     t.teardown(storeOf(other).subscribe("q", { ready: ignore, leases: ignore, cancelled: ignore, schedules: ignore }));
     await expired();
-    await server.process.kill();
+    // PostgreSQL's sessions can still answer for a moment after their parent has died.
+    await server.process.killAll();
     await t.rejects(expired(), { code: "store-away" });
     // The lease must end during the outage, because the grace period starts with the first poll after the restart.
     await sleep(3000);
