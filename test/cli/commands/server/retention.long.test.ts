@@ -13,6 +13,8 @@ import { runAyes, startAyes } from "../../ayes.js";
 const FLAG = ["--retain-changes", "3"];
 /** Changes are dropped in a checkpoint, and a value of this size causes one. */
 const LARGE = "v".repeat(300_000);
+/** Together, they stay below the 64 MiB at which a replica drops changes without the flag. */
+const MAX_LARGE_PUTS = 150;
 
 type Started = { ready: string; stop(): Promise<unknown> };
 
@@ -29,13 +31,14 @@ async function checkServer(t: Test, start: () => Promise<Started>) {
     return position;
   });
   await run(async (app) => {
-    const isDropped = () =>
-      app.put("a", LARGE).then(() =>
-        app.changes({ since }).then(
-          () => false,
-          ({ code }) => code === "watch-too-old",
-        ),
+    let puts = 0;
+    const isDropped = async () => {
+      if (puts++ < MAX_LARGE_PUTS) await app.put("a", LARGE);
+      return app.changes({ since }).then(
+        () => false,
+        ({ code }) => code === "watch-too-old",
       );
+    };
     await t.resolves(until("the first changes are dropped", isDropped));
   });
 }
