@@ -12,6 +12,7 @@ import { defaultDeadlines } from "../fixture.js";
 const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]>> = {
   "node storage": ["storage/guard.ts", /const FORMAT = (\d+)/g],
   "cluster file": ["runtime/api/cluster/shape.ts", /format: ([\d |]+);/g],
+  "files of a data folder": ["runtime/engines/cluster/data-folder/", /const (?:SHAPE|EPOCHS|IN_SYNC)_FILE = "(.+)"/g],
   "participant file": ["runtime/engines/cluster/machines/enrolment.ts", /format: (\d+)/g],
   "token file": ["runtime/server/access/token-file.ts", /const FORMAT = (\d+)/g],
   "validator file": ["runtime/engines/cluster/validators/validators.ts", /const FORMAT = (\d+)/g],

@@ -78,10 +78,8 @@ t.test("rights: others may look in, files of somebody else, a folder that cannot
   t.match(await look(rights, { folder: copy }), [{ says: /other users have access to .*755/, fix: /chmod -R go-rwx/ }]);
   chmodSync(copy, 0o700);
   if (process.getuid?.() === 0) {
-    chownSync(join(copy, "epochs.json"), 65_534, 65_534);
-    t.match(await look(rights, { folder: copy }), [
-      { says: /1 file has a different owner .*epochs\.json/, fix: /chown -R/ },
-    ]);
+    chownSync(join(copy, "epochs"), 65_534, 65_534);
+    t.match(await look(rights, { folder: copy }), [{ says: /1 file has a different owner .*epochs/, fix: /chown -R/ }]);
   } else {
     t.match(await look(rights, { folder: "/ayes", ground: "/" }), [{ says: /do not have write permission for \// }]);
   }
@@ -106,7 +104,7 @@ t.test("clock: behind the data, never set, jumping", async (t) => {
   t.match(await look(clock), [{ fix: undefined }]);
   const copy = copyFor(t);
   const tomorrow = Date.now() / 1000 + 86_400;
-  utimesSync(join(copy, "epochs.json"), tomorrow, tomorrow);
+  utimesSync(join(copy, "epochs"), tomorrow, tomorrow);
   t.match(await look(clock, { folder: copy }), [{ says: /written 86\d{3} s in the future/, fix: /NTP/ }]);
   const now = { wall: Date.now(), counted: 5000 };
   t.match(clockVerdict({ wall: 0, counted: 0 }, { wall: 5000, counted: 5000 }, 0), { says: /1970/, fix: /NTP/ });

@@ -11,7 +11,7 @@ import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
 function replace(data: string, by?: string): void {
-  for (const name of ["nodes", "cluster.json", "epochs.json"]) {
+  for (const name of ["nodes", "cluster.json", "epochs"]) {
     rmSync(join(data, name), { recursive: true });
     if (by) cpSync(join(by, name), join(data, name), { recursive: true });
   }

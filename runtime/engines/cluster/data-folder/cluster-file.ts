@@ -1,11 +1,12 @@
 /** The shape of a cluster, as its data folder remembers it. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Members } from "../../../../actors/changes/steps.js";
 import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
+import { flushFolder } from "../../../../storage/system.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { compact } from "../../../support/defined-properties.js";
@@ -36,7 +37,7 @@ export const SHAPE_FILE = "cluster.json";
 export const RESTORING_FILE = "restoring.json";
 /** In the place of `cluster.json` at the machine of a participant. */
 export const PARTICIPANT_FILE = "participant.json";
-const EPOCHS_FILE = "epochs.json";
+const EPOCHS_FILE = "epochs";
 export const MOST_NODES = 9;
 /** An older copy would bring a removed replica back. */
 const FROM_COPY =
@@ -183,7 +184,12 @@ export function assignAddress({ machines = {} }: Shape, node: NodeId, at: Machin
  * The number of the last start of each node. It stands beside their folders, to notice an older copy of one of them.
  */
 export function readEpochs(folder: string): Record<NodeId, number> {
-  const path = join(folder, EPOCHS_FILE);
+  const entries = bothPaths(folder, EPOCHS_FILE).flatMap((path) => Object.entries(parseEpochs(path)));
+  // Either file can be the outdated one, so the higher epoch of each node counts.
+  return Object.fromEntries(entries.sort(([, one], [, other]) => one - other));
+}
+
+function parseEpochs(path: string): Record<NodeId, number> {
   const text = readText(path) ?? "{}";
   try {
     return JSON.parse(text) as Record<NodeId, number>;
@@ -195,12 +201,34 @@ export function readEpochs(folder: string): Record<NodeId, number> {
 }
 
 export function writeEpochs(folder: string, epochs: Record<NodeId, number>): void {
-  writeBeside(folder, EPOCHS_FILE, `${JSON.stringify(epochs)}\n`);
+  writeRenamed(folder, EPOCHS_FILE, `${JSON.stringify(epochs)}\n`);
+}
+
+/**
+ * Returns the path of a file that changes in ordinary runs, and its path up to 0.6.0. Such a file has no extension, because nodemon
+ * restarts an application whenever a `.json` file changes.
+ */
+export function bothPaths(folder: string, name: string): [current: string, former: string] {
+  return [join(folder, name), join(folder, `${name}.json`)];
+}
+
+/** Like `writeBeside`, and then removes the file with the former name. */
+export function writeRenamed(folder: string, name: string, text: string): void {
+  writeBeside(folder, name, text);
+  const [, former] = bothPaths(folder, name);
+  if (!isFile(former)) return;
+  writable(folder, () => {
+    rmSync(former);
+    flushFolder(folder);
+  });
 }
 
 /** Replaces a file of the data folder, beside those of the nodes. It is on disk on return. */
 export function writeBeside(folder: string, name: string, text: string): void {
-  writable(folder, () => writeDurably(folder, name, text));
+  // An application may repeat a setting at every start, which must not trigger a file watcher.
+  const isUnchanged = tryOr(undefined, () => readText(join(folder, name))) === text;
+  // The process that wrote the same text may have crashed before it flushed the folder.
+  writable(folder, () => (isUnchanged ? flushFolder(folder) : writeDurably(folder, name, text)));
 }
 
 /** Makes the data folder. Step by step: in some file systems the recursive call of Node never returns. */

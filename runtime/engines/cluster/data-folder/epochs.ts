@@ -1,15 +1,14 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
 import { rmSync } from "node:fs";
-import { join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { readText } from "../../../../storage/guard.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { tryOr } from "../../../support/thrown-values.js";
-import { readEpochs, writeBeside, writeEpochs } from "./cluster-file.js";
+import { bothPaths, readEpochs, writeEpochs, writeRenamed } from "./cluster-file.js";
 
 /** The epochs of the replicas that were in sync when the cluster was last stopped cleanly. */
-const IN_SYNC_FILE = "in-sync.json";
+const IN_SYNC_FILE = "in-sync";
 
 /** UP5. The replicas that were `inSync` at the last clean stop. Those that are `unchanged` have not run since. */
 export type CleanStop = { inSync: NodeId[]; unchanged: NodeId[] };
@@ -53,14 +52,12 @@ export class Epochs {
 
   /** UP5. Without the file, the replicas wait for each other at the next start, as they do after a crash. */
   noteCleanStop(inSync: Record<NodeId, number>): void {
-    tryOr(undefined, () => writeBeside(this.#folder, IN_SYNC_FILE, `${JSON.stringify(inSync)}\n`));
+    tryOr(undefined, () => writeRenamed(this.#folder, IN_SYNC_FILE, `${JSON.stringify(inSync)}\n`));
   }
 
   /** To be called after `recall`, and before the nodes start. */
   lastCleanStop(): CleanStop {
-    const read = (): [NodeId, unknown][] =>
-      Object.entries(JSON.parse(readText(join(this.#folder, IN_SYNC_FILE)) ?? "{}"));
-    const noted = tryOr([], read);
+    const noted = tryOr([], () => Object.entries(readInSync(this.#folder)));
     const unchanged = noted.filter(([node, epoch]) => epoch === this.of(node));
     return { inSync: noted.map(([node]) => node), unchanged: unchanged.map(([node]) => node) };
   }
@@ -70,7 +67,16 @@ export class Epochs {
       writeEpochs(this.#folder, { ...this.#seen, ...this.#before });
     } catch {
       // A missing number only weakens the check of older copies, but it would make the note of a clean stop look current.
-      tryOr(undefined, () => rmSync(join(this.#folder, IN_SYNC_FILE), { force: true }));
+      for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => rmSync(path, { force: true }));
     }
   }
+}
+
+/** If the note exists under both names, the later note counts. If their epochs do not show which is later, neither counts. */
+function readInSync(folder: string): Record<NodeId, number> {
+  const texts = new Set(bothPaths(folder, IN_SYNC_FILE).flatMap((path) => readText(path) ?? []));
+  const notes = [...texts].map((text) => JSON.parse(text) as Record<NodeId, number>);
+  const isOutdated = ([node, epoch]: [NodeId, number]): boolean => notes.some((other) => (other[node] ?? 0) > epoch);
+  const [latest = {}, rival] = notes.filter((note) => !Object.entries(note).some(isOutdated));
+  return rival ? {} : latest;
 }

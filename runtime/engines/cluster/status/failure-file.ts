@@ -3,13 +3,14 @@
  * have no server, or may require a token. The file exists only while a node fails.
  */
 
+import { existsSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import type { Log } from "../../../api/log.js";
 import { messageOf } from "../../../support/thrown-values.js";
+import { bothPaths } from "../data-folder/cluster-file.js";
 
-const NAME = "failures.json";
+const NAME = "failures";
 const NONE = "[]";
 
 export type Failure = Required<Pick<NodeStatus, "id" | "reason" | "next">>;
@@ -20,7 +21,9 @@ function failuresIn(nodes: readonly NodeStatus[]): Failure[] {
 }
 
 export async function readFailures(folder: string): Promise<Failure[]> {
-  const text = await readFile(join(folder, NAME), "utf8").catch((error: NodeJS.ErrnoException) =>
+  // This version removes the former file at its start, so that file can only come from an older cluster that has started since.
+  const [current, former] = bothPaths(folder, NAME);
+  const text = await readFile(existsSync(former) ? former : current, "utf8").catch((error: NodeJS.ErrnoException) =>
     error.code === "ENOENT" ? NONE : Promise.reject(error),
   );
   return JSON.parse(text) as Failure[];
@@ -28,13 +31,14 @@ export async function readFailures(folder: string): Promise<Failure[]> {
 
 export class FailureFile {
   readonly #path: string;
+  readonly #formerPath: string;
   readonly #log: Log | undefined;
   #text: string | undefined;
   #writing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(folder: string, log: Log | undefined) {
-    this.#path = join(folder, NAME);
+    [this.#path, this.#formerPath] = bothPaths(folder, NAME);
     this.#log = log;
   }
 
@@ -59,6 +63,7 @@ export class FailureFile {
   async #write(text: string): Promise<void> {
     const draft = `${this.#path}.draft`;
     try {
+      await rm(this.#formerPath, { force: true });
       if (text === NONE) await Promise.all([draft, this.#path].map((path) => rm(path, { force: true })));
       else await writeFile(draft, text, { mode: 0o600 }).then(() => rename(draft, this.#path));
     } catch (error) {

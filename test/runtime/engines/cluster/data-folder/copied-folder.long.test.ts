@@ -20,7 +20,7 @@ async function copied(data: string, target: string, nodes: readonly string[], be
     writeFileSync(join(target, "nodes", node, "mark"), mark);
     if (index === 0) await between();
   }
-  for (const file of ["cluster.json", "epochs.json"]) cpSync(join(data, file), join(target, file));
+  for (const file of ["cluster.json", "epochs"]) cpSync(join(data, file), join(target, file));
   // Elsewhere nobody can tell whether the owner runs.
   const note = JSON.parse(readFileSync(join(data, "lock"), "utf8")) as object;
   writeFileSync(join(target, "lock"), JSON.stringify({ ...note, startedAt: "another computer/1" }));

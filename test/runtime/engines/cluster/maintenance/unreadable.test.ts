@@ -15,7 +15,7 @@ import { type Test, t } from "../../../../tap.js";
 
 const READERS: Readonly<Record<string, (folder: string) => unknown>> = {
   "cluster.json": (folder) => readShape(folder, {}),
-  "epochs.json": readEpochs,
+  epochs: readEpochs,
   "folders.json": readFolders,
   "validators.json": readRules,
   "tokens.json": readTokens,
@@ -79,7 +79,7 @@ t.test("nor is it called a node that stopped", { skip: process.platform === "win
 
 t.test("a file that the disk does not give is no damaged one", { skip: process.platform !== "linux" }, async (t) => {
   const folder = dataFolder(t);
-  for (const name of ["cluster.json", "epochs.json", "folders.json", "validators.json", "mark"]) {
+  for (const name of ["cluster.json", "epochs", "folders.json", "validators.json", "mark"]) {
     rmSync(join(folder, name));
     // Its first page is never mapped, so that reading it fails.
     symlinkSync("/proc/self/mem", join(folder, name));
