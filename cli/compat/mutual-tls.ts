@@ -1,8 +1,9 @@
 /** TLS links on which both ends show a certificate. It names one node of one cluster. */
 
 import type { Socket } from "node:net";
-import { createServer, connect as dial, type PeerCertificate, type Server, TLSSocket } from "node:tls";
+import { createServer, connect as dial, type PeerCertificate, type Server } from "node:tls";
 import type { Address } from "../../actors/transaction.js";
+import { MUTUAL_TLS, peerOf } from "../../runtime/network/tls-peer.js";
 
 /** The certificate of a node, its key, and the authority that signs those of all. All are PEM texts. */
 export type Credentials = { certificate: string; key: string; authority: string };
@@ -23,12 +24,12 @@ export function listenSecured(
   accept: (socket: Socket) => void,
   refuse: (why: Error) => void,
 ): Server {
-  // Node would end a link whose certificate is not accepted without saying why: so that is done here.
-  const demands = { requestCert: true, rejectUnauthorized: false, handshakeTimeout: HANDSHAKE_MS };
+  const demands = { ...MUTUAL_TLS, handshakeTimeout: HANDSHAKE_MS };
   const server = createServer({ ...contextOf(credentials), ...demands }, (socket) => {
-    if (socket.authorized) return accept(socket);
+    const peer = peerOf(socket, credentials.authority);
+    if (peer.isTrusted) return accept(socket);
     socket.destroy();
-    refuse(new Error(`the peer has no certificate signed by --tls-ca (${socket.authorizationError})`));
+    refuse(new Error(`the peer has no certificate signed by --tls-ca (${peer.code})`));
   });
   return server.on("tlsClientError", refuse);
 }
@@ -40,9 +41,9 @@ export function dialSecured(place: { host: string; port: number }, credentials: 
 }
 
 /** Throws unless the dialling side has proved to be `bearer`. */
-export function requireProof(socket: Socket, bearer: Bearer): void {
-  const isProved = socket instanceof TLSSocket && socket.authorized;
-  const flaw = isProved ? flawOf(socket.getPeerCertificate(), bearer) : new Error("the peer presented no certificate");
+export function requireProof(socket: Socket, { authority }: Credentials, bearer: Bearer): void {
+  const peer = peerOf(socket, authority);
+  const flaw = peer.isTrusted ? flawOf(peer.certificate, bearer) : new Error("the peer presented no valid certificate");
   if (flaw) throw flaw;
 }
 

@@ -171,7 +171,7 @@ export class TcpTransport implements Transport {
     this.#own(socket);
     this.#read(socket, ({ source }) => {
       const { credentials, cluster } = this.#options;
-      if (credentials) requireProof(socket, { cluster, node: source });
+      if (credentials) requireProof(socket, credentials, { cluster, node: source });
       const peer = this.#peers.get(source);
       return peer?.isDialled === false ? peer : undefined;
     });

@@ -1,8 +1,8 @@
 /** Explains a connection that has failed because of a certificate, and names the machine whose certificate it is. */
 
-import type { TLSSocket } from "node:tls";
 import type { NodeId } from "../../actors/transaction.js";
 import { type Certificates, endingsOf } from "./certificates.js";
+import type { Stranger } from "./tls-peer.js";
 
 /** Both machines may be healthy, so `next` takes the place of any advice to remove or empty a replica. */
 export type CertificateFailure = { reason: string; next: string };
@@ -40,9 +40,8 @@ export function rejectionOf(own: Certificates, target: NodeId): CertificateFailu
 }
 
 /** Why a server does not accept the certificate of its client. */
-export function clientFailure(socket: TLSSocket | undefined): CertificateFailure {
-  const node = socket?.getPeerCertificate()?.subject?.CN;
-  const known = node === undefined ? undefined : failureOf(String(socket?.authorizationError), String(node));
+export function clientFailure({ code, name }: Stranger): CertificateFailure {
+  const known = name === undefined ? undefined : failureOf(code, name);
   const reason = "the client did not present a certificate from the cluster's certificate authority";
   return known ?? { reason, next: "pass a certificate folder with --cert" };
 }

@@ -37,16 +37,24 @@ export function renewableCertificates(
 export function readCertificates(folder: string, node?: string, dates: Dates = "checked"): Certificates {
   const at = (file: string) => join(folder, file);
   const [ca, cert, key] = FILES.map(at).map(read) as [string, string, string];
-  const [authorities, [own]] = [parseCertificates(ca, at("ca.pem")), parseCertificates(cert, at("cert.pem"))];
+  const authorities = parseCertificates(ca, at("ca.pem"));
+  const [own, ...intermediates] = parseCertificates(cert, at("cert.pem"));
   requireKey(own, key, folder);
-  const authority = issuerOf(own, authorities);
-  if (!authority) throw refusal(`${at("cert.pem")} was not signed by the certificate authority in ${at("ca.pem")}`);
+  const [authority, ...between] = issuersOf(own, intermediates, authorities) ?? [];
+  if (!authority) {
+    throw refusal(
+      `${at("cert.pem")} was not signed by the certificate authority in ${at("ca.pem")}. ` +
+        "If an intermediate authority has signed it, append the intermediate certificate to cert.pem",
+    );
+  }
   if (dates === "checked") {
     requireDate(
       authority,
       at("ca.pem"),
       "Create a new authority, and certificates for all machines, with `ayes cert --out FOLDER`",
     );
+    for (const issuer of between)
+      requireDate(issuer, `an intermediate certificate in ${at("cert.pem")}`, "Get a new chain from your authority");
     requireDate(own, at("cert.pem"), "Renew it with `ayes cert --renew`, and copy the new folder to this machine");
   }
   const name = /^CN=(.+)$/m.exec(own.subject)?.[1];
@@ -56,18 +64,34 @@ export function readCertificates(folder: string, node?: string, dates: Dates = "
   return { name, ca, cert, key };
 }
 
-/** When the certificate of a machine expires, and the authority that has signed it. */
+/** When the certificate of a machine expires, and each authority of its chain. */
 export function endingsOf({ name, ca, cert }: Certificates): Ending[] {
-  const own = new X509Certificate(cert);
-  const authority = issuerOf(own, parseCertificates(ca, "ca.pem")) as X509Certificate;
+  const [own, ...intermediates] = parseCertificates(cert, "cert.pem");
+  const issuers = issuersOf(own, intermediates, parseCertificates(ca, "ca.pem")) ?? [];
   return [
     endingOf("certificate", own, name),
-    endingOf("authority", authority, authority.subject.replaceAll("\n", ", ")),
+    ...issuers.map((issuer) => endingOf("authority", issuer, issuer.subject.replaceAll("\n", ", "))),
   ];
 }
 
 export function endingOf(is: Ending["is"], { validFrom, validTo }: X509Certificate, name: string): Ending {
   return { is, name, since: Date.parse(validFrom), until: Date.parse(validTo) };
+}
+
+/** The chain from one of the trusted `authorities` down to the issuer of `own`, or undefined if there is no such chain. */
+export function issuersOf(
+  own: X509Certificate,
+  intermediates: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): X509Certificate[] | undefined {
+  // TLS also trusts a self-signed certificate that is listed itself, even if it may sign no others.
+  const isListed = ({ raw, issuer, subject }: X509Certificate): boolean => issuer === subject && raw.equals(own.raw);
+  const authority = issuerOf(own, authorities) ?? authorities.find(isListed);
+  if (authority) return [authority];
+  const issuer = issuerOf(own, intermediates);
+  if (!issuer?.ca) return undefined;
+  const rest = intermediates.filter((other) => other !== issuer);
+  return issuersOf(issuer, rest, authorities)?.concat(issuer);
 }
 
 /** While an authority is being replaced, `ca.pem` lists both. If one was extended with its old key, the later date counts. */

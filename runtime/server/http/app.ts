@@ -62,7 +62,7 @@ export function publicApp({ names, authenticator, isReady, chaos, offer, appFor,
   app.all("*", (request) => {
     const { incoming, outgoing } = request.env;
     const client = authenticator.authenticate(incoming);
-    const forget = authenticator.endWithToken(client, () => outgoing.destroy());
+    const forget = authenticator.endWithCredential(client, () => outgoing.destroy());
     outgoing.once("close", forget);
     return onBehalfOf(incoming.headers, () => appFor(client.grant).fetch(request.req.raw, request.env));
   });

@@ -1,7 +1,7 @@
-/** Authenticates requests by token or cookie, and ends what is under way when its token is removed or expires. */
+/** Authenticates requests by certificate, token or cookie, and ends the streams of a credential that is no longer valid. */
 
 import type { IncomingMessage, Server } from "node:http";
-import { TLSSocket } from "node:tls";
+import type { Socket } from "node:net";
 import type { Log } from "../../api/log.js";
 import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
 import { clientFailure } from "../../network/certificate-failures.js";
@@ -10,11 +10,12 @@ import { Sessions } from "../access/sessions.js";
 import type { Token } from "../access/token-file.js";
 import type { Tokens } from "../access/tokens.js";
 import { Tries } from "../access/tries.js";
+import type { Certificate } from "./certificate.js";
 import { HttpError } from "./protocol/answers.js";
 import { cookieIn, cookieName } from "./protocol/cookie.js";
 
-/** Grant of a client, and its token, which is absent where the server needs none. */
-export type Client = { grant: Grant; token?: Token };
+/** Grant of a client, and its token, which is absent where the server needs none. `isValid` checks the credential again. */
+export type Client = { grant: Grant; token?: Token; isValid(): boolean };
 
 type Lasting = { client: Client; end(): void };
 
@@ -23,8 +24,8 @@ export type AuthenticatorOptions = {
   cluster: string;
   /** Other computers reach the server. Then a token is always needed, also when the last one was removed. */
   isPublic: boolean;
-  /** A certificate of its authority takes the place of a token. */
-  isMutual?: boolean;
+  /** The server's certificate. If it is mutual, a client's certificate takes the place of a token. */
+  certificate?: Certificate | undefined;
   log?: Log | undefined;
 };
 
@@ -38,41 +39,39 @@ export class Authenticator {
   readonly sessions = new Sessions();
   readonly #tokens: Tokens;
   readonly #isPublic: boolean;
-  readonly #isMutual: boolean;
+  readonly #mutual: Certificate | undefined;
   readonly #tries = new Tries();
   readonly #lasting = new Set<Lasting>();
   readonly #log: Log | undefined;
   #warnedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(tokens: Tokens, { cluster, isPublic, isMutual = false, log }: AuthenticatorOptions) {
+  constructor(tokens: Tokens, { cluster, isPublic, certificate, log }: AuthenticatorOptions) {
     this.cookie = cookieName(cluster);
     this.#tokens = tokens;
     this.#isPublic = isPublic;
-    this.#isMutual = isMutual;
+    this.#mutual = certificate?.isMutual ? certificate : undefined;
     this.#log = log;
   }
 
   /** Programs send a token; a page has a cookie once its user has signed in. Throws as `clientWith`. */
   authenticate(incoming: IncomingMessage): Client {
-    if (this.#isMutual) {
-      const socket = incoming.socket instanceof TLSSocket ? incoming.socket : undefined;
-      if (socket?.authorized) return { grant: EVERYTHING };
-      const { reason, next } = clientFailure(socket);
-      throw unauthenticated(withAdvice(reason, next));
-    }
-    if (this.#isOpen) return { grant: EVERYTHING };
+    if (this.#mutual) return certifiedClient(incoming.socket, this.#mutual);
+    if (this.#isOpen) return { grant: EVERYTHING, isValid: () => this.#isOpen };
     const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];
     if (secret !== undefined) return this.clientWith(secret, incoming);
     const session = cookieIn(incoming, this.cookie);
-    const token = session === undefined ? undefined : this.sessions.tokenOf(session);
-    if (token && this.#tokens.holds(token)) return { grant: token, token };
-    throw unauthenticated(session === undefined ? "no token was sent" : "your session has ended");
+    if (session === undefined) throw unauthenticated("no token was sent");
+    const token = this.sessions.tokenOf(session);
+    const isValid = (): boolean => !!token && this.sessions.tokenOf(session) === token && this.#tokens.holds(token);
+    if (token && isValid()) return { grant: token, token, isValid };
+    throw unauthenticated("your session has ended");
   }
 
   /** Throws `unauthenticated` or `too-many-tries`, with the headers that go with them. */
   clientWith(secret: string, { socket }: IncomingMessage): Client {
+    if (this.#mutual) certifiedClient(socket, this.#mutual);
     const token = this.#tokens.find(secret);
-    if (token && this.#tokens.holds(token)) return { grant: token, token };
+    if (token && this.#tokens.holds(token)) return { grant: token, token, isValid: () => this.#tokens.holds(token) };
     const waitMs = this.#tries.failed(socket.remoteAddress ?? "");
     if (waitMs > 0) {
       this.#warn(socket.remoteAddress);
@@ -83,14 +82,14 @@ export class Authenticator {
     );
   }
 
-  /** Calls `end` when the client's token is not valid any more, unless the returned function was called first. */
-  endWithToken(client: Client, end: () => void): () => void {
+  /** Calls `end` when the client's credential is not valid any more, unless the returned function was called first. */
+  endWithCredential(client: Client, end: () => void): () => void {
     const lasting = { client, end };
     this.#lasting.add(lasting);
     return () => this.#lasting.delete(lasting);
   }
 
-  /** Checks the tokens of what is under way until the server has closed. */
+  /** Checks the credentials of open streams until the server has closed. */
   follow(server: Server): void {
     const timer = setInterval(() => this.#endInvalid(), LOOK_EVERY_MS).unref();
     server.once("close", () => clearInterval(timer));
@@ -109,19 +108,24 @@ export class Authenticator {
   }
 
   #endInvalid(): void {
-    if (this.#lasting.size === 0) return;
-    const isOpen = this.#isOpen || this.#isMutual;
     for (const lasting of this.#lasting) {
-      const { token } = lasting.client;
-      if (token ? this.#tokens.holds(token) : isOpen) continue;
+      if (lasting.client.isValid()) continue;
       this.#lasting.delete(lasting);
       lasting.end();
     }
   }
 }
 
-function unauthenticated(detail: string): HttpError {
-  return new HttpError(401, { code: "unauthenticated", detail }, { "www-authenticate": "Bearer" });
+function certifiedClient(socket: Socket, certificate: Certificate): Client {
+  const peer = certificate.peerOf(socket);
+  if (peer.isTrusted) return { grant: EVERYTHING, isValid: () => certificate.peerOf(socket).isTrusted };
+  const { reason, next } = clientFailure(peer);
+  // The client can show a renewed certificate only on a new connection.
+  throw unauthenticated(withAdvice(reason, next), peer.name === undefined ? {} : { connection: "close" });
+}
+
+function unauthenticated(detail: string, headers: Record<string, string> = {}): HttpError {
+  return new HttpError(401, { code: "unauthenticated", detail }, { "www-authenticate": "Bearer", ...headers });
 }
 
 /** Each further try costs a connection. */

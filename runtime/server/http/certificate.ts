@@ -4,13 +4,14 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Server as HttpServer } from "node:http";
 import type { Server } from "node:https";
-import { isIP } from "node:net";
-import { createSecureContext, type SecureContextOptions } from "node:tls";
+import { isIP, type Socket } from "node:net";
+import { createSecureContext, type TlsOptions } from "node:tls";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { type Ending, Endings } from "../../diagnostics/endings.js";
 import { type Certificates, endingOf, endingsOf, requireDate } from "../../network/certificates.js";
 import { Renewal } from "../../network/renewal.js";
+import { MUTUAL_TLS, type Peer, peerOf } from "../../network/tls-peer.js";
 import { messageOf } from "../../support/thrown-values.js";
 import type { Tokens } from "../access/tokens.js";
 import type { Names } from "./protocol/guard.js";
@@ -41,16 +42,22 @@ export class Certificate implements Names {
     this.#shown = new X509Certificate(this.#renewal.current.cert);
   }
 
-  /** `setSecureContext` resets what it is not given, so the minimum version belongs here. */
-  get pair(): SecureContextOptions {
+  /** `setSecureContext` resets what it is not given, so the options of mutual TLS belong here. */
+  get pair(): TlsOptions {
     const { current } = this.#renewal;
     const { cert, key } = current;
-    return { cert, key, ...("ca" in current && { ca: current.ca, minVersion: "TLSv1.3" }) };
+    return { cert, key, ...("ca" in current && { ca: current.ca, ...MUTUAL_TLS }) };
   }
 
   /** Whether clients have to show a certificate. */
   get isMutual(): boolean {
     return "ca" in this.#renewal.current;
+  }
+
+  /** Who the client of a connection is, judged by the authorities that are loaded now. Without authorities, nobody is trusted. */
+  peerOf(socket: Socket): Peer {
+    const { current } = this.#renewal;
+    return peerOf(socket, "ca" in current ? current.ca : "");
   }
 
   /** Whether the certificate is for this name, also by a wildcard. */

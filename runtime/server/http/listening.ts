@@ -48,9 +48,7 @@ export function serverOf(
 }
 
 function tlsServer(certificate: Certificate, timeouts: ServerOptions, log?: Log): Server {
-  // A client without a certificate is told so in words, not by the end of its connection.
-  const demands = certificate.isMutual && { requestCert: true, rejectUnauthorized: false };
-  const server = createTlsServer({ ...timeouts, ...certificate.pair, ...demands, handshakeTimeout: HANDSHAKE_MS });
+  const server = createTlsServer({ ...timeouts, ...certificate.pair, handshakeTimeout: HANDSHAKE_MS });
   server.once("listening", () => certificate.follow(server, log));
   return server;
 }

@@ -89,7 +89,7 @@ export async function listenFirst(
   const availability = new Availability(namesOf(place), reason);
   const server = serverOf(availability, place, options);
   const traffic = new HttpTraffic(() => links.size, log);
-  const links = acceptLinks(server, availability, traffic, options.onLine);
+  const links = acceptLinks(server, availability, traffic, place.certificate, options.onLine);
   traffic.attend(server);
   traffic.serves([...PATHS, ...HEALTH_PATHS, LINK_PATH]);
   if (log) server.once("close", logIncidents(log));
@@ -98,9 +98,8 @@ export async function listenFirst(
     room = new Room(cluster, { onRequest: options.onRoomRequest, log });
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
-    const isMutual = place.certificate?.isMutual === true;
     const tokens = new Tokens(tokensPath(folder), log);
-    const authenticator = new Authenticator(tokens, { cluster: name, isPublic, isMutual, log });
+    const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
     authenticator.follow(server);
     traffic.show(followEndings(server, place.certificate, tokens, log));
     const views = new Views(cluster, { chaos, heuristics, patienceMs, extras, traffic, room });

@@ -1,14 +1,15 @@
 /** Turns connections into links for programs that `connect`, after the same checks as for requests. */
 
 import type { IncomingMessage, Server } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../actors/transaction.js";
 import { CLIENT_HEADER, LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
 import { clientFailure } from "../../network/certificate-failures.js";
 import { LINE_NAME, Line } from "../../network/connection.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
+import type { Certificate } from "./certificate.js";
 import type { HttpTraffic } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import { ServedLink } from "./link-server.js";
@@ -24,6 +25,7 @@ export function acceptLinks(
   server: Server,
   availability: Availability,
   traffic: Pick<HttpTraffic, "answered">,
+  certificate: Certificate | undefined,
   onLine?: OnLine,
 ): ReadonlySet<ServedLink> {
   const links = new Set<ServedLink>();
@@ -44,7 +46,7 @@ export function acceptLinks(
     const secret = incoming.headers[CLIENT_HEADER];
     latestByClient.get(secret)?.cut();
     const link = new ServedLink(socket, head, views.of(grant).cluster, { name, delayMs, grant });
-    const forget = authenticator.endWithToken(client, () => socket.destroy());
+    const forget = authenticator.endWithCredential(client, () => socket.destroy());
     links.add(link);
     if (secret) latestByClient.set(secret, link);
     socket.once("close", () => {
@@ -58,7 +60,7 @@ export function acceptLinks(
     const isLine = onLine !== undefined && incoming.headers.upgrade === LINE_NAME;
     const refused = refusalOfHead(incoming) ?? (isLine ? undefined : refusalOfUpgrade(incoming, availability.names));
     if (refused) return refuse(incoming, socket, refused);
-    if (isLine) return acceptLine(incoming, socket, head, onLine);
+    if (isLine) return acceptLine(incoming.socket, head, certificate, onLine);
     const { cluster } = availability;
     if ("status" in cluster) return refuse(incoming, socket, cluster);
     try {
@@ -70,15 +72,15 @@ export function acceptLinks(
   return links;
 }
 
-function acceptLine({ socket: source }: IncomingMessage, socket: Duplex, head: Buffer, onLine: OnLine): void {
-  const isSecured = source instanceof TLSSocket;
-  if (isSecured && !source.authorized) {
-    const { reason, next } = clientFailure(source);
+function acceptLine(socket: Socket, head: Buffer, certificate: Certificate | undefined, onLine: OnLine): void {
+  const peer = certificate?.peerOf(socket);
+  if (peer && !peer.isTrusted) {
+    const { reason, next } = clientFailure(peer);
     return answerRaw(socket, refusal(401, reason, next));
   }
   socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINE_NAME}\r\n\r\n`);
-  source.setNoDelay(true);
-  onLine(new Line(socket, head), isSecured ? String(source.getPeerCertificate().subject?.CN) : undefined);
+  socket.setNoDelay(true);
+  onLine(new Line(socket, head), peer?.name);
 }
 
 function refusalOfUpgrade(incoming: IncomingMessage, names: Names | undefined): Answer | undefined {

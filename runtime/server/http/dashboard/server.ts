@@ -28,8 +28,8 @@ export async function serveDashboard(shown: Shown, options: DashboardServerOptio
   const { place, tokenFile, log } = options;
   const tokens = new Tokens(tokenFile, log);
   const cluster = `dashboard-${place.port}`;
-  const isMutual = place.certificate?.isMutual === true;
-  const authenticator = new Authenticator(tokens, { cluster, isPublic: tokenFile !== undefined, isMutual, log });
+  const { certificate } = place;
+  const authenticator = new Authenticator(tokens, { cluster, isPublic: tokenFile !== undefined, certificate, log });
   const traffic = new HttpTraffic(() => 0, log);
   const apps = new WeakMap<Grant, HttpApp>();
   const appFor = (grant: Grant): HttpApp => {

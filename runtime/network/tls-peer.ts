@@ -1,0 +1,63 @@
+/** Says who the client of a TLS connection is. Every listener that takes client certificates asks here. */
+
+import { constants, X509Certificate } from "node:crypto";
+import type { Socket } from "node:net";
+import { type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from "node:tls";
+import { tryOr } from "../support/thrown-values.js";
+import { issuersOf, parseCertificates } from "./certificates.js";
+
+/**
+ * The listener refuses a client itself, so that it can give the reason. It resumes no TLS sessions, because a session does not
+ * keep the client's intermediate certificates, without which the chain cannot be checked again.
+ */
+export const MUTUAL_TLS = {
+  requestCert: true,
+  rejectUnauthorized: false,
+  secureOptions: constants.SSL_OP_NO_TICKET,
+  minVersion: "TLSv1.3",
+} as const;
+
+/** `code` is OpenSSL's name for the reason. `name` is the common name that the refused certificate claims. */
+export type Stranger = { isTrusted: false; code: string; name?: string };
+export type Peer = { isTrusted: true; name: string; certificate: PeerCertificate } | Stranger;
+
+/** A verdict holds for the authorities in `ca`, until the first certificate of the chain expires. */
+type Verdict = { ca: string; peer: Peer; until: number };
+
+const ANONYMOUS: Stranger = { isTrusted: false, code: "PEER_DID_NOT_RETURN_A_CERTIFICATE" };
+/** Verifying the signatures costs more than most requests. */
+const verdicts = new WeakMap<Socket, Verdict>();
+
+/** Trusts a client whose certificate is present, leads to an authority in the PEM text `ca`, and is valid now. */
+export function peerOf(socket: Socket, ca: string): Peer {
+  if (!(socket instanceof TLSSocket)) return ANONYMOUS;
+  const known = verdicts.get(socket);
+  const verdict = known?.ca === ca ? known : { ca, ...verify(socket, ca) };
+  verdicts.set(socket, verdict);
+  const { peer, until } = verdict;
+  return peer.isTrusted && !(Date.now() < until)
+    ? { isTrusted: false, code: "CERT_HAS_EXPIRED", name: peer.name }
+    : peer;
+}
+
+function verify(socket: TLSSocket, ca: string): Omit<Verdict, "ca"> {
+  const certificate = socket.getPeerCertificate(true);
+  const [own, ...others] = chainOf(certificate);
+  // Node sets `authorized` for a resumed TLS 1.3 session even if its client has never shown a certificate.
+  if (!own) return { peer: ANONYMOUS, until: 0 };
+  const name = String(certificate.subject?.CN ?? "an unnamed client");
+  const issuers = socket.authorized && tryOr(undefined, () => issuersOf(own, others, parseCertificates(ca, "ca.pem")));
+  if (!issuers) {
+    const code = String(socket.authorizationError ?? "UNABLE_TO_GET_ISSUER_CERT");
+    return { peer: { isTrusted: false, code, name }, until: 0 };
+  }
+  const until = Math.min(...[own, ...issuers].map(({ validTo }) => Date.parse(validTo)));
+  return { peer: { isTrusted: true, name, certificate }, until };
+}
+
+/** Node makes a root its own issuer, and gives `null` for a closed socket. */
+function chainOf(leaf: DetailedPeerCertificate | null): X509Certificate[] {
+  const chain = new Set<DetailedPeerCertificate>();
+  for (let next = leaf; next?.raw && !chain.has(next); next = next.issuerCertificate) chain.add(next);
+  return [...chain].map(({ raw }) => new X509Certificate(raw));
+}
