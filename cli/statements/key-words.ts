@@ -6,7 +6,7 @@ import { tryOr } from "../../runtime/support/thrown-values.js";
 import { harmless, type View } from "../terminal/view.js";
 import { jsonLine } from "./json.js";
 
-export function keyText({ terminal, prefix }: View, key: Key): string {
+export function keyText({ terminal, prefix }: Pick<View, "terminal" | "prefix">, key: Key): string {
   const json = jsonLine(key);
   const isText = typeof key === "string";
   if (!terminal) return isText && !isMisread(key) && !/[\t\n\r\0]/.test(key) ? key : json;
@@ -21,6 +21,11 @@ export function keyText({ terminal, prefix }: View, key: Key): string {
 /** Without its quotes, such a string is no JSON, so a command refuses it. */
 function isHarmlessPart(part: KeyPart): boolean {
   return typeof part !== "string" || /^(?!true$|false$)[a-z_][\w./:@-]*$/i.test(part);
+}
+
+/** Quotes a word of a suggested command if a shell would change it. */
+export function shellWord(word: string): string {
+  return /^[\w./:,-]+$/.test(word) ? word : shellQuoted(word);
 }
 
 function shellQuoted(word: string): string {

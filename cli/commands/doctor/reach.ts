@@ -6,6 +6,7 @@ import { createServer } from "node:net";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
+import { keyText, shellWord } from "../../statements/key-words.js";
 import { readOptionFile } from "../../terminal/input.js";
 import type { Check, CheckResult } from "./check.js";
 
@@ -105,20 +106,22 @@ function dayOf(at: number): string {
 export const tokens: Check = {
   name: "tokens",
   look: async ({ folder, host }) => {
-    const { readTokens } = await import("../../../runtime/server/access/token-file.js");
-    const made = readTokens(folder);
+    const { readTokenFile, tokensPath } = await import("../../../runtime/server/access/token-file.js");
+    const { tokens: made, anonymous } = readTokenFile(tokensPath(folder));
+    const data = `--data ${shellWord(folder)}`;
     if (made.length === 0) {
-      if (isLoopback(host)) return [{ says: "no tokens exist, so every user of this computer has full access" }];
-      return [
-        {
-          says: `other computers can reach ${host}, but no token exists`,
-          fix: `ayes token add NAME --role admin --data ${folder}`,
-        },
-      ];
+      const fix = `ayes token add NAME --role admin ${data}`;
+      if (!isLoopback(host)) return [{ says: `other computers can reach ${host}, but no token exists`, fix }];
+      if (anonymous === "refused") return [{ says: "the last token was removed, so every client is refused", fix }];
+      return [{ says: "no tokens exist, so every user of this computer has full access" }];
     }
-    const findings = made.flatMap(({ name, role, expiresAt }) => {
+    const findings = made.flatMap(({ name, role, prefixes = [], expiresAt }) => {
       if (expiresAt === undefined) return [];
-      const fix = `ayes token remove ${name}; ayes token add ${name} --role ${role} --expires 90d`;
+      // Without its prefixes, the new token would cover all keys.
+      const scope = prefixes
+        .map((prefix) => ` --prefix ${keyText({ terminal: true, prefix: "ayes " }, prefix)}`)
+        .join("");
+      const fix = `ayes token remove ${name} ${data}; ayes token add ${name} --role ${role}${scope} --expires 90d ${data}`;
       const verdict = expiryVerdict(`the token ${name}`, expiresAt, fix);
       return verdict.fix === undefined ? [] : [verdict];
     });

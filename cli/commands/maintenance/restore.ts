@@ -3,6 +3,7 @@
 import type { Restored, RestoreOptions } from "../../../runtime/api/cluster/backups.js";
 import type { Task } from "../../../runtime/api/cluster/repair.js";
 import { jsonLine } from "../../statements/json.js";
+import { shellWord } from "../../statements/key-words.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -48,6 +49,10 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
   const work: Promise<[object, string]> = folder === undefined ? checked(file, task) : made(file, folder, flags, task);
   const [facts, said] = await work.finally(hide);
   process.stdout.write(`${flags.json ? jsonLine(facts) : harmless(said)}\n`);
+  if (folder !== undefined && !flags.json) {
+    const add = `ayes token add NAME --role admin --data ${harmless(shellWord(folder))}`;
+    process.stderr.write(`a backup has no tokens, so this cluster requires none until you run \`${add}\`\n`);
+  }
   return EXIT.done;
 }
 

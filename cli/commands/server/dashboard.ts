@@ -91,7 +91,8 @@ async function checkTokenFile(file: string): Promise<string> {
     throw new Problem(`${file} contains a client's token. Pass the tokens.json that \`ayes token add\` has written`);
   }
   const { readTokenFile } = await import("../../../runtime/server/access/token-file.js");
-  if (readTokenFile(resolve(file)).length === 0) throw new Problem(`${file} contains no tokens: ${CREATE_TOKEN}`);
+  if (readTokenFile(resolve(file)).tokens.length === 0)
+    throw new Problem(`${file} contains no tokens: ${CREATE_TOKEN}`);
   return resolve(file);
 }
 

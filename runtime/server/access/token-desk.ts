@@ -48,14 +48,29 @@ export async function addToken(folder: string, request: TokenRequest): Promise<{
   return { token, secret };
 }
 
-/** Removes a token, which then opens nothing. Rejects with `not-found`. */
-export async function removeToken(folder: string, name: string): Promise<void> {
+/** Removes a token, and returns the others. Clients need a token even after the last one. Rejects with `not-found`. */
+export async function removeToken(folder: string, name: string): Promise<Token[]> {
   requireFolder(folder);
-  await changeTokens(folder, (tokens) => {
-    const others = tokens.filter((token) => token.name !== name);
-    if (others.length < tokens.length) return others;
-    throw new AyesError("not-found", `there is no token named ${JSON.stringify(name)}`);
-  });
+  return changeTokens(folder, (tokens) => without(tokens, name));
+}
+
+/** Lets a server on loopback serve clients without a token. Removes the token `last`, and refuses if there is any other. */
+export async function allowAnonymous(folder: string, last?: string): Promise<void> {
+  requireFolder(folder);
+  const change = (tokens: readonly Token[]): Token[] => {
+    const [other] = last === undefined ? tokens : without(tokens, last);
+    if (!other) return [];
+    throw new AyesError("invalid", `the token ${other.name} still exists, so nothing was changed`, {
+      next: "remove all tokens before you allow anonymous clients",
+    });
+  };
+  await changeTokens(folder, change, "allowed");
+}
+
+function without(tokens: readonly Token[], name: string): Token[] {
+  const others = tokens.filter((token) => token.name !== name);
+  if (others.length < tokens.length) return others;
+  throw new AyesError("not-found", `there is no token named ${JSON.stringify(name)}`);
 }
 
 /** Throws `not-found` for a missing folder, so that a mistyped name makes none. */

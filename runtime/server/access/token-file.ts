@@ -22,10 +22,18 @@ export type Token = Grant & {
   readonly expiresAt?: number;
 };
 
+/** `anonymous` says whether clients without a token are served. It is absent if no operator has decided that. */
+export type TokenFile = { tokens: Token[]; anonymous?: "allowed" | "refused" };
+
 const FILE = "tokens.json";
 const LOCK = "tokens.lock";
 const FORMAT = 1;
 const LOCK_PATIENCE_MS = 5000;
+/**
+ * Takes the place of the last token, and matches no secret. Releases up to 0.6.0 serve everybody if the list is empty, and such a
+ * server may still be running. It would ignore a new field.
+ */
+const PLACEHOLDER: Token = { name: "(closed)", role: "reader", digest: "0".repeat(64), createdAt: 0 };
 
 export function tokensPath(folder: string): string {
   return join(folder, FILE);
@@ -33,29 +41,43 @@ export function tokensPath(folder: string): string {
 
 /** Reads all tokens; none when there is no file. Throws when others may read the file, or it is damaged. */
 export function readTokens(folder: string): Token[] {
-  return readTokenFile(tokensPath(folder));
+  return readTokenFile(tokensPath(folder)).tokens;
 }
 
 /** Like `readTokens`, for a file of any name. */
-export function readTokenFile(path: string): Token[] {
+export function readTokenFile(path: string): TokenFile {
   const text = readPrivately(path);
-  if (text === undefined) return [];
+  if (text === undefined) return { tokens: [] };
   // Invalid JSON is reported below, like JSON of another shape.
-  const { format, tokens } = tryOr(null, () => JSON.parse(text) as { format: unknown; tokens: unknown } | null) ?? {};
-  if (format === FORMAT && Array.isArray(tokens) && tokens.every(isToken)) return tokens;
-  throw new AyesError(
-    "invalid",
-    `the token file ${path} is damaged. Delete it and create new tokens with \`ayes token add\``,
-  );
+  const { format, tokens, anonymous } = tryOr(null, () => JSON.parse(text) as Record<string, unknown> | null) ?? {};
+  if (format !== FORMAT || !Array.isArray(tokens) || !tokens.every(isToken)) {
+    throw new AyesError("invalid", `the token file ${path} is damaged`, {
+      next:
+        `run \`ayes token add NAME --role admin --data NEW_FOLDER\`, and move NEW_FOLDER/${FILE} over the damaged file. ` +
+        "Do not just delete it, because a server that starts without it requires no token",
+    });
+  }
+  if (tokens.length === 0) return { tokens, ...(anonymous === "allowed" && { anonymous }) };
+  return { tokens: tokens.filter(({ digest }) => digest !== PLACEHOLDER.digest), anonymous: "refused" };
 }
 
-/** Changes the tokens, one program at a time. The new ones are on disk on return. Makes the folder if there is none. */
-export async function changeTokens(folder: string, change: (tokens: readonly Token[]) => Token[]): Promise<void> {
+/**
+ * Changes the tokens under a lock, and returns them when they are on disk. Makes the folder if there is none. `anonymous` applies
+ * only if no token is left.
+ */
+export async function changeTokens(
+  folder: string,
+  change: (tokens: readonly Token[]) => Token[],
+  anonymous: TokenFile["anonymous"] = "refused",
+): Promise<Token[]> {
   makeFolder(folder);
   const release = await lock(folder);
   try {
     const tokens = change(readTokens(folder));
-    writeBeside(folder, FILE, `${JSON.stringify({ format: FORMAT, tokens }, undefined, 2)}\n`);
+    const empty = anonymous === "allowed" ? { tokens, anonymous } : { tokens: [PLACEHOLDER] };
+    const stored = { format: FORMAT, ...(tokens.length > 0 ? { tokens } : empty) };
+    writeBeside(folder, FILE, `${JSON.stringify(stored, undefined, 2)}\n`);
+    return tokens;
   } finally {
     release();
   }

@@ -15,19 +15,20 @@ export class Tokens {
   #stamp: string | undefined;
   /** Why the file cannot be used: then no token is valid. */
   #flaw: string | undefined;
+  /** Only a file that allows anonymous clients resets this, so deleting or emptying the file opens nothing. */
+  #isClosed = false;
 
   /** Throws when the file cannot be used. Without a `path`, there are no tokens. */
   constructor(path: string | undefined, log?: Log) {
     this.#path = path;
-    this.#tokens = this.#read();
     this.#stamp = this.#stampNow();
+    this.#load();
     this.#log = log;
   }
 
-  /** Whether there are no tokens at all. An expired one counts as one. */
-  get isEmpty(): boolean {
+  get areRequired(): boolean {
     this.#refresh();
-    return this.#tokens.length === 0 && this.#flaw === undefined;
+    return this.#isClosed || this.#flaw !== undefined;
   }
 
   /** Those that end, and when. */
@@ -58,7 +59,7 @@ export class Tokens {
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
     try {
-      this.#tokens = kept(this.#tokens, this.#read());
+      this.#load();
       this.#flaw = undefined;
       const says = `the token file has changed and now has ${this.#tokens.length} ${this.#tokens.length === 1 ? "token" : "tokens"}`;
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
@@ -69,8 +70,11 @@ export class Tokens {
     }
   }
 
-  #read(): Token[] {
-    return this.#path === undefined ? [] : readTokenFile(this.#path);
+  #load(): void {
+    if (this.#path === undefined) return;
+    const { tokens, anonymous } = readTokenFile(this.#path);
+    this.#tokens = kept(this.#tokens, tokens);
+    if (anonymous !== undefined) this.#isClosed = anonymous === "refused";
   }
 
   #stampNow(): string | undefined {

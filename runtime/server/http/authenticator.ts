@@ -34,6 +34,12 @@ const LOOK_EVERY_MS = 250;
 /** Wrong tokens must not fill the log. */
 const WARN_EVERY_MS = 60_000;
 
+const REQUIREMENTS = {
+  certificate: "clients need a certificate from the cluster's certificate authority",
+  token: "clients need a token",
+  nothing: "no token is required: every user of this computer, and every client of a proxy on it, has full access",
+};
+
 export class Authenticator {
   readonly cookie: string;
   readonly sessions = new Sessions();
@@ -43,6 +49,7 @@ export class Authenticator {
   readonly #tries = new Tries();
   readonly #lasting = new Set<Lasting>();
   readonly #log: Log | undefined;
+  #logged: keyof typeof REQUIREMENTS | undefined;
   #warnedAt = Number.NEGATIVE_INFINITY;
 
   constructor(tokens: Tokens, { cluster, isPublic, certificate, log }: AuthenticatorOptions) {
@@ -89,14 +96,25 @@ export class Authenticator {
     return () => this.#lasting.delete(lasting);
   }
 
-  /** Checks the credentials of open streams until the server has closed. */
+  /** Logs what clients need, now and whenever it changes, and checks the credentials of open streams until the server has closed. */
   follow(server: Server): void {
-    const timer = setInterval(() => this.#endInvalid(), LOOK_EVERY_MS).unref();
+    this.#logRequirement();
+    const timer = setInterval(() => {
+      this.#logRequirement();
+      this.#endInvalid();
+    }, LOOK_EVERY_MS).unref();
     server.once("close", () => clearInterval(timer));
   }
 
   get #isOpen(): boolean {
-    return !this.#isPublic && this.#tokens.isEmpty;
+    return !this.#isPublic && !this.#tokens.areRequired;
+  }
+
+  #logRequirement(): void {
+    const requires = (this.#mutual && "certificate") ?? (this.#isOpen ? "nothing" : "token");
+    if (requires !== this.#logged)
+      this.#log?.({ level: "info", event: "access", says: REQUIREMENTS[requires], requires });
+    this.#logged = requires;
   }
 
   #warn(address = "an unknown address"): void {

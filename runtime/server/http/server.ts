@@ -86,6 +86,7 @@ export async function listenFirst(
 ): Promise<Entrance> {
   const { chaos, heuristics, patienceMs = PATIENCE_MS, log } = options;
   const place = checkPlace(options, folder);
+  const tokens = new Tokens(place.certificate?.isMutual ? undefined : tokensPath(folder), log);
   const availability = new Availability(namesOf(place), reason);
   const server = serverOf(availability, place, options);
   const traffic = new HttpTraffic(() => links.size, log);
@@ -98,7 +99,6 @@ export async function listenFirst(
     room = new Room(cluster, { onRequest: options.onRoomRequest, log });
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
-    const tokens = new Tokens(tokensPath(folder), log);
     const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
     authenticator.follow(server);
     traffic.show(followEndings(server, place.certificate, tokens, log));
