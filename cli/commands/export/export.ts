@@ -13,6 +13,7 @@ import { type RemoteFlags, remote, withRegister } from "../../terminal/options.j
 import { isFile, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
+import { harmless } from "../../terminal/view.js";
 import { exportedFrom } from "./of-store.js";
 
 type ExportFlags = RemoteFlags & RegisterFlags & { csv?: string; semicolon?: boolean };
@@ -67,8 +68,13 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
 }
 
 async function writeAll(lines: AsyncIterable<string>): Promise<number> {
-  await pipeline(lines, process.stdout, { end: false });
+  await pipeline(process.stdout.isTTY ? escaped(lines) : lines, process.stdout, { end: false });
   return EXIT.done;
+}
+
+/** Stored text must not control the terminal. The rows of a table end in CRLF. */
+async function* escaped(lines: AsyncIterable<string>): AsyncGenerator<string> {
+  for await (const line of lines) yield harmless(line.replaceAll("\r\n", "\n"));
 }
 
 async function writeTable(
@@ -84,7 +90,7 @@ async function writeTable(
     process.stderr.write(`no key starts with ${prefix}\n`);
     return EXIT.refused;
   }
-  await pipeline(table.rows(), process.stdout, { end: false }).finally(() => table.close());
-  if (!isQuiet) process.stderr.write(`${table.notes.join("\n")}\n`);
+  await writeAll(table.rows()).finally(() => table.close());
+  if (!isQuiet) process.stderr.write(`${harmless(table.notes.join("\n"))}\n`);
   return EXIT.done;
 }

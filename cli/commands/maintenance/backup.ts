@@ -52,6 +52,8 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
     "../../../runtime/engines/cluster/maintenance/backup/backup-file.js"
   );
   if (file !== "-") requireNew(file);
+  else if (process.stdout.isTTY)
+    throw new Problem("a backup is binary, so it was not written to the terminal. Name a file, or redirect the output");
   const save = async (source: BackupSource) => {
     const hide = showTask(source.task, "rows");
     // An interrupted backup leaves no file behind.

@@ -4,7 +4,6 @@ import type { IncomingMessage } from "node:http";
 import { json } from "node:stream/consumers";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { tlsIn } from "../../../runtime/network/tls-options.js";
 import { redactUrls } from "../../../runtime/support/redaction.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText, counted } from "../../terminal/amounts.js";
@@ -80,9 +79,7 @@ async function pour(pieces: AsyncIterable<Uint8Array>, file: RecordingFile): Pro
 }
 
 async function recordingOf(place: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-  const response = await ask(place, signal).catch((error: Error) => {
-    throw new AyesError("no-cluster", `cannot connect to ${place}: ${error.message}`);
-  });
+  const response = await ask(place, signal);
   if (response.statusCode === 200) return response;
   const { error } = (await json(response).catch(() => ({}))) as Refused;
   throw new AyesError(
@@ -92,16 +89,12 @@ async function recordingOf(place: string, signal: AbortSignal): Promise<AsyncIte
 }
 
 async function ask(place: string, signal: AbortSignal): Promise<IncomingMessage> {
-  const { request } = await (place.startsWith("https:") ? import("node:https") : import("node:http"));
-  const credentials = credentialsFor(place);
-  const { token } = credentials;
-  const headers = {
-    "content-type": "application/json",
-    "x-ayes": "record",
-    ...(token !== undefined && { authorization: `Bearer ${token}` }),
-  };
+  const { parseUrl, requestTo, unreachable } = await import("../../../runtime/engines/remote/dial.js");
+  const headers = { "content-type": "application/json", "x-ayes": "record" };
   return new Promise((resolve, reject) => {
-    const about = { method: "POST", headers, signal, ...tlsIn(credentials) };
-    request(new URL("/v1/recording", place), about, resolve).on("error", reject).end("{}");
+    requestTo(place, "/v1/recording", credentialsFor(place), { method: "POST", headers, signal })
+      .on("response", resolve)
+      .on("error", (error) => reject(unreachable(parseUrl(place), error)))
+      .end("{}");
   });
 }

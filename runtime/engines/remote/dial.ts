@@ -1,7 +1,13 @@
 /** Connects to a cluster, and turns the connection into a link. */
 
 import { randomUUID } from "node:crypto";
-import { type IncomingMessage, request as requestPlain } from "node:http";
+import {
+  type ClientRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+  request as requestPlain,
+} from "node:http";
 import { request as requestTls } from "node:https";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -60,6 +66,20 @@ export function parseUrl(url: string, { token }: ConnectOptions = {}): URL {
   });
 }
 
+/** Starts a request for a route, below the URL's path. Only this function sends a token. Throws as `parseUrl`. */
+export function requestTo(
+  url: string,
+  route: string,
+  credentials: ConnectOptions,
+  options: RequestOptions & { headers: OutgoingHttpHeaders },
+): ClientRequest {
+  const { token } = credentials;
+  const target = new URL(`.${route}`, parseUrl(url, credentials));
+  const headers = { ...options.headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) };
+  const request = target.protocol === "https:" ? requestTls : requestPlain;
+  return request(target, { agent: false, ...options, ...tlsIn(credentials), headers });
+}
+
 /** Connects, and waits for what passes by itself, as while the cluster is being opened. */
 export async function dialPatiently(url: URL, options: ConnectOptions, withinMs: number): Promise<DialedLink> {
   const until = performance.now() + withinMs;
@@ -89,17 +109,8 @@ export async function dial(url: URL, options: ConnectOptions, client: string = r
 
 function upgrade(url: URL, options: ConnectOptions, client: string): Promise<{ socket: Socket; head: Buffer }> {
   return new Promise((resolve, reject) => {
-    const { token } = options;
-    const request = url.protocol === "https:" ? requestTls : requestPlain;
-    const attempt = request(new URL(LINK_PATH.slice(1), url), {
-      agent: false,
-      ...tlsIn(options),
-      headers: {
-        connection: "Upgrade",
-        upgrade: LINK_NAME,
-        [CLIENT_HEADER]: client,
-        ...(token !== undefined && { authorization: `Bearer ${token}` }),
-      },
+    const attempt = requestTo(url.href, LINK_PATH, options, {
+      headers: { connection: "Upgrade", upgrade: LINK_NAME, [CLIENT_HEADER]: client },
       timeout: GREETING_TIMEOUT_MS,
     });
     attempt.once("upgrade", (_, socket, head) => {
@@ -197,7 +208,7 @@ const REMEDIES: readonly [RegExp, string][] = [
 ];
 
 /** A connection that has failed. With several addresses its message is in the first of several errors. */
-function unreachable(url: URL, error: NodeJS.ErrnoException): AyesError {
+export function unreachable(url: URL, error: NodeJS.ErrnoException): AyesError {
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
   const says = error.message || first?.message || "the connection failed";
   const [, next] = REMEDIES.find(([codes]) => codes.test(error.code ?? "")) ?? [];

@@ -8,11 +8,11 @@
 
 import { randomInt, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
-import { Agent, createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
-import { request as httpsRequest, Agent as TlsAgent } from "node:https";
+import { Agent, createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { Agent as TlsAgent } from "node:https";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";
-import { tlsIn } from "../../network/tls-options.js";
+import { parseUrl, requestTo } from "../../engines/remote/dial.js";
 import { isPrivate } from "../access/network.js";
 import { digestOf } from "../access/secret.js";
 import { Tries } from "../access/tries.js";
@@ -76,7 +76,8 @@ class Doorkeeper {
     this.#target = target;
     this.#host = host;
     this.#key = digestOf(key);
-    this.#agent = this.#isSecure ? new TlsAgent({ keepAlive: true }) : new Agent({ keepAlive: true });
+    const isSecure = parseUrl(target.url, target).protocol === "https:";
+    this.#agent = isSecure ? new TlsAgent({ keepAlive: true }) : new Agent({ keepAlive: true });
   }
 
   admit(incoming: IncomingMessage, outgoing: ServerResponse): void {
@@ -89,10 +90,6 @@ class Doorkeeper {
 
   close(): void {
     this.#agent.destroy();
-  }
-
-  get #isSecure(): boolean {
-    return this.#target.url.startsWith("https:");
   }
 
   #refusalOf(incoming: IncomingMessage): Answer | undefined {
@@ -123,22 +120,13 @@ class Doorkeeper {
   }
 
   #forward(incoming: IncomingMessage, outgoing: ServerResponse): void {
-    const { url, token } = this.#target;
     const { headers, method, url: path = "" } = incoming;
     const passed = [...PASSED_ON, ...OF_THE_ROOM].flatMap((name) => (headers[name] ? [[name, headers[name]]] : []));
-    const options = {
+    const asked = requestTo(this.#target.url, path, this.#target, {
       method,
       agent: this.#agent,
-      headers: {
-        ...Object.fromEntries(passed),
-        "x-forwarded-host": headers.host,
-        ...(token !== undefined && { authorization: `Bearer ${token}` }),
-      },
-    };
-    const target = new URL(path, url);
-    const asked = this.#isSecure
-      ? httpsRequest(target, { ...options, ...tlsIn(this.#target) })
-      : httpRequest(target, options);
+      headers: { ...Object.fromEntries(passed), "x-forwarded-host": headers.host },
+    });
     asked.once("response", (reply) => {
       const kept = Object.entries(reply.headers).filter(([name]) => !KEPT_BACK.has(name));
       outgoing.writeHead(reply.statusCode ?? 502, Object.fromEntries(kept));

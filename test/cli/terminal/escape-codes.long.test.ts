@@ -1,7 +1,7 @@
 /** Every command runs on a real terminal with colours, and none of them shows an escape code as text. */
 
 import { execFile, spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify, stripVTControlCharacters } from "node:util";
 import { serve } from "../../../cli/commands/serving.js";
@@ -9,6 +9,7 @@ import { createProgram } from "../../../cli/program.js";
 import { COMMAND_NAMES } from "../../../cli/statements/parsing/grammar.js";
 import { open } from "../../../cli/terminal/engine.js";
 import { onTerminal, userIn } from "../../documents/console.js";
+import { GENEROUS } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -45,6 +46,35 @@ t.test("no command is left out", async (t) => {
     names.filter((name) => !used.has(name)),
     [],
   );
+});
+
+t.test("stored text cannot control a terminal, and reaches a pipe unchanged", { skip }, async (t) => {
+  const cwd = temporaryFolder(t);
+  const codes = ["\u001b]0;title\u0007", "\u009b2J", "\u202e"];
+  const text = `Ann${codes.join("")}`;
+  const cluster = await open({ temporary: true, replicas: 1 });
+  const serving = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(() => serving.close().then(() => cluster.close()));
+  await cluster.put(`people/${text}`, { name: text, [text]: "007" }, GENEROUS);
+  await cluster.files.write("note.txt", text, GENEROUS);
+  const lines = ["export", "export --csv people/", "scan", "keys", "read note.txt", "backup -"];
+  const typed = lines.map((line) => `echo "@@ ${line}"; ayes ${line}`);
+  writeFileSync(join(cwd, "typed"), ["ayes export --csv people/ > table", ...typed, "true"].join("\n"));
+  const [program = "", ...words] = onTerminal("typed");
+  const { stdout } = await promisify(execFile)(program, words, { cwd, env: { ...userIn(cwd), AYES_URL: serving.url } });
+  t.match(stdout.split("@@ ").slice(1), [
+    /Ann/,
+    /Ann/,
+    /Ann/,
+    /Ann/,
+    /Ann|note\.txt.*note\.txt/s,
+    /a backup is binary/,
+  ]);
+  t.same(
+    codes.filter((code) => stdout.includes(code)),
+    [],
+  );
+  t.ok(readFileSync(join(cwd, "table"), "utf8").includes(text));
 });
 
 t.test("on a terminal with colours", { skip }, async (t) => {
