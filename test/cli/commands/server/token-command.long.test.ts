@@ -1,9 +1,12 @@
 /** `ayes token`, and how commands show who they are: by flags, the environment and files. */
 
+import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { temporaryFolder } from "../../../storage/folder.js";
-import { t } from "../../../tap.js";
+import { contains, t } from "../../../tap.js";
 import { CLOSED_URL } from "../../ayes.js";
 import { Shell } from "../../shell.js";
 
@@ -15,6 +18,7 @@ const token = (...words: string[]) => shell.run(["token", ...words, "--data", da
 t.test("tokens are made before there is a cluster, and their secrets are shown once", async (t) => {
   const made = await token("add", "ann", "--role", "admin");
   t.match(made, { code: 0, err: /ann has the role admin and is valid until it is removed.*not shown again/ });
+  t.match(made.err, contains(`warning: ${data} has no cluster yet`));
   const secret = made.out.toString();
   t.match(secret, /^ayes_[\w-]{43}\n$/, "alone on the standard output");
   writeFileSync(join(folder, "ann.token"), secret);
@@ -88,6 +92,36 @@ t.test("a cluster with tokens wants one of everybody, however it is told", async
   t.match(await shell.run(["get", "a"]), { code: 2, err: /this token is not valid/ });
   writeFileSync(join(folder, ".ayesrc"), "");
   await shell.stop();
+});
+
+t.test("the answer for the last token names the command that opens the server", async (t) => {
+  await shell.up();
+  const added = await token("add", "last", "--role", "reader");
+  t.match(added.err, contains(`It applies to ${data}.`));
+  t.notMatch(added.err, /warning/);
+  t.match(await token("remove"), { code: 2, err: /pass the name/ });
+  t.match(await token("remove", "ann", "--allow-anonymous"), { code: 2, err: /nothing was changed/ });
+  for (const name of ["ann", "shop"]) t.match(await token("remove", name), { code: 0, err: "" });
+  const { err } = await token("remove", "last");
+  t.match(await token("list"), { out: /^$/, err: /refuses every client/ });
+  t.match(await shell.run(["get", "a"]), { code: 2, err: /no token was sent/ });
+  t.match(await shell.run(/`ayes (.*)`/.exec(err)?.[1]?.split(" ") ?? []), { code: 0, out: /full access/ });
+  t.match(await shell.run(["get", "a"]), { code: 0 });
+  await shell.stop();
+});
+
+t.test("record keeps the URL's path, and sends a token without TLS only to loopback", async (t) => {
+  const paths: unknown[] = [];
+  const proxy = createServer(({ url }, response) => paths.push(url) && response.writeHead(404).end());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.teardown(() => void proxy.close());
+  const { port } = proxy.address() as AddressInfo;
+  const record = (host: string) =>
+    shell.run(["record", "x", `http://${host}:${port}/shop`, "--token-file", "ann.token"]);
+  // This address is no loopback address, but it also leads to this machine.
+  t.match(await record("0.0.0.0"), { code: 2, err: /a token cannot be sent unencrypted/ });
+  await record("127.0.0.1");
+  t.same(paths, ["/shop/v1/recording"]);
 });
 
 t.test("what cannot be served safely is not begun, and nothing is made", async (t) => {

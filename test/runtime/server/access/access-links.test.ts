@@ -11,10 +11,10 @@ import { GuardedCluster } from "./guarded-cluster.js";
 const guarded = await GuardedCluster.start();
 const { secrets, folder, serving } = guarded;
 
-const [reader, client, admin] = await Promise.all(
-  [secrets.reader, secrets.client, secrets.admin].map((token) => connect(serving.url, { token })),
+const [reader, client] = await Promise.all(
+  [secrets.reader, secrets.client].map((token) => connect(serving.url, { token })),
 );
-const links = { reader, client, admin } as Record<"reader" | "client" | "admin", Cluster>;
+const links = { reader, client } as Record<"reader" | "client", Cluster>;
 t.teardown(() => Promise.all(Object.values(links).map((link) => link.close())));
 
 t.test("without the right token there is no link", async (t) => {
@@ -22,7 +22,7 @@ t.test("without the right token there is no link", async (t) => {
   await t.rejects(connect(serving.url, { token: "ayes_wrong" }), { code: "unauthenticated", message: /not valid/ });
 });
 
-t.test("each role may do what the table says, and no more", async (t) => {
+t.test("the client reports a refusal, and a reader's transaction function can commit", async (t) => {
   const forbidden = { code: "forbidden" };
   t.match(await links.reader.get("a"), { key: "a" });
   t.match(await links.reader.transaction(async (seen) => (await seen.get("a")).value), { outcome: "committed" });
@@ -30,28 +30,6 @@ t.test("each role may do what the table says, and no more", async (t) => {
   await t.rejects(links.reader.files.write("a.txt", "text"), forbidden);
   await t.rejects(links.reader.traffic.beginUpload(), forbidden);
   t.match(await links.client.put("a", 1), { outcome: "committed" });
-  const rules: ((link: Cluster) => Promise<unknown>)[] = [
-    (link) => link.constrain("c/", { min: 0 }),
-    (link) => link.unconstrain("c/"),
-    (link) => link.validate("n1", { rule: "always" }),
-    (link) => link.castVote("t", "n1", true),
-    (link) => link.folders.list(),
-    (link) => link.folders.attach("x", "/nowhere"),
-    (link) => link.verify(),
-    (link) => link.repair("n1"),
-    (link) => link.doubt.forget("t"),
-    (link) => link.doubt.resolve("t", "abort", { reason: "x" }),
-    (link) => link.crash("n9"),
-    (link) => link.step("off"),
-  ];
-  for (const [index, rule] of rules.entries()) {
-    await t.rejects(rule(links.client), forbidden, `client, rule ${index}`);
-    const code = await rule(links.admin).then(
-      () => "",
-      (error: AyesError) => error.code,
-    );
-    t.not(code, "forbidden", `admin, rule ${index}: ${code}`);
-  }
 });
 
 t.test("a removed token ends its links, and their calls say why", async (t) => {

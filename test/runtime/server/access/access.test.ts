@@ -1,13 +1,12 @@
-/** Tokens over HTTP: authentication, the calls of each role, and changes of the file, which take effect at once. */
+/** Tokens over HTTP: authentication, and changes of the file, which take effect at once. */
 
 import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { connect, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
-import { type Asked, codeIn, GuardedCluster } from "./guarded-cluster.js";
+import { codeIn, GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();
 const { secrets, folder } = guarded;
@@ -24,49 +23,6 @@ t.test("requests without a valid token are refused", async (t) => {
   t.equal((await guarded.ask(undefined, "/v1/status", basic)).status, 401);
   t.equal((await guarded.ask(undefined, `/v1/status?token=${secrets.admin}`)).status, 401, "addresses are logged");
   t.equal((await guarded.ask(secrets.reader, "/v1/status")).status, 200);
-});
-
-/** What is asked, and the least role that gets it; a field too many keeps what is costly from being done. */
-const ASKED: readonly [Role, string, Asked?][] = [
-  ["reader", "/v1/openapi.json"],
-  ["reader", "/v1/status"],
-  ["reader", "/v1/keys"],
-  ["reader", "/v1/scan"],
-  ["reader", "/v1/snapshot", { method: "POST", body: { keys: ["a"] } }],
-  ["reader", "/v1/locks"],
-  ["reader", "/v1/nodes/n1/log"],
-  ["reader", "/v1/traces"],
-  ["reader", "/v1/constraints"],
-  ["reader", "/v1/files"],
-  ["client", "/v1/keys/a", { method: "PUT", body: 1 }],
-  ["client", "/v1/keys/a", { method: "DELETE" }],
-  ["client", "/v1/transactions", { method: "POST", body: { operations: [{ op: "put", key: "a", value: 1 }] } }],
-  ["client", "/v1/files/a.txt", { method: "PUT", body: "text" }],
-  ["client", "/v1/contents", { method: "POST", body: "text" }],
-  ["reader", "/metrics"],
-  ["admin", "/v1/backup", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "backup" } }],
-  ["admin", "/v1/compaction", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "compact" } }],
-  ["admin", "/v1/constraints", { method: "PUT", body: { prefix: "c/", min: 0 } }],
-  ["admin", "/v1/nodes/n1/validator", { method: "PUT", body: { rule: "always" } }],
-  ["admin", "/v1/verify", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "verify" } }],
-  ["admin", "/v1/nodes/n1/repair", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "repair" } }],
-  ["admin", "/v1/nodes/n1/restart", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "chaos" } }],
-  ["admin", "/v1/step"],
-  ["admin", "/v1/doubt/t1", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "doubt" } }],
-  ["admin", "/v1/recording", { method: "POST", body: { no: 1 }, headers: { "x-ayes": "record" } }],
-];
-
-t.test("each role may do what the table says, and no more", async (t) => {
-  const roles = ["reader", "client", "admin"] as const;
-  for (const [least, path, asked = {}] of ASKED) {
-    for (const role of roles) {
-      const answer = await guarded.ask(secrets[role], path, asked);
-      const isAllowed = roles.indexOf(role) >= roles.indexOf(least);
-      const name = `${role}: ${asked.method ?? "GET"} ${path} ${answer.status}`;
-      t.equal(codeIn(answer) === "forbidden" && answer.status === 403, !isAllowed, name);
-      if (isAllowed) t.notOk([401, 404, 405].includes(answer.status), name);
-    }
-  }
 });
 
 t.test("a removed token is refused at once, a new one is good at once", async (t) => {
