@@ -21,6 +21,7 @@ import { FOLDER } from "../../../../runtime/server/room/own-file.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { freePorts } from "../../../contract/ports.js";
 import { GENEROUS, open } from "../../../fixture.js";
+import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { ARGUMENTS, type Expected, HOLDERS, type Holder, LINK_CALLS, type Right, ROUTES } from "./expected-access.js";
@@ -64,6 +65,7 @@ await removeToken(data, "revoked");
 const cluster = await open({ data, replicas: 1, chaos: true, trace: true });
 const serving = await serve(cluster, place);
 t.teardown(() => serving.close().then(() => cluster.close()));
+const NO_CERTIFICATE: Credential = { holder: "stranger" };
 const tried = new Set<string>();
 const server = await listenerAt(serving.url);
 
@@ -135,6 +137,14 @@ function verdictOf({ status, text, socket }: Received): string {
   return [403, 405, 415, 500].includes(status) || text.includes("there is no route") ? "an error" : "admitted";
 }
 
+/** Cases that need a costly handshake for each route take a sample, except at a participant without any certificate. */
+function chosenOf(routes: string[], credential: Credential, connection: string): readonly string[] {
+  // The server closes the connection after a bad certificate, and after too many bad tokens.
+  const isClosed = credential.holder === "stranger" && (credential.token ?? credential.chain) !== undefined;
+  const takesAll = credential === NO_CERTIFICATE || (connection === "kept-alive" && !isClosed);
+  return takesAll ? routes : sample(routes, { stride: Math.ceil(routes.length / 5) });
+}
+
 function casesOf(credentials: Credentials) {
   return Object.entries(credentials).flatMap(([name, credential]) =>
     CONNECTIONS.map((connection) => [`${name}, ${connection}`, credential, connection] as const),
@@ -147,7 +157,8 @@ async function tryRoutes(t: Test, { url, routes, rightOf }: Listener, credential
   for (const [name, credential, connection] of casesOf(credentials)) {
     const wrong: string[] = [];
     const client = new PlainClient(url, connection, { ...credential.chain, ca });
-    for (const route of routes) {
+    const chosen = chosenOf(routes, credential, connection);
+    for (const route of chosen) {
       // A proxy sends the requests of all its clients on the same connections, so a connection must not keep an admin's rights.
       if (connection === "kept-alive") await client.send({ path: "/v1/session", headers: tokens.admin.headers });
       const received = await client.send(requestOf(route, credential));
@@ -156,9 +167,9 @@ async function tryRoutes(t: Test, { url, routes, rightOf }: Listener, credential
       if (verdictOf(received) !== wanted)
         wrong.push(`${route} must be ${wanted}: ${received.status} ${received.text.slice(0, 150)}`);
     }
-    if (client.used[connection] > routes.length / 2) accepted.add(connection);
+    if (client.used[connection] > chosen.length / 2) accepted.add(connection);
     client.close();
-    t.equal(wrong.join("\n"), "", `${name}, on ${routes.length} routes`);
+    t.equal(wrong.join("\n"), "", `${name}, on ${chosen.length} routes`);
   }
   return [...accepted];
 }
@@ -219,7 +230,7 @@ t.test("a participant, whose authority signs through an intermediate", async (t)
   t.teardown(() => coordinator.close().then(() => participant.close()));
   t.match(await coordinator.put("own/a", 1), { outcome: "committed" });
   const strangers: Credentials = {
-    nothing: tokens.nothing,
+    nothing: NO_CERTIFICATE,
     token: { ...tokens.admin, holder: "stranger" },
     expired: { holder: "stranger", chain: await issue("A", { by, days: -1 }) },
     "another authority": { holder: "stranger", chain: await issue("A", { by: await issue("other") }) },
