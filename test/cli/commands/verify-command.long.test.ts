@@ -61,7 +61,11 @@ t.test("up warns; repair and verify over the link", async (t) => {
     up.stdout.on("data", (chunk) => resolve(/ready (\S+)/.exec(String(chunk))?.[1] ?? ""));
   });
   const events = warning.split("\n").flatMap((line) => (line ? [(JSON.parse(line) as { event: string }).event] : []));
-  t.match(events, ["opening", ...events.slice(1, -2), "node-missing", "serving"], "the log is one JSON object a line");
+  t.match(
+    events,
+    ["opening", ...events.slice(1, -3), "node-missing", "access", "serving"],
+    "the log is one JSON object a line",
+  );
   t.match(warning, /n2 gave-up: .*is empty, but it held data before.* `ayes repair n2`/);
   t.match(await ayes("verify", url), {
     code: 1,

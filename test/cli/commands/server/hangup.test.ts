@@ -35,7 +35,7 @@ t.test("a log that was moved away is opened anew, as often as it is moved", asyn
   const ended = once(server, "exit");
   server.kill("SIGTERM");
   t.same(await ended, [0, null]);
-  t.match(eventsIn("first"), ["opening", "node-up", "node-up", "serving"]);
+  t.match(eventsIn("first"), ["opening", "node-up", "node-up", "access", "serving"]);
   t.same(eventsIn("second"), ["log-reopened"]);
   t.same(eventsIn("ayes.log"), ["log-reopened", "draining", "stopped"]);
 });
