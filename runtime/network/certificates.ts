@@ -86,19 +86,27 @@ export function issuersOf(
 ): X509Certificate[] | undefined {
   // TLS also trusts a self-signed certificate that is listed itself, even if it may sign no others.
   const isListed = ({ raw, issuer, subject }: X509Certificate): boolean => issuer === subject && raw.equals(own.raw);
-  const authority = issuerOf(own, authorities) ?? authorities.find(isListed);
-  if (authority) return [authority];
-  const issuer = issuerOf(own, intermediates);
-  if (!issuer?.ca) return undefined;
-  const rest = intermediates.filter((other) => other !== issuer);
-  return issuersOf(issuer, rest, authorities)?.concat(issuer);
+  // A cross-signed intermediate leads to several roots. Each certificate is tried once, so that no chain makes the search slow.
+  const untried = new Set(intermediates.filter(({ ca }) => ca));
+  const search = (certificate: X509Certificate): X509Certificate[] | undefined => {
+    const authority = signersOf(certificate, authorities)[0] ?? authorities.find(isListed);
+    if (authority) return [authority];
+    const signers = signersOf(certificate, [...untried]);
+    for (const signer of signers) untried.delete(signer);
+    for (const signer of signers) {
+      const above = search(signer);
+      if (above) return [...above, signer];
+    }
+    return undefined;
+  };
+  return search(own);
 }
 
-/** While an authority is being replaced, `ca.pem` lists both. If one was extended with its old key, the later date counts. */
-function issuerOf(own: X509Certificate, authorities: readonly X509Certificate[]): X509Certificate | undefined {
+/** While an authority is being replaced, `ca.pem` lists both. If one was extended with its old key, the later date comes first. */
+function signersOf(own: X509Certificate, authorities: readonly X509Certificate[]): X509Certificate[] {
   return authorities
     .filter((authority) => own.checkIssued(authority) && own.verify(authority.publicKey))
-    .sort((one, other) => Date.parse(other.validTo) - Date.parse(one.validTo))[0];
+    .sort((one, other) => Date.parse(other.validTo) - Date.parse(one.validTo));
 }
 
 function read(path: string): string {

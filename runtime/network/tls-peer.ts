@@ -27,6 +27,7 @@ type Verdict = { ca: string; peer: Peer; until: number };
 const ANONYMOUS: Stranger = { isTrusted: false, code: "PEER_DID_NOT_RETURN_A_CERTIFICATE" };
 /** Verifying the signatures costs more than most requests. */
 const verdicts = new WeakMap<Socket, Verdict>();
+const sentChains = new WeakMap<Socket, X509Certificate[]>();
 
 /** Trusts a client whose certificate is present, leads to an authority in the PEM text `ca`, and is valid now. */
 export function peerOf(socket: Socket, ca: string): Peer {
@@ -46,13 +47,34 @@ function verify(socket: TLSSocket, ca: string): Omit<Verdict, "ca"> {
   // Node sets `authorized` for a resumed TLS 1.3 session even if its client has never shown a certificate.
   if (!own) return { peer: ANONYMOUS, until: 0 };
   const name = String(certificate.subject?.CN ?? "an unnamed client");
-  const issuers = socket.authorized && tryOr(undefined, () => issuersOf(own, others, parseCertificates(ca, "ca.pem")));
-  if (!issuers) {
-    const code = String(socket.authorizationError ?? "UNABLE_TO_GET_ISSUER_CERT");
-    return { peer: { isTrusted: false, code, name }, until: 0 };
-  }
+  const refused = (code: string): Omit<Verdict, "ca"> => ({ peer: { isTrusted: false, code, name }, until: 0 });
+  if (!socket.authorized) return refused(String(socket.authorizationError));
+  // Deno resumes sessions despite `MUTUAL_TLS`, and then sets `authorized` for a certificate that it has refused before.
+  if (Date.now() < Date.parse(own.validFrom)) return refused("CERT_NOT_YET_VALID");
+  const through = (intermediates: X509Certificate[]): X509Certificate[] | undefined =>
+    issuersOf(own, intermediates.filter(isValidNow), parseCertificates(ca, "ca.pem"));
+  const issuers = tryOr(undefined, () => through(others) ?? through(sentBy(socket)));
+  if (!issuers) return refused("UNABLE_TO_GET_ISSUER_CERT");
   const until = Math.min(...[own, ...issuers].map(({ validTo }) => Date.parse(validTo)));
   return { peer: { isTrusted: true, name, certificate }, until };
+}
+
+function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
+  return Date.parse(validFrom) <= Date.now() && Date.now() < Date.parse(validTo);
+}
+
+/**
+ * All intermediates that the client has sent. TLS 1.3 allows spare certificates and any order, and `getPeerCertificate` then leaves
+ * some out. The result is kept, because `getPeerX509Certificate` removes the intermediates from the socket.
+ */
+function sentBy(socket: TLSSocket): X509Certificate[] {
+  const known = sentChains.get(socket);
+  if (known) return known;
+  const sent: X509Certificate[] = [];
+  let next = socket.getPeerX509Certificate()?.issuerCertificate;
+  for (; next && !sent.includes(next); next = next.issuerCertificate) sent.push(next);
+  sentChains.set(socket, sent);
+  return sent;
 }
 
 /** Node makes a root its own issuer, and gives `null` for a closed socket. */
