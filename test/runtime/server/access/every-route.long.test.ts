@@ -25,7 +25,7 @@ import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { ARGUMENTS, type Expected, HOLDERS, type Holder, LINK_CALLS, type Right, ROUTES } from "./expected-access.js";
-import { type Chain, install, issue } from "./machine-files.js";
+import { type Chain, DAY_MS, install, issue } from "./machine-files.js";
 import { CONNECTIONS, PlainClient, type Received, type Sent } from "./plain-client.js";
 
 type Credential = { holder: Holder; token?: string; headers?: Record<string, string>; chain?: Chain };
@@ -243,6 +243,16 @@ t.test("a participant, whose authority signs through an intermediate", async (t)
   // A participant has no tokens with which anybody could sign in.
   await tryRoutes(t, { url, routes: routes.filter((route) => route !== "POST /v1/session") }, { valid });
   for (const upgrade of ["ayes", "ayes-line"] as const) await tryUpgrades(t, url, upgrade, { ...strangers, valid });
+  // OpenSSL keeps the real time and accepts this certificate, like one that expires after its handshake.
+  const lapsed: Credential = { holder: "stranger", chain: await issue("A", { by, days: 1 }) };
+  const { now } = Date;
+  Date.now = () => now() + 2 * DAY_MS;
+  try {
+    await tryRoutes(t, { url, routes }, { lapsed });
+    for (const upgrade of ["ayes", "ayes-line"] as const) await tryUpgrades(t, url, upgrade, { lapsed });
+  } finally {
+    Date.now = now;
+  }
 });
 
 t.test("the dashboard of a database", async (t) => {
