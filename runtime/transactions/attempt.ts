@@ -32,7 +32,7 @@ import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
-import { warnOfOptions } from "../validation/options.js";
+import { warnIfIgnored, warnOfOptions } from "../validation/options.js";
 import { checkScan, scanOf } from "../validation/reads.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
@@ -157,13 +157,14 @@ export class Attempt implements Transaction {
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
+    warnIfIgnored("t.put", options);
     this.write({ ...options, op: "put", key, value: value as Value });
   }
 
   del(key: Key): void;
   del(key: Key, options: { existed: true }): Promise<boolean>;
   del(key: Key, options?: { existed?: true }): Promise<boolean> | undefined {
-    if (options) warnOfOptions("t.del", options, { existed: "checked" });
+    warnOfOptions("t.del", options, { existed: "checked" });
     if (options?.existed) return this.#calls.write("t.del", this.#delSeen(key));
     this.write({ op: "del", key });
     return undefined;
@@ -179,12 +180,12 @@ export class Attempt implements Transaction {
     return written ?? this.#reads.key(checked)?.value !== undefined;
   }
 
-  clear(query: ClearQuery): Promise<number> {
-    return this.#calls.write("t.clear", clearIn(this, query));
+  clear(query: ClearQuery, options?: unknown): Promise<number> {
+    return this.#calls.write("t.clear", clearIn(this, query, options));
   }
 
   add(key: Key, delta: number, options?: unknown): void {
-    if (options) warnOfOptions("t.add", Object(options), {});
+    warnOfOptions("t.add", options, {});
     this.write({ op: "add", key, delta });
   }
 

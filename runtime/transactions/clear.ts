@@ -7,6 +7,7 @@ import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
 import { grouped } from "../support/text.js";
+import { requireNoSecondFilter } from "../validation/deletions.js";
 import { checkScan } from "../validation/reads.js";
 
 /** The calls of a store that `clear` is made of. */
@@ -21,7 +22,8 @@ type Choice = (key: Key) => boolean;
 
 const ANY: Choice = () => true;
 
-export async function clearIn(t: Writing, query: ClearQuery, isMeant = ANY): Promise<number> {
+export async function clearIn(t: Writing, query: ClearQuery, options: unknown, isMeant = ANY): Promise<number> {
+  requireNoSecondFilter(options);
   let deleted = 0;
   const most = query.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery | undefined = boundedBy(query); rest && deleted < most; ) {

@@ -28,6 +28,7 @@ import { facadeOf, handled } from "../async/handled-promises.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { describe } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
+import { checkCollectionClear } from "../validation/deletions.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
@@ -228,7 +229,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear(this.#clearing, layout.range(query), options, layout.has);
+    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.has);
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
@@ -240,6 +241,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   }
 
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T> {
+    warnOfOptions("collection.watch", options, { since: "checked", replica: "checked", onInterruption: "checked" });
     const watch = this.#ground.watch({ ...options, prefix: this.layout.prefix });
     const shown = async (step: Promise<IteratorResult<WatchEvent>>): Promise<IteratorResult<CollectionEvent<T>>> => {
       const { done, value } = await step;
@@ -297,7 +299,8 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     this.#t.put(key, this.#layout.fitAtOnce(value, key) as Value, options);
   }
 
-  update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
+  update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: unknown): Promise<T> {
+    warnOfOptions("t.collection().update", options, {});
     return this.#calls.write("update", this.#update(id, change));
   }
 
@@ -313,8 +316,9 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     this.#t.del(this.key(id));
   }
 
-  clear(query: CollectionQuery = {}): Promise<number> {
-    return this.#calls.write("clear", clearIn(this.#t, this.#layout.range(query), this.#layout.has));
+  clear(query: CollectionQuery = {}, options?: unknown): Promise<number> {
+    const range = this.#layout.range(checkCollectionClear(query));
+    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.has));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {

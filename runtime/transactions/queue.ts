@@ -31,6 +31,7 @@ import {
 } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
 import { checkInteger } from "../validation/numbers.js";
+import { warnIfIgnored } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { send, sendMany, trySend } from "./sends.js";
@@ -159,6 +160,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async #changeAll(action: BulkAction, filter: unknown, options: unknown): Promise<number> {
     requireNoOptions(`${action}All`, options);
+    warnIfIgnored(`queue.${action}All`, options);
     requireOutside();
     const bulk = new BulkRun(this.#jobs, this.name, action, filter);
     await bulk.run();

@@ -14,6 +14,7 @@ import type {
   SnapshotQuery,
 } from "../api/reads.js";
 import { checkKey } from "../validation/keys.js";
+import { warnIfIgnored } from "../validation/options.js";
 import { checkScan } from "../validation/reads.js";
 import { entriesOf, isQuery, keyPageOf, pageOfOneSnapshot, scanOfOneMoment } from "./scans.js";
 
@@ -40,7 +41,9 @@ export abstract class ReadMethods {
   }
 
   /** Iterates over all entries of a range, page by page. */
-  scanAll<T = Value>(query?: ScanQuery, { oneMoment, ...options }: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
+  scanAll<T = Value>(query?: ScanQuery, given: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
+    warnIfIgnored("scanAll", given);
+    const { oneMoment, ...options } = given;
     const scan = oneMoment
       ? scanOfOneMoment((asked) => this.snapshot(asked, options))
       : (page?: ScanQuery) => this.scan(page, options);

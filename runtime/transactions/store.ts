@@ -50,6 +50,7 @@ import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
 import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
+import { warnIfIgnored } from "../validation/options.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
@@ -180,11 +181,15 @@ export class EngineStore extends ReadMethods implements Store {
     return this.close();
   }
 
-  put<T>(key: Key, value: Storable<T>, { ttlMs, ...options }: PutOptions = {}): Promise<Result> {
+  put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
+    warnIfIgnored("put", given);
+    const { ttlMs, ...options } = given;
     return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs }) }, options);
   }
 
-  del(key: Key, { existed, ...options }: DelOptions = {}): Promise<Result> {
+  del(key: Key, given: DelOptions = {}): Promise<Result> {
+    warnIfIgnored("del", given);
+    const { existed, ...options } = given;
     return existed ? this.#delInOrder(key, options) : this.#write({ op: "del", key }, options);
   }
 
@@ -275,7 +280,9 @@ export class EngineStore extends ReadMethods implements Store {
     return new ClusterCollection(this, (...put) => this.#putLater(...put), this.#clearing, name, schema);
   }
 
-  async #putLater(key: Key, value: Promise<Value>, { ttlMs, ...options }: PutOptions = {}): Promise<Result> {
+  async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
+    warnIfIgnored("put", given);
+    const { ttlMs, ...options } = given;
     const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
     try {
       requireFields(options, PUT_FIELDS, "the options");

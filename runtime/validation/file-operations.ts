@@ -127,6 +127,7 @@ function checkMode(mode: unknown, name: string): number {
 }
 
 function checkInstant(instant: unknown, name: string): number {
-  if (typeof instant === "number" && Number.isSafeInteger(instant) && instant >= 0) return instant;
+  // The `mtimeMs` of `fs.stat` has a fraction, which Node rounds for `mtime`.
+  if (typeof instant === "number" && instant >= 0 && instant <= Number.MAX_SAFE_INTEGER) return Math.round(instant);
   throw mustBe(name, "a time in milliseconds since 1970", instant);
 }

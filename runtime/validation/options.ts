@@ -21,12 +21,27 @@ const KINDS: Record<OptionKind, { allows: string; fits(value: unknown): boolean 
 };
 
 /** Tells of options that a call does not know, and of values that it does not understand. */
-export function warnOfOptions(call: string, options: object, rules: Rules, log?: unknown): void {
-  const flaws = Object.hasOwn(options, "0") ? ["the options must be an object, not a string"] : flawsIn(options, rules);
+export function warnOfOptions(call: string, options: unknown, rules: Rules, log?: unknown): void {
+  if (!options) return;
+  const kind = Object.hasOwn(Object(options), "0") ? "a string" : ignoredKindOf(options);
+  const flaws = kind ? [`the options must be an object, not ${kind}`] : flawsIn(Object(options), rules);
   if (flaws.length === 0) return;
   const says = `${call}: ${flaws.join("; ")}`;
   if (typeof log === "function") return (log as Log)({ level: "warn", event: "wrong-option", says });
   warnOnce("AYES_OPTION", says);
+}
+
+/** For calls that refuse unknown fields. A number, a date or a callback has no fields, so those calls would ignore it silently. */
+export function warnIfIgnored(call: string, options: unknown): void {
+  if (ignoredKindOf(options)) warnOfOptions(call, options, {});
+}
+
+/** The text leaves out the value, because each distinct warning is printed and remembered. */
+function ignoredKindOf(options: unknown): string | undefined {
+  if (!options) return undefined;
+  if (typeof options !== "object") return `a ${typeof options}`;
+  const isRecord = Object.prototype.toString.call(options) === "[object Object]" || Object.keys(options).length > 0;
+  return isRecord ? undefined : describe(options);
 }
 
 function flawsIn(options: object, rules: Rules, within = ""): string[] {

@@ -24,8 +24,8 @@ import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage, uploadLost } from "../../encoding/file-sources.js";
 import { Source } from "../../encoding/source.js";
 import { noFile } from "../../validation/file-paths.js";
-import { warnOfOptions } from "../../validation/options.js";
-import { asArgument, checkOperations } from "../../validation/transactions.js";
+import { warnIfIgnored, warnOfOptions } from "../../validation/options.js";
+import { asArgument, checkOperations, OPTION_FIELDS, requireFields } from "../../validation/transactions.js";
 import type { WriteOrder } from "../contention/write-order.js";
 import { pageOfOneSnapshot } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
@@ -59,6 +59,8 @@ export class ClusterFiles implements Files {
     try {
       const { path: checked, key } = rowKey(path);
       const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options;
+      warnIfIgnored("files.write", options);
+      requireFields(how, [...Object.keys(WRITE_FILE_RULES), ...OPTION_FIELDS], "the options");
       const operation = { op: "writeFile", path: checked, ...describedBy({ type, modifiedAt, mode }) } as const;
       if (isStaged(taken)) return await this.#order.transact([{ ...operation, content: taken }], how);
       // A mistake in the options must not use up a stream.
@@ -78,7 +80,9 @@ export class ClusterFiles implements Files {
     }
   }
 
-  async read(path: string, { range, ...options }: ReadFileOptions = {}): Promise<FileReading> {
+  async read(path: string, given: ReadFileOptions = {}): Promise<FileReading> {
+    warnIfIgnored("files.read", given);
+    const { range, ...options } = given;
     return readingOf(this.#ground.traffic, await this.#ground.traffic.openFile(rowKey(path).path, options), range);
   }
 

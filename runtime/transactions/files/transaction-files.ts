@@ -158,5 +158,12 @@ function statOfWritten({ path, content, ...description }: Extract<FileOperation,
   const bytes = typeof content === "string" ? Buffer.from(content) : content;
   const known = isStaged(bytes) ? bytes : { size: bytes.length, digest: sha256(bytes).toString("hex") };
   const { size, digest } = known;
-  return { path, size, digest, version: "", modifiedAt: 0, ...describedBy(description) };
+  return {
+    path,
+    size,
+    digest,
+    version: "",
+    ...describedBy(description),
+    modifiedAt: Math.round(description.modifiedAt ?? 0),
+  };
 }

@@ -1,0 +1,87 @@
+/** A deletion refuses a filter that it does not understand. Any other argument that has no effect gets a warning. */
+
+import { statSync } from "node:fs";
+import { open } from "../../fixture.js";
+import { t } from "../../tap.js";
+
+/** These programs are JavaScript, where no compiler finds the mistake. */
+type Untyped = ReturnType<typeof JSON.parse>;
+
+const warnings: string[] = [];
+process.removeAllListeners("warning");
+process.emitWarning = (warning) => void warnings.push(String(warning));
+
+const app: Untyped = await open({ temporary: true, replicas: 1, aborts: "throw" });
+t.teardown(() => app.close());
+const sessions = app.collection("sessions");
+const IDS = ["ann/1", "bob/1", "cy/1"];
+const fill = () => app.transact(IDS.map((id) => ({ op: "put", key: sessions.key(id), value: true })));
+const CLEARS = [
+  (...given: unknown[]) => sessions.clear(...given),
+  (...given: unknown[]) => app.transaction((t: Untyped) => t.collection("sessions").clear(...given)),
+];
+
+t.test("a filter that is not understood deletes nothing", async (t) => {
+  await fill();
+  const range = { start: "a", end: "z" };
+  const open = [{ prefix: "ann/" }, { user: "ann" }, { start: "a", upTo: "b" }, { limit: 2, prefix: null }];
+  const closed = [{ prefix: "ann/" }, { where: () => false }, { limt: 1 }].map((more) => ({ ...range, ...more }));
+  for (const clear of CLEARS) {
+    for (const query of [...open, ...closed, "ann/", 7, ["ann/1"], /ann/, () => false, Promise.resolve(range)])
+      await t.rejects(clear(query), { code: "invalid", message: /Nothing was deleted/ });
+    await t.rejects(clear({}, { limit: 1 }), { code: "invalid" });
+  }
+  await t.rejects(app.clear({ prefix: "sessions/", after: "sessions/b" }), { code: "invalid" });
+  await t.rejects(
+    app.transaction((t: Untyped) => t.clear({ prefix: "" }, { limit: 1 })),
+    { code: "invalid" },
+  );
+  t.equal((await sessions.scan()).entries.length, 3);
+});
+
+t.test("a surplus field that selects nothing is not refused", async (t) => {
+  const all = [undefined, { deadlineMs: 9000 }, { prefix: "" }, { prefix: undefined }];
+  const some = [
+    { start: "b", end: "d", reason: "logout" },
+    { start: "b", values: false },
+  ];
+  for (const clear of CLEARS) {
+    const counts = [];
+    for (const query of [...all, ...some]) counts.push(await fill().then(() => clear(query)));
+    t.same(counts, [3, 3, 3, 3, 2, 2]);
+  }
+});
+
+t.test("an ignored argument gets a warning", async (t) => {
+  warnings.length = 0;
+  await app.put("code", 1, 500);
+  await app.put("code", 1, 600);
+  await sessions.put("ann/1", 1, new Date());
+  await app.del("code", true);
+  await app.transaction(async (t: Untyped) => {
+    t.put("code", 2, 500);
+    t.put("other", 2, false);
+    await t.collection("sessions").update("ann/1", () => 2, { ttlMs: 500 });
+  });
+  await app.files.write("note", "text", 0o600);
+  t.same(warnings, [
+    "put: the options must be an object, not a number",
+    "put: the options must be an object, not an instance of Date",
+    "del: the options must be an object, not a boolean",
+    "t.put: the options must be an object, not a number",
+    "t.collection().update: unknown option ttlMs (this call has no options, and ignores it)",
+    "files.write: the options must be an object, not a number",
+  ]);
+});
+
+t.test("files.write names the option type, and takes the time of fs.stat", async (t) => {
+  await t.rejects(app.files.write("a", "", { contentType: "text/plain" }), { code: "invalid", message: /\btype\b/ });
+  const { mtimeMs, mtime } = statSync(new URL(import.meta.url));
+  for (const [modifiedAt, stored] of [
+    [mtimeMs, mtime.getTime()],
+    [1000.25, 1000],
+  ]) {
+    await app.files.write("a", "", { modifiedAt });
+    t.match(await app.files.stat("a"), { modifiedAt: stored });
+  }
+});
