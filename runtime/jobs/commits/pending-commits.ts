@@ -9,11 +9,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Rounds } from "../../async/background-loop.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
+import { SharedRuns } from "../../async/shared-runs.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import { listPrepared } from "../../participants/method-names.js";
-import type { ClaimedJob, Ending, JobChange, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
+import type { ClaimedJob, Ending, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
 import { BATCH_SIZE, commit, entriesOf, inBatches, readAll } from "../key-requests.js";
 import type { Policy } from "../policy.js";
@@ -32,8 +33,8 @@ const BRIEF_MS = 3000;
 /** Without `group`, the turn concerns the whole queue. */
 type Turn = { queue: string; group?: string | undefined };
 type Pending = { txn: string; databases: string[]; at: number; turn?: Turn | undefined };
-/** A job from keys has its row. A job from a table only says whether it has a group. */
-type Claimed = ClaimedJob & { row?: { group?: string | undefined }; hasGroup?: boolean };
+/** A job from keys has its row. A job from a table has the group itself. */
+type Claimed = ClaimedJob & { row?: { group?: string | undefined }; group?: string | undefined };
 type Limits = Pick<Policy, "globalConcurrency">;
 
 /** The participants that commit after the jobs of this transaction have become visible. */
@@ -46,7 +47,6 @@ export function pendingTxn(branches: Branches | undefined): string | undefined {
 }
 
 export class PendingCommits {
-  readonly #store: JobStore;
   readonly #keys: KeyAccess;
   readonly #reports: JobReports;
   readonly #deleting: Rounds;
@@ -60,17 +60,18 @@ export class PendingCommits {
   /** Whether recovery in this process may commit a transaction that has a key. */
   #mayRecover = false;
   readonly #turns = new WeakMap<ClaimedJob, Turn>();
+  /** The jobs that start together share one scan. */
+  readonly #pending = new SharedRuns(() => this.#readPending());
 
-  constructor(store: JobStore, keys: KeyAccess, reports: JobReports) {
-    this.#store = store;
+  constructor(keys: KeyAccess, reports: JobReports) {
     this.#keys = keys;
     this.#reports = reports;
     this.#deleting = this.#loop(() => this.#deleteFinished());
   }
 
   /** Whether the job may have waited for another job that commits in several databases. Without such a database, no job pays for the check. */
-  takesTurns({ row, hasGroup }: Claimed, { globalConcurrency }: Limits): boolean {
-    if (!this.#participants || (!hasGroup && row?.group === undefined && globalConcurrency === undefined)) return false;
+  takesTurns({ row, group = row?.group }: Claimed, { globalConcurrency }: Limits): boolean {
+    if (!this.#participants || (group === undefined && globalConcurrency === undefined)) return false;
     const { members, keyHolder } = this.#participants;
     return members.some((member) => member.decides !== true && member !== keyHolder);
   }
@@ -118,17 +119,11 @@ export class PendingCommits {
   }
 
   /** Notes the turn of the job, and resolves with the transactions of the earlier jobs in that turn. */
-  async #takeTurn(job: ClaimedJob, { globalConcurrency }: Limits): Promise<Pending[]> {
-    const [all, group] = await Promise.all([this.#readPending(), globalConcurrency ? undefined : this.#groupOf(job)]);
+  async #takeTurn(job: Claimed, { globalConcurrency }: Limits): Promise<Pending[]> {
+    const all = await this.#pending.run();
+    const group = globalConcurrency ? undefined : (job.row ?? job).group;
     this.#turns.set(job, { queue: job.queue, group });
     return all.filter(({ turn }) => turn?.queue === job.queue && (!group || !turn.group || turn.group === group));
-  }
-
-  /** Resolves with undefined if a replacement hides the job. */
-  async #groupOf(job: Claimed): Promise<string | undefined> {
-    if (job.row) return job.row.group;
-    const [located] = await this.#store.reader.locate(job.queue, [job.id]);
-    return located?.newest?.sentAt === job.sentAt ? located.newest.group : undefined;
   }
 
   /** Resolves with true when these transactions have committed everywhere, or with false when `mayWait` returns false before that. */

@@ -68,7 +68,7 @@ export class Sagas {
     this.#store = store;
     this.#keys = keys;
     this.#reports = reports;
-    this.commits = new PendingCommits(store, keys, reports);
+    this.commits = new PendingCommits(keys, reports);
     this.teardowns = teardowns;
     this.replacements = new Replacements({ keys, store, teardowns });
     this.ancestors = new Ancestors({ keys, store, teardowns });

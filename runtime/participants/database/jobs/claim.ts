@@ -75,14 +75,14 @@ function* leasing(sql: Sql, wanted: Wanted, now: number): Script<TakenJob[]> {
       sort_at: now + leaseMs,
       ...assignAdded(sql, { worker }),
     }),
-    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), selectAdded(sql, "traceparent"), maxAttemptsOf(sql))}
+    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), selectAdded(sql, "traceparent"), maxAttemptsOf(sql), sql.storedText("group_name"))}
       ${withNumbers(sql, numbers)}`,
   ];
   return inOrderOf(numbers, rows).map((row, index) => takenJob(sql, row, now, Number(found[index]?.[2]) === 1));
 }
 
 export function takenJob(sql: Sql, row: Row, startedAt: number, hasHistory: boolean): TakenJob {
-  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent, maxAttempts] = row;
+  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent, maxAttempts, group] = row;
   return {
     number: Number(number),
     id: sql.idIn(id),
@@ -91,6 +91,7 @@ export function takenJob(sql: Sql, row: Row, startedAt: number, hasHistory: bool
     crashes: Number(crashes),
     isSuspect: suspect !== null,
     hasGroup: turn !== null,
+    group: group === null ? undefined : sql.idIn(group),
     hasHistory,
     sentAt: Number(sentAt),
     dueAt: Number(dueAt),

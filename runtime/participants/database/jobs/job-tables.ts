@@ -116,6 +116,7 @@ export type TakenJob = {
   crashes: number;
   isSuspect: boolean;
   hasGroup: boolean;
+  group: string | undefined;
   hasHistory: boolean;
   sentAt: number;
   dueAt: number;

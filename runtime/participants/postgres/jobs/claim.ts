@@ -36,8 +36,8 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
   prefix: "ayes_claim_",
   parameters: PARAMETERS,
   columns: `number bigint, id text, attempt integer, crashes integer, suspect smallint, turn smallint, sent bigint, due bigint, data text,
-    bytes text, traceparent text, max_attempts integer, priority integer, history integer, started bigint, pending bigint, more integer, micros bigint,
-    paused integer`,
+    bytes text, traceparent text, max_attempts integer, group_name text, priority integer, history integer, started bigint, pending bigint,
+    more integer, micros bigint, paused integer`,
   text: (table, given) => {
     const { jobs, keys, hasAddedColumns } = table;
     const ready = q`from ${jobs} where stage = ${STAGE.ready} and queue = ${given.job_queue} and (${given.allows_suspects} or suspect is null)`;
@@ -66,7 +66,7 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
       bool_or(is_excluded) over (rows unbounded preceding) as is_cut from picked) p
     where j.ctid = place and bytes_before < ${given.room_bytes} and not is_cut
     returning j.number, id, attempt, crashes, suspect, turn, sent_at as sent, due_at as due, data, encode(data_bytes, 'hex') as bytes,
-      ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, ${maxAttemptsOf(table, "j")} as max_attempts, priority, history
+      ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, ${maxAttemptsOf(table, "j")} as max_attempts, group_name, priority, history
   )
   select leased.*, started, pending,
     (select 1 where jsonb_array_length(${given.ranges}) > 1
