@@ -122,6 +122,11 @@ export function isWellFormed(text: string): boolean {
   return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
+/** Replaces each lone surrogate with U+FFFD. */
+export function toWellFormed(text: string): string {
+  return (text as string & { toWellFormed(): string }).toWellFormed();
+}
+
 /** Whether a text has more than `limit` bytes in UTF-8. Short ones are not even measured. */
 export function bytesBeyond(text: string, limit: number): boolean {
   return text.length * 3 > limit && (text.length > limit || Buffer.byteLength(text) > limit);

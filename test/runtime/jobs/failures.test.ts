@@ -99,7 +99,39 @@ const unchangedReads: Tried = async (t, [shop, other]) => {
   t.match(reusedCheck, { why: { code: "check-failed" } }, "a check is kept as it was at the call");
 };
 
+const shortenedTexts: Tried = async (t, [shop]) => {
+  const [cut, stored, notes] = ["Ann 🎂".slice(0, -1), "Ann \ufffd", shop.queue<Record<string, string>>("notes")];
+  await notes.send({ [cut]: cut, whole: "🎂\0" }, { id: "note" });
+  await notes.drain(async (job) => [
+    job.data,
+    await job.call("charge", () => cut),
+    await job.step("save", () => cut),
+    cut,
+  ]);
+  t.same(await notes.result("note"), [{ [stored]: stored, whole: "🎂\0" }, stored, stored, stored]);
+  await t.rejects(async () => notes.send({}, { id: cut }), { code: "invalid" });
+  await t.rejects(shop.put(cut, 1), { code: "invalid" });
+};
+
+const storedCauses: Tried = async (t, [shop]) => {
+  const cause = Object.assign(new Error("duplicate key"), { code: "23505", body: "private" });
+  const response = new Response("private", { status: 409, headers: { "set-cookie": "private" } });
+  const [buyers, seen] = [shop.queue("buyers"), [] as unknown[]];
+  await buyers.send(null);
+  await buyers.drain(
+    async (job) => {
+      const fail = () => Promise.reject(Object.assign(new Error("query failed", { cause }), { response }));
+      await job.call("list", fail).catch((error) => seen.push([error.cause?.code, error.cause?.body, error.response]));
+      await job.sleep("pack", 60_000);
+    },
+    { strict: true, skipDelays: true },
+  );
+  t.strictSame(seen, Array(2).fill(["23505", undefined, { status: 409 }]), "in the first run and in the replay");
+};
+
 everywhere(t, "failed attempts", async (t, programs) => {
+  await t.test("a text that is cut inside an emoji fails no job", (t) => shortenedTexts(t, programs));
+  await t.test("a stored error keeps the code of its cause and its status", (t) => storedCauses(t, programs));
   await t.test("any thrown value is recorded", (t) => anyThrownValue(t, programs));
   await t.test("promises that a handler does not await end no process", (t) => unawaitedPromises(t, programs));
   await t.test("each attempt gets the data that was sent", (t) => unchangedJobData(t, programs));
