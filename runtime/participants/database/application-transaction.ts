@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../support/json-shape.js";
+import { messageOf } from "../../support/thrown-values.js";
 import { call, hasAll, objectAt, propertyAt } from "./library-objects.js";
 
 export type DatabaseKind = "PostgreSQL" | "MariaDB or MySQL" | "SQLite";
@@ -203,7 +204,10 @@ export function notATransaction(name: LibraryName): AyesError {
 
 /** In autocommit mode, the job would exist even if the application's other writes were rolled back. */
 export function notOpen(name: LibraryName, cause?: unknown): AyesError {
-  const next = `await the call before the transaction ends, and ${adviceFor(name)}`;
+  const hasExpired = name === "Prisma" && /expired transaction/.test(messageOf(cause));
+  const next = hasExpired
+    ? "raise the option `timeout` of `prisma.$transaction()`, or do less work in the transaction. Prisma has rolled it back at that timeout"
+    : `await the call before the transaction ends, and ${adviceFor(name)}`;
   const error = refusal(`${NOT_OPEN}: the transaction has not begun, or has already ended`, next);
   return cause === undefined ? error : Object.assign(error, { cause });
 }

@@ -10,7 +10,7 @@ import {
   lookalikeOf,
   NO_PRISMA_8,
 } from "../database/application-transaction.js";
-import { hasAll } from "../database/library-objects.js";
+import { hasAll, propertyAt } from "../database/library-objects.js";
 import type { Database } from "./connection.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
 import { libraryOf } from "./drivers/libraries.js";
@@ -76,7 +76,10 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
       next: "pass the pool that your library uses, or leave the option out",
     });
   }
-  if (Object(db) === db && !lookalikeOf(db as object)) {
+  const lookalike = lookalikeOf(Object(db));
+  // Bun's client begins transactions as postgres.js does. Its first versions had no other adapter.
+  const isBun = lookalike === "Bun's SQL" && (propertyAt(db, "options", "adapter") ?? "postgres") === "postgres";
+  if (Object(db) === db && (!lookalike || isBun)) {
     const library = libraryOf(db as object, pool as object | undefined);
     if (library) return new CallbackDatabase(library);
     if (isPool(db)) return new PoolDatabase(db);

@@ -1,5 +1,6 @@
 /** Transactions of Knex. One has a client of its own, which sends the end of the transaction as well as all statements. */
 
+import { errorMonitor } from "node:events";
 import { call } from "../../database/library-objects.js";
 import { requireMembers } from "../../database/private-members.js";
 import { type Gate, refused } from "../../database/statement-gate.js";
@@ -84,8 +85,8 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
   const [_query, sendStream] = [guardedBy(Reflect.get(client, "_query")), guardedBy(Reflect.get(client, "_stream"))];
   const _stream: Send = (connection, query, rows, ...more) => {
     // Knex passes errors on to `rows`. That of a stream which Ayes cuts off must not end the process for lack of a listener.
-    call(Object(rows), "on", "error", (error: unknown) => {
-      if (!gate.streams.error && call(Object(rows), "listenerCount", "error") === 1) throw error;
+    call(Object(rows), "on", errorMonitor, () => {
+      if (gate.streams.error) call(Object(rows), "once", "error", () => undefined);
     });
     return sendStream(connection, query, rows, ...more);
   };

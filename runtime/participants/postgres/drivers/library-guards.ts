@@ -10,7 +10,7 @@ import { call, propertyAt } from "../../database/library-objects.js";
 import { KYSELY_EXECUTOR, requireMembers } from "../../database/private-members.js";
 import { type Gate, refused, refusing } from "../../database/statement-gate.js";
 import { showsSavepoints } from "./drizzle.js";
-import { guardCursor, guardKyselyStream } from "./library-streams.js";
+import { guardCursor, guardKyselyStream, reportCursorFailure } from "./library-streams.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
 export type Guard = (tx: object, gate: Gate) => object;
@@ -182,6 +182,7 @@ function guardQuery(made: unknown, gate: Gate): unknown {
   // A query of Bun's driver has neither member.
   if (made instanceof Promise && (query?.handler || query?.strings)) requireMembers("postgres.js query", made);
   if (typeof query?.handler !== "function") return made;
+  reportCursorFailure(query);
   const { handler } = query;
   const send: Send = (sent) => {
     try {

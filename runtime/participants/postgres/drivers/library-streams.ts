@@ -39,3 +39,27 @@ export function guardCursor(query: object, gate: Gate): void {
   };
   Object.defineProperty(query, "cursorFn", { get: () => take && guarded, set: (next: TakeRows) => (take = next) });
 }
+
+/** In postgres.js 3, a loop over a cursor ends normally if the query fails between two batches. This makes the loop throw. */
+export function reportCursorFailure(query: object): void {
+  const open: (...given: unknown[]) => AsyncIterable<unknown> = Reflect.get(query, "cursor");
+  const cursor = (...given: unknown[]): unknown => {
+    const batches = open.apply(query, given);
+    if (Reflect.getPrototypeOf(batches) !== Object.prototype || "next" in batches) return batches;
+    let failure: unknown;
+    // The iterator replaces `reject` for each batch.
+    let reject: (error: unknown) => unknown = Reflect.get(query, "reject");
+    const noting = (error: unknown): unknown => {
+      failure ??= error;
+      return reject.call(query, error);
+    };
+    Object.defineProperty(query, "reject", { get: () => noting, set: (next: typeof reject) => (reject = next) });
+    return {
+      async *[Symbol.asyncIterator](): AsyncIterator<unknown> {
+        yield* batches;
+        if (failure) throw failure;
+      },
+    };
+  };
+  if (typeof open === "function") Object.assign(query, { cursor });
+}

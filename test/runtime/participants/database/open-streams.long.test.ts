@@ -1,115 +1,20 @@
 /** A transaction that fails while one of its streams is open frees its locks, and leaves its pool usable. The server is the judge. */
 
-import { createRequire } from "node:module";
-import { createPool as createMariadbPool } from "mariadb";
-import { createPool as createMysql2Pool } from "mysql2";
 import { until } from "../../../../cli/terminal/polling.js";
 import { mysql, postgres, type Transaction } from "../../../../runtime/client.js";
 import { HAS_LIBRARIES, load, storeOf } from "../../../combinations/client.js";
 import { join } from "../../../fixture.js";
-import { NO_LIBRARIES, PACKAGE } from "../../../oldest/libraries.js";
+import { NO_LIBRARIES } from "../../../oldest/libraries.js";
 import { skipWithout } from "../../../requirements.js";
 import { sample } from "../../../sample.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
-
-/** The compiler must not need the libraries, so their objects have this type. */
-type Untyped = ReturnType<typeof JSON.parse>;
-type Library = {
-  db: object;
-  run(tx: Untyped, text: string): unknown;
-  stream(tx: Untyped, text: string): AsyncIterable<unknown> | Promise<AsyncIterable<unknown>>;
-  close(): unknown;
-};
+import { type Library, ON_MARIADB, ON_POSTGRES, oldest, postgresJs, type Untyped } from "./streaming-libraries.js";
 
 const skip = NO_LIBRARIES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 // pg warns about a query that waits behind another one.
 process.removeAllListeners("warning");
-const oldest = createRequire(PACKAGE);
 const ignore = () => undefined;
-const query: Library["run"] = (tx, text) => tx.query(text);
-const make = (name: string, ...given: unknown[]): Untyped => new (load<Untyped>(name))(...given);
-
-function overPg(url: string, stream: Library["stream"]): Library {
-  const db = new (load<Untyped>("pg").Pool)({ connectionString: url, max: 2 });
-  return { db, run: query, stream, close: () => db.end() };
-}
-
-function kysely(url: string, { Kysely, PostgresDialect, sql }: Untyped): Library {
-  const pool = new (load<Untyped>("pg").Pool)({ connectionString: url, max: 2 });
-  const db = new Kysely({ dialect: new PostgresDialect({ pool, cursor: load("pg-cursor") }) });
-  return {
-    db,
-    run: (tx, text) => sql.raw(text).execute(tx),
-    stream: (tx, text) =>
-      tx
-        .withSchema("public")
-        .selectFrom(sql.raw(`(${text})`).as("rows"))
-        .selectAll()
-        .stream(10),
-    close: () => db.destroy(),
-  };
-}
-
-function postgresJs(url: string, connect: Untyped): Library {
-  const { pathname, searchParams, username: user } = new URL(url);
-  const db = connect({ host: searchParams.get("host"), database: pathname.slice(1), user, max: 2, onnotice: ignore });
-  return {
-    db,
-    run: (tx, text) => tx.unsafe(text),
-    stream: (tx, text) => tx.unsafe(text).cursor(10),
-    close: () => db.end({ timeout: 1 }),
-  };
-}
-
-const ON_POSTGRES: Record<string, (url: string) => Library | Promise<Library>> = {
-  "pg-query-stream": (url) => overPg(url, (tx, text) => tx.query(make("pg-query-stream", text))),
-  "pg-cursor": (url) =>
-    overPg(url, async function* (tx, text) {
-      const cursor = tx.query(make("pg-cursor", text));
-      for (let rows = await cursor.read(10); rows.length > 0; rows = await cursor.read(10)) yield rows;
-    }),
-  Kysely: (url) => kysely(url, load("kysely")),
-  "the oldest Kysely": (url) => kysely(url, oldest("kysely")),
-  "postgres.js": (url) => postgresJs(url, load<Untyped>("postgres").default),
-  "the oldest postgres.js": (url) => postgresJs(url, oldest("postgres")),
-  Knex(url) {
-    const log = { warn: ignore };
-    const db = load<Untyped>("knex")({
-      client: "pg",
-      connection: { connectionString: url },
-      pool: { min: 0, max: 2 },
-      log,
-    });
-    return {
-      db,
-      run: (tx, text) => tx.raw(text),
-      stream: (tx, text) => tx.raw(text).stream(),
-      close: () => db.destroy(),
-    };
-  },
-  async TypeORM(url) {
-    const options = { type: "postgres", extra: { connectionString: url }, poolSize: 2 };
-    const db = await new (load<Untyped>("typeorm").DataSource)(options).initialize();
-    return { db, run: query, stream: (tx, text) => tx.queryRunner.stream(text), close: () => db.destroy() };
-  },
-};
-
-function addressOf(url: string) {
-  const { pathname, searchParams, username: user } = new URL(url);
-  return { socketPath: searchParams.get("socketPath") ?? "", database: pathname.slice(1), user, connectionLimit: 3 };
-}
-
-const ON_MARIADB: typeof ON_POSTGRES = {
-  mysql2(url) {
-    const db = createMysql2Pool(addressOf(url)).promise();
-    return { db, run: query, stream: (tx, text) => tx.connection.query(text).stream(), close: () => db.end() };
-  },
-  mariadb(url) {
-    const db = createMariadbPool(addressOf(url));
-    return { db, run: query, stream: (tx, text) => tx.queryStream(text), close: () => db.end() };
-  },
-};
 
 /** What the function does after it has read the first rows. */
 const ENDINGS: Record<string, (t: Transaction) => unknown> = {
@@ -171,8 +76,7 @@ for (const [kind, adapter, libraries, text] of SERVERS) {
           `${name} ${how}`,
         );
         t.same(await lock(), [{ runs: 0 }], "nothing is written");
-        // That version ends the iteration after any error.
-        if (answer === "the export has failed" && name !== "the oldest postgres.js")
+        if (answer === "the export has failed")
           await t.rejects(readRest(rows), /closed|terminated/, "the reader gets no short result");
         // The pool has no stuck connection.
         await app.transaction(async (t) => void (await library.run(await t.join("db"), "update exports set runs = 0")));
