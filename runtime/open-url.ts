@@ -137,7 +137,9 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<C
     throw new AyesError("invalid", `this operation is not available with ${where}. Use the URL of a cluster`);
   };
   async function* backup(): AsyncGenerator<Uint8Array> {
-    yield await refuse();
+    const next = "save the keys and jobs with `ayes export URL`, or use the backup tool of that server";
+    const detail = `a backup is not available with ${isEtcd(url) ? "etcd" : "a database"}, only with a cluster`;
+    yield await Promise.reject(new AyesError("invalid", detail, { next }));
   }
   const cluster = new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }));
   // `forget` releases jobs, and only the inner store knows whether the database has the tables for that.

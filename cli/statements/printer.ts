@@ -67,6 +67,11 @@ export class Printer {
     if (!this.view.quiet) this.#remark(text);
   }
 
+  /** Prints a warning, even with --quiet. */
+  warn(text: string): void {
+    this.#remark(text);
+  }
+
   /** Warns even with --quiet, because the statement may delete data by mistake. */
   warnIfAmbiguous({ ambiguity }: { ambiguity?: string }, place: string | undefined): void {
     if (ambiguity === undefined) return;

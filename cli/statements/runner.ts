@@ -209,7 +209,7 @@ export class Runner {
     const last = this.#remarks === REMARKS ? " (further warnings of this kind are suppressed)" : "";
     const where = place === undefined ? "" : `${place}: `;
     const as = Number.isNaN(Number(text)) ? "without its curly quotes" : `as the number ${Number(text)}`;
-    this.#printer.say(`${where}${text} is stored ${as}. Quote it to store it exactly as typed${last}`);
+    this.#printer.warn(`${where}${text} is stored ${as}. Quote it to store it exactly as typed${last}`);
   }
 
   /** Prints changes until it is interrupted. Over a new connection it goes on behind the last one. */

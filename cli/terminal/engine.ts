@@ -12,7 +12,7 @@ import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { UrlEngine, UrlOptions } from "../../runtime/open-url.js";
 import type { EngineStore } from "../../runtime/transactions/store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
-import { DEFAULT_URL, isUrl, placeOf } from "./place.js";
+import { isUrl, placeOf } from "./place.js";
 import { Problem } from "./problem.js";
 import { requireSchemaFits, schemaFor } from "./schema.js";
 
@@ -90,9 +90,10 @@ export async function withCluster<T>(
   place: string | undefined,
   use: (cluster: Cluster) => Promise<T>,
   flags: RegisterFlags = {},
+  call?: string,
 ): Promise<T> {
   const cluster =
-    place === undefined || isUrl(place) ? await connect(placeOf(place)) : await openFolder(resolve(place), flags);
+    place === undefined || isUrl(place) ? await connect(placeOf(place)) : await openFolder(resolve(place), flags, call);
   try {
     return await use(cluster);
   } finally {
@@ -118,10 +119,20 @@ export async function withBackupSource<T>(
     backup: () => cluster.backup(),
     task: async () => (await cluster.status()).tasks?.find(({ what }) => what === "backup"),
   });
-  return withCluster(place, (cluster) => use(sourceOf(cluster)), flags);
+  return withCluster(place, (cluster) => use(sourceOf(cluster)), flags, "app.backup()");
 }
 
-async function openFolder(folder: string, { register, registerCa }: RegisterFlags): Promise<Cluster> {
+/** An embedded cluster has no URL. `call` is what its application can use in place of the command. */
+export function folderInUse(error: AyesError, folder: string, call?: string): Problem {
+  const url = liveNoteIn(folder)?.url;
+  if (url) return new Problem(`${withoutAdvice(error)}. Pass the cluster's URL instead: ${url}`);
+  const embedded = call ? `call \`${call}\` in that application, or stop it first` : "stop it first";
+  return new Problem(
+    `${withoutAdvice(error)}. If an application has opened the folder, ${embedded}. If a server has, use that server's address`,
+  );
+}
+
+async function openFolder(folder: string, { register, registerCa }: RegisterFlags, call?: string): Promise<Cluster> {
   requireSchemaFits(folder);
   const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
   requireCluster(folder);
@@ -129,8 +140,6 @@ async function openFolder(folder: string, { register, registerCa }: RegisterFlag
   const keepAll = { retain: Number.MAX_SAFE_INTEGER, retainChanges: Number.MAX_SAFE_INTEGER };
   return open({ data: folder, register, registerCa, ...keepAll }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-    throw new Problem(
-      `${withoutAdvice(error)}. Pass the cluster's URL instead, for example ${liveNoteIn(folder)?.url ?? DEFAULT_URL}`,
-    );
+    throw folderInUse(error, folder, call);
   });
 }

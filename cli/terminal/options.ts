@@ -71,7 +71,7 @@ export function protocolMix(says: string): Option {
 export function output(command: Command): Command {
   return command
     .option("--json", "print one JSON object per line")
-    .option("-q, --quiet", "print only results and errors");
+    .option("-q, --quiet", "print only results, warnings and errors");
 }
 
 /** Adds the options of a command that talks to a running cluster. */

@@ -184,7 +184,7 @@ export const ERRORS = {
   ),
   "in-use": unreachable(
     "the data folder is in use by a running cluster",
-    "connect to the running cluster with `connect(URL)` or `ayes repl URL`, or stop it first",
+    "stop that cluster first. To share a cluster, run it with `ayes up`, and use `connect(URL)` or `ayes repl URL`",
   ),
   "live-copy": unreachable(
     "the data folder was copied while its cluster was running, so it may be inconsistent",

@@ -91,6 +91,7 @@ async function writeTable(
     return EXIT.refused;
   }
   await writeAll(table.rows()).finally(() => table.close());
-  if (!isQuiet) process.stderr.write(`${harmless(table.notes.join("\n"))}\n`);
+  for (const warning of table.warnings) process.stderr.write(`${warning}\n`);
+  if (!isQuiet) process.stderr.write(`to import the table: ayes import FILE ${harmless(table.importOptions)}\n`);
   return EXIT.done;
 }

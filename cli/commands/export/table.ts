@@ -100,12 +100,12 @@ class Table {
     }
   }
 
-  /** Hints for the user on how to import the table, and what an import changes. */
-  get notes(): string[] {
+  /** What an import of the table would change. */
+  get warnings(): string[] {
     const plain =
       `the column "${VALUE}" contains ${counted(this.#plain, "value")} without fields. ` +
       "Importing the table turns each into an object";
-    return [...(this.#plain > 0 ? [plain] : []), `to import the table: ayes import FILE ${this.importOptions}`];
+    return this.#plain > 0 ? [plain] : [];
   }
 
   /** With these `ayes import` makes the same keys and values of it. */

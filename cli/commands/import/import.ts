@@ -95,7 +95,7 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
       `${stream ? file : "the input"} is empty: it has no records. If it comes from an export, check that the export has succeeded`,
     );
   for (const warning of importer.paused.values()) printWarning(warning);
-  if (importer.isCut && !quiet)
+  if (importer.isCut)
     process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");
   return EXIT.done;
 }

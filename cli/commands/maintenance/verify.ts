@@ -3,16 +3,14 @@
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
-import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
-import { liveNoteIn } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
+import { AyesError } from "../../../runtime/api/errors.js";
 import { shown } from "../../statements/families/status.js";
 import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
-import { verifyFolder, withCluster } from "../../terminal/engine.js";
+import { folderInUse, verifyFolder, withCluster } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { type RemoteFlags, remote } from "../../terminal/options.js";
-import { DEFAULT_URL, isUrl, placeOf } from "../../terminal/place.js";
-import { Problem } from "../../terminal/problem.js";
+import { isUrl, placeOf } from "../../terminal/place.js";
 import { showTask } from "../../terminal/progress.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
 import { table } from "../../terminal/table.js";
@@ -49,11 +47,7 @@ async function verify(place: string | undefined, flags: RemoteFlags): Promise<nu
     return found.whole ? EXIT.done : EXIT.refused;
   } catch (error) {
     if (!(error instanceof AyesError)) throw error;
-    if (error.code === "in-use") {
-      throw new Problem(
-        `${withoutAdvice(error)}. Pass the cluster's URL instead, for example: ayes verify ${liveNoteIn(place ?? "")?.url ?? DEFAULT_URL}`,
-      );
-    }
+    if (error.code === "in-use") throw folderInUse(error, place ?? "", "app.verify()");
     // The description of the cluster beside the nodes is damaged.
     if (ERRORS[error.code].class !== "broken") throw error;
     printer.fail(error);

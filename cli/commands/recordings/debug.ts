@@ -19,7 +19,7 @@ import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { urlOf } from "../../terminal/engine.js";
+import { folderInUse, urlOf } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { count, none, type OutputFlags, output, port } from "../../terminal/options.js";
 import { isFile } from "../../terminal/place.js";
@@ -142,7 +142,8 @@ async function serve(history: History, port: number, { json }: DebugFlags): Prom
 /** Names the URL of the cluster that has the folder open, if it is the one that this command would talk to. */
 async function withUrl(error: unknown, folder: string): Promise<never> {
   if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-  const where = (await urlOf(folder)) ?? "the URL that it printed at startup";
+  const where = await urlOf(folder);
+  if (where === undefined) throw folderInUse(error, folder);
   throw new Problem(`${withoutAdvice(error)}. Inspect the running cluster at ${where}`);
 }
 

@@ -211,6 +211,9 @@ const REMEDIES: readonly [RegExp, string][] = [
 export function unreachable(url: URL, error: NodeJS.ErrnoException): AyesError {
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
   const says = error.message || first?.message || "the connection failed";
+  // This is how OpenSSL reports an answer in plain HTTP.
+  if (/wrong version number|packet length too long/.test(says))
+    return noCluster(url, "the server does not use TLS", "check the port, or use http:// instead of https://");
   const [, next] = REMEDIES.find(([codes]) => codes.test(error.code ?? "")) ?? [];
   if (next !== undefined) return noCluster(url, says, next);
   const isPlain = url.protocol === "http:" && error.code === "ECONNRESET";

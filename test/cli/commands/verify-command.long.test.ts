@@ -24,7 +24,8 @@ function ayes(...words: string[]): Promise<Answered> {
 t.test("a folder: whole, damaged, in use, nothing there", async (t) => {
   const cluster = await open({ data });
   await cluster.put("a", 1);
-  t.match(await ayes("verify", data), { code: 2, err: /in use by process \d+\. Pass the cluster's URL instead/ });
+  t.match(await ayes("verify", data), { code: 2, err: /in use by process \d+\. If an application.*`app\.verify\(\)`/ });
+  t.match(await ayes("backup", data, `${data}.ayes`), { code: 2, err: /If an application.*`app\.backup\(\)`/ });
   await cluster.close();
   t.match(await ayes("verify", data), {
     code: 0,

@@ -17,6 +17,7 @@ import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js
 import { Spellings } from "../../../../runtime/participants/folder/spellings.js";
 import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
+import { requireNoLiveData } from "./data-folders.js";
 import { PARTIAL } from "./folder.js";
 import { lookAt, requireForeign } from "./ordinary.js";
 
@@ -118,7 +119,9 @@ export class Landing {
     extra: readonly string[] = [],
     aliases: readonly Alias[] = [],
   ): Promise<void> {
-    await this.requireRights([...arrivals.map(({ path }) => path), ...extra, ...aliases.map(({ place }) => place)]);
+    const paths = [...arrivals.map(({ path }) => path), ...extra, ...aliases.map(({ place }) => place)];
+    await requireNoLiveData(this.#root, paths);
+    await this.requireRights(paths);
     for (const arrival of arrivals) await this.#prepare(arrival);
     let done = 0;
     try {

@@ -25,6 +25,12 @@ function requireWhole(headers: IncomingHttpHeaders): void {
     const next = "upload the whole file";
     throw new AyesError("invalid", detail, { next });
   }
+  if (/^multipart\/form-data\s*(;|$)/i.test(headers["content-type"] ?? "")) {
+    const detail =
+      "uploads as multipart/form-data are not supported, because the file would include the form's boundaries. Nothing was stored";
+    const next = "send the file itself as the body, for example with `curl -T FILE URL`";
+    throw new HttpError(415, { code: "invalid", detail, next });
+  }
   const coding = headers["content-encoding"] ?? "identity";
   if (coding.trim().toLowerCase() === "identity") return;
   const detail = "uploads with content-encoding are not supported, because files are stored as they are sent";

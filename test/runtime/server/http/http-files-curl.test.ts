@@ -66,3 +66,10 @@ t.test("a digest and a precondition", withCurl, async (t) => {
   t.equal(await curl(...status, "--path-as-is", "-T", file, `${url}/a/../../x`), "400");
   t.equal(await curl(...status, "-X", "DELETE", `${url}/b`), "200");
 });
+
+t.test("-F is refused with a command that works, and --data-binary stores the file", withCurl, async (t) => {
+  t.equal(await curl(...status, "-X", "PUT", "-F", `file=@${file}`, `${url}/form.pdf`), "415");
+  t.match(readFileSync(join(folder, "body"), "utf8"), /curl -T FILE URL/);
+  t.equal(await curl(...status, `${url}/form.pdf`), "404");
+  t.match(JSON.parse(await curl("-X", "PUT", "--data-binary", `@${file}`, `${url}/form.pdf`)), { size: bytes.length });
+});
