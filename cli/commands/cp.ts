@@ -88,7 +88,7 @@ function show(copied: Copied, tookMs: number, flags: RemoteFlags & CopyOptions):
   if (printer.view.json) {
     process.stdout.write(`${jsonLine(copiedFacts(copied, tookMs))}\n`);
   } else {
-    for (const { path, why } of skipped) printer.warn(harmless(`skipped: ${path}: ${why}`));
+    for (const { path, why } of skipped) printer.say(harmless(`skipped: ${path}: ${why}`));
     if (ending) printer.show({ kind: "result", result: ending });
     printer.say(copiedText(copied, tookMs));
   }

@@ -27,8 +27,6 @@ t.test("a download leaves the storage of a running cluster alone", async (t) => 
 
 t.test("--quiet keeps warnings", async (t) => {
   t.match(await ayes("put --quiet release 77950e8"), { code: 0, err: /77950e8 is stored as the number/ });
-  symlinkSync("index.html", `${home}/data/site/home.html`);
-  t.match(await ayes("cp --quiet -r data/site ayes:site/"), { code: 0, err: /skipped: home.html/ });
   t.match(await ayes("export --quiet --csv rel"), { code: 0, err: /^the column .* without fields[^\n]*\n$/ });
 });
 
