@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
+import type * as Ayes from "../../runtime/client.js";
 import type { Stores } from "../../runtime/client.js";
 
 export type Address = { host?: string; port?: number; socketPath?: string; user: string; database: string };
@@ -27,8 +28,8 @@ export type Step = (transaction: object) => unknown;
 
 /** `Tx` is what `t.join` returns. Inserts and updates use the library's query builder, which wraps errors in its own way. */
 export type Client<Tx = unknown> = {
-  /** Makes a new store over the same pool. */
-  store(): Stores[string];
+  /** Makes a new store over the same pool, with the adapter of `release` or else that of this tree. */
+  store(release?: typeof Ayes): Stores[string];
   insert(tx: Tx, row: Row): unknown;
   update(tx: Tx, row: Row): unknown;
   run(tx: Tx, text: string): unknown;

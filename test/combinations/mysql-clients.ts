@@ -23,7 +23,7 @@ type Pool = { getConnection(): Promise<{ release(): unknown }>; end(): Promise<v
 
 function partsOf(given: object, pool: Pool, { decides }: ClientOptions): Pick<Client, "store" | "occupy" | "close"> {
   return {
-    store: () => storeOf(mysql, given, decides),
+    store: (release) => storeOf(release?.mysql ?? mysql, given, decides),
     occupy: (work) => pool.getConnection().then((connection) => work().finally(() => connection.release())),
     close: () => pool.end(),
   };

@@ -76,7 +76,7 @@ export function pgClient(options: ClientOptions): Client<PoolClient> {
       begin,
       plainStatements<PoolClient>("numbered", (tx, text, values) => tx.query(text, values)),
     ),
-    store: () => storeOf(postgres, pool, options.decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, pool, options.decides),
     occupy: (work) => pool.connect().then((client) => work().finally(() => client.release())),
     close: () => pool.end(),
   };
@@ -89,7 +89,7 @@ export function postgresJsClient(options: ClientOptions): Client<PostgresJs> {
       (work) => db.begin(work),
       plainStatements<PostgresJs>("numbered", (tx, text, values) => tx.unsafe(text, values)),
     ),
-    store: () => storeOf(postgres, db, options.decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, options.decides),
     occupy: (work) => db.begin(work),
     close: () => db.end({ timeout: 1 }),
   };
@@ -101,7 +101,7 @@ function drizzleClient(db: Drizzle, { decides }: ClientOptions, close: () => unk
       (work) => db.transaction(work),
       drizzleStatements<Drizzle>("pg", (tx) => tx),
     ),
-    store: () => storeOf(postgres, db, decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, decides),
     occupy: (work) => db.transaction(work),
     close,
   };
@@ -129,7 +129,7 @@ export function kyselyClient(options: ClientOptions): Client<Kysely> {
       (work) => db.transaction().execute(work),
       kyselyStatements<Kysely>((tx) => tx),
     ),
-    store: () => storeOf(postgres, db, options.decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, options.decides),
     occupy: (work) => db.transaction().execute(work),
     close: () => db.destroy(),
   };
@@ -143,7 +143,7 @@ export function knexClient(options: ClientOptions): Client<Knex> {
     pool: { min: 0, max: connections },
   });
   return {
-    store: () => storeOf(postgres, db, decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, decides),
     ...withTransact<Knex>((work) => db.transaction(work), {
       insert: (tx, row) => tx("orders").insert(row),
       update: (tx, { id, item }) => tx("orders").where({ id }).update({ item }),
@@ -170,7 +170,7 @@ export async function typeormClient(options: ClientOptions): Promise<Client<Type
   });
   const db = await source.initialize();
   return {
-    store: () => storeOf(postgres, db, decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, decides),
     ...withTransact<Typeorm>((work) => db.transaction(work), {
       insert: (tx, row) => tx.getRepository(orders).insert(row),
       update: (tx, { id, item }) => tx.getRepository(orders).update(id, { item }),
@@ -187,7 +187,7 @@ export function prismaClient(options: ClientOptions): Client<Prisma> {
   const { PrismaClient } = load<{ PrismaClient: new (options: object) => Prisma }>("@prisma/client");
   const db = new PrismaClient({ adapter: new PrismaPg({ ...address, ...startupOf(options), max: connections }) });
   return {
-    store: () => storeOf(postgres, db, decides),
+    store: (release) => storeOf(release?.postgres ?? postgres, db, decides),
     ...withTransact<Prisma>((work) => db.$transaction(work, PRISMA_PATIENCE), {
       insert: (tx, data) => tx.orders.create({ data }),
       update: (tx, { id, item }) => tx.orders.update({ where: { id }, data: { item } }),
@@ -205,7 +205,7 @@ export function pgliteClient(db: PGlite, { decides }: ClientOptions): Client<Tra
       (work) => db.transaction(work),
       plainStatements<Transaction>("numbered", (tx, text, values) => tx.query(text, values)),
     ),
-    store: () => storeOf(pglite, db, decides),
+    store: (release) => storeOf(release?.pglite ?? pglite, db, decides),
     occupy: (work) => db.transaction(work),
     close: () => undefined,
   };

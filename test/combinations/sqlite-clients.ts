@@ -22,7 +22,7 @@ export function betterSqliteClient({ address }: ClientOptions): Client<SqliteDat
       PLAIN.insert(db, row);
       for (const step of steps) step(db);
     })();
-  return { ...PLAIN, transact, occupy, store: () => sqlite(open), close: () => db.close() };
+  return { ...PLAIN, transact, occupy, store: (release) => (release?.sqlite ?? sqlite)(open), close: () => db.close() };
 }
 
 export function nodeSqliteClient({ address }: ClientOptions): Client<SqliteDatabase> {
@@ -35,7 +35,12 @@ export function nodeSqliteClient({ address }: ClientOptions): Client<SqliteDatab
       () => work(db),
       "begin immediate",
     );
-  return { ...withTransact(begin, PLAIN), occupy, store: () => sqlite(open), close: () => db.close() };
+  return {
+    ...withTransact(begin, PLAIN),
+    occupy,
+    store: (release) => (release?.sqlite ?? sqlite)(open),
+    close: () => db.close(),
+  };
 }
 
 export function drizzleOverSqliteClient({ address }: ClientOptions): Client<Drizzle> {
@@ -47,6 +52,7 @@ export function drizzleOverSqliteClient({ address }: ClientOptions): Client<Driz
       (statements.insert(tx, row) as { run(): unknown }).run();
       for (const step of steps) step(tx);
     });
-  const store = () => sqlite(open, (opened) => drizzleOver("better-sqlite3", opened));
+  const store: Client["store"] = (release) =>
+    (release?.sqlite ?? sqlite)(open, (opened) => drizzleOver("better-sqlite3", opened));
   return { ...statements, transact, occupy, store, close: () => db.close() };
 }

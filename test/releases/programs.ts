@@ -1,12 +1,20 @@
 /** All programs of the suite, by name. */
 
 import { CLIENT_PROGRAMS } from "./programs/clients.js";
+import { CLUSTER_PROGRAMS } from "./programs/cluster.js";
 import { FUNCTION_PROGRAMS } from "./programs/functions.js";
 import { JOB_PROGRAMS } from "./programs/jobs.js";
+import { LIBRARY_PROGRAMS } from "./programs/libraries.js";
+import { QUERY_PROGRAMS } from "./programs/query-counts.js";
 import { REJECTION_PROGRAMS } from "./programs/rejections.js";
+import { STREAM_PROGRAMS } from "./programs/streams.js";
 import { UPLOAD_PROGRAMS } from "./programs/uploads.js";
 
 export const PROGRAMS = {
+  ...CLUSTER_PROGRAMS,
+  ...LIBRARY_PROGRAMS,
+  ...STREAM_PROGRAMS,
+  ...QUERY_PROGRAMS,
   ...FUNCTION_PROGRAMS,
   ...REJECTION_PROGRAMS,
   ...CLIENT_PROGRAMS,

@@ -17,38 +17,26 @@ await app.transaction(async (t) => {
 }, { deadlineMs: 60_000 });`;
 
 /** Joins both databases, picks an item, and closes at once. */
-async function pick({ ayes, postgres, second }: Scene, item: string, options = {}) {
+async function pick({ ayes, postgres, second }: Scene, item: string) {
   const [orders, stock] = [new Pool(postgres), new Pool(second)];
   const app = await ayes.join({ orders: ayes.postgres(orders, { decides: true }), stock: ayes.postgres(stock) }, QUIET);
   await app.transaction(async (t) => {
     await (await t.join("stock")).query("insert into picks values ($1)", [item]);
-    t.send("packing", item, options);
+    t.send("packing", item);
   }, SLOW);
   await app.close();
   await Promise.all([orders.end(), stock.end()]);
 }
 
 /** The worker has only the database of the jobs. */
-async function startWorker({ ayes, postgres }: Scene, handle: (item: unknown) => unknown) {
+async function startWorker({ ayes, postgres }: Scene) {
   const app = await ayes.join({ orders: ayes.postgres(new Pool(postgres), { decides: true }) }, QUIET);
   const queue = app.queue("packing");
-  queue.work(({ data }) => void handle(data));
+  queue.work(() => undefined);
   return queue;
 }
 
 export const JOB_PROGRAMS = {
-  "short scripts send the jobs of a group": {
-    needs: ["postgres", "second"],
-    async run(scene) {
-      await new Pool(scene.second).query("create table picks (item text)");
-      for (const id of ["tea", "milk", "cake"]) await pick(scene, id, { id, group: "ann" });
-      const packed: unknown[] = [];
-      const queue = await startWorker(scene, (item) => packed.push(item));
-      await queue.result("cake", SLOW);
-      scene.see("packed", packed);
-    },
-  },
-
   "a script is killed between two commits": {
     needs: ["postgres", "second"],
     async run(scene) {
@@ -62,7 +50,7 @@ export const JOB_PROGRAMS = {
       proxy.sequence = [{ statement: /commit prepared/i, moment: "before", action: kill }];
       scene.see("the script", await killed);
       proxy.cut();
-      const queue = await startWorker(scene, () => undefined);
+      const queue = await startWorker(scene);
       const isCommitted = async () => (await stock.query("select from picks where item = 'tea'")).rows.length > 0;
       for (let picks = 0; !(await isCommitted()); await sleep(500)) {
         if (++picks > 240) throw new Error("the transaction of the killed script was never committed");

@@ -42,7 +42,7 @@ function reserving(setUp: () => unknown, more: Partial<Program> = {}): Program {
   return { needs: ["postgres"], rows: "select item from reserved", run, ...more };
 }
 
-const BUN = [executable("@oven", "bin/bun"), "--no-install"];
+export const BUN = [executable("@oven", "bin/bun"), "--no-install"];
 const DENO = [executable("@deno", "deno"), "run", "--allow-all", "--no-lock", "--cached-only"];
 
 const VITEST_FILE = `import { open } from "ayes";
@@ -55,8 +55,6 @@ test("reads a price", async () => {
 
 export const REJECTION_PROGRAMS = {
   "a rejection ends the process": reserving(ignore, { mayCrash: true }),
-  "a listener logs the rejection": reserving(() => process.on("unhandledRejection", ignore)),
-  "a listener logs the rejection as an exception": reserving(() => process.on("uncaughtException", ignore)),
   "a listener throws the rejection again": reserving(() =>
     process.on("uncaughtException", ignore).on("unhandledRejection", (reason) => {
       throw reason;

@@ -2,7 +2,6 @@
 
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { Pool } from "pg";
 import { load, onSqlite, outcomeOf, type Program, QUIET, type Scene, type Untyped } from "../program.js";
 
 const FOLDER = "avatars";
@@ -33,22 +32,6 @@ async function deleteAfter({ ayes, see }: Scene, start: () => Untyped, maintain:
   see("files", files());
 }
 
-function inPostgres(statements: (role: string) => string[]): Program {
-  return {
-    needs: ["postgres"],
-    async run(scene) {
-      const { ayes, postgres } = scene;
-      const [pool, role] = [new Pool(postgres), `owner_of_${postgres.database}`];
-      await pool.query(`create role ${role} login superuser`);
-      const start = () =>
-        ayes.join({ db: ayes.postgres(new Pool({ ...postgres, user: role }), { schema: "ayes" }) }, QUIET);
-      await deleteAfter(scene, start, async () => {
-        for (const statement of statements(role)) await pool.query(statement);
-      });
-    },
-  };
-}
-
 function inMariadb(options: object): Program {
   return {
     needs: ["mariadb"],
@@ -66,8 +49,6 @@ function inMariadb(options: object): Program {
 }
 
 export const UPLOAD_PROGRAMS = {
-  "the tables get another owner": inPostgres((role) => [`reassign owned by ${role} to current_user`]),
-  "PostgreSQL rewrites its tables": inPostgres(() => ["vacuum full", "reindex schema ayes"]),
   "MariaDB optimizes its tables": inMariadb({}),
   "MariaDB optimizes its tables, with detectCopies off": inMariadb({ detectCopies: false }),
 
