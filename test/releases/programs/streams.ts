@@ -47,7 +47,9 @@ function failingExports(read: (rows: AsyncIterable<unknown>) => Promise<unknown>
   const run = withEachLibrary(async ({ name, library, app, failing }, { see }) => {
     const exporting = app.transaction(async (t: Untyped) => {
       t.put(name, "exported");
-      await read(await library.stream(await t.join("db"), failing));
+      const rows = library.stream(await t.join("db"), failing);
+      // An application adds its listeners before the query is sent, and the order of listeners can matter.
+      await (rows instanceof Promise ? rows.then(read) : read(rows));
     }, SLOW);
     see(name, [await outcomeOf(exporting), (await app.get(name, SLOW)).value]);
   });
