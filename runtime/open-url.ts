@@ -117,17 +117,24 @@ export async function requireTables({ capabilities }: Engine): Promise<void> {
   throw new AyesError("invalid", detail);
 }
 
-/** The keys at a URL with the calls of a cluster, for the prompt. It refuses the calls that need nodes. */
-export async function openAsCluster(url: string, options: UrlOptions): Promise<Cluster> {
+/** `probe` rejects unless the engine answers. Opening proves nothing, because it does not wait for a database. */
+export type UrlCluster = Cluster & { isEtcd: boolean; probe(): Promise<unknown> };
+
+/** The keys and files at a URL with the calls of a cluster, for the prompt. It refuses the calls that need nodes. */
+export async function openAsCluster(url: string, options: UrlOptions): Promise<UrlCluster> {
   const engine = await openEngine(url, options, true);
   const store = new EngineStore(engine);
   const existing = () => requireTables(engine).then(() => store);
+  const probe = async (): Promise<unknown> => (await engine.capabilities.hasTables?.()) === false || store.keys("", 1);
   const calls: SomeCalls = {
     snapshot: async (...args: Parameters<Cluster["snapshot"]>) => (await existing()).snapshot(...args),
     keys: async (prefix?: Key, limit?: number) => (await existing()).keys(prefix, limit),
     transact: (...args: Parameters<Cluster["transact"]>) => store.transact(...args),
     changes: async (...args: Parameters<Cluster["changes"]>) => (await existing()).changes(...args),
     outcome: async (txn: string) => (await existing()).outcome(txn),
+    ...store.traffic,
+    openFile: async (...args: Parameters<Cluster["traffic"]["openFile"]>) =>
+      (await existing()).traffic.openFile(...args),
     listDoubt: store.doubt.list,
     resolveDoubt: store.doubt.resolve,
     forgetDoubt: store.doubt.forget,
@@ -143,5 +150,5 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<C
   }
   const cluster = new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }));
   // `forget` releases jobs, and only the inner store knows whether the database has the tables for that.
-  return Object.assign(cluster, { doubt: store.doubt });
+  return Object.assign(cluster, { doubt: store.doubt, isEtcd: isEtcd(url), probe });
 }

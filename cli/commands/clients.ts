@@ -24,7 +24,7 @@ export async function runClients(place: string, files: readonly string[], flags:
   for (const file of files) streams.push(await openStream(file, mistakes, printer));
   for (const { problem, ...typed } of mistakes) printer.fail(problem, typed);
   if (mistakes.length > 0) return EXIT.usage;
-  const links = Array.from({ length: flags.clients }, () => new Connection(() => connect(place)));
+  const links = Array.from({ length: flags.clients }, () => new Connection(() => connect(place), place));
   try {
     await links[0]?.cluster();
     return await run(links, streams, flags, printer);

@@ -2,6 +2,8 @@
 
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
+import { isStoreUrl } from "../../runtime/engines/urls.js";
+import type { UrlCluster } from "../../runtime/open-url.js";
 import { redactUrls } from "../../runtime/support/redaction.js";
 import { plural } from "../../runtime/support/text.js";
 import type { Link } from "../statements/link.js";
@@ -37,7 +39,10 @@ async function repl(url: string | undefined, flags: ScriptFlags): Promise<number
 /** A cluster that is not there yet is no reason to leave: the prompt says so and connects when it comes. */
 async function greet(link: Link, place: string): Promise<string[]> {
   try {
-    const status = await (await link.cluster()).status();
+    const cluster = await link.cluster();
+    if (isStoreUrl(place))
+      return await (cluster as UrlCluster).probe().then(() => [`connected to ${redactUrls(place)}`]);
+    const status = await cluster.status();
     return [`connected to ${redactUrls(place)}: ${nodesIn(status)}`, ...firstCrash(status)];
   } catch (error) {
     const failure = asAyesError(error);

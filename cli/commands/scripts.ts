@@ -58,7 +58,7 @@ export function cutUrl(words: readonly string[], { url }: RemoteFlags): [string 
 /** Connects when the first statement needs it, and lets go at the end. */
 export async function withLink(url: string | undefined, use: (link: Link) => Promise<number>): Promise<number> {
   const place = placeOf(url);
-  const link = new Connection(() => connect(place));
+  const link = new Connection(() => connect(place), place);
   try {
     return await use(link);
   } finally {

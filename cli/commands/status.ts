@@ -13,7 +13,7 @@ const CLEAR = "\u001b[H\u001b[2J";
 export function addStatus(program: Command): void {
   remote(program.command("status"))
     .summary("show the nodes and any in-doubt transactions")
-    .argument("[node or url]", "a node to show in detail, or the URL of the cluster")
+    .argument("[node or url]", "a node to show in detail, or the URL of a cluster, database or etcd")
     .option("--watch [seconds]", "refresh at this interval until you press Ctrl-C (default: every second)", positive)
     .examples("ayes status", "ayes status n1", "ayes status --watch", "ayes status --json | jq .nodes")
     .runs(status);

@@ -6,6 +6,8 @@ import { type AyesError, asAyesError } from "../../runtime/api/errors.js";
 
 export interface Link {
   readonly connected: boolean;
+  /** Lets `status` report on a database or etcd, even while no connection can be made. */
+  readonly url?: string | undefined;
   /** Resolves with the cluster, after it has connected if need be. Rejects with `no-cluster`. */
   cluster(): Promise<Cluster>;
   /** Takes each error of the cluster: some mean that the connection is lost. */
@@ -29,13 +31,15 @@ const LET_GO_MS = 15_000;
 
 /** A connection, made when first needed and again after it was lost. */
 export class Connection implements Link {
+  readonly url: string | undefined;
   readonly #connect: () => Promise<Cluster>;
   #cluster: Promise<Cluster> | undefined;
   #connected = false;
   #probe: NodeJS.Timeout | undefined;
   #changed: (connected: boolean) => void = () => undefined;
 
-  constructor(connect: () => Promise<Cluster>) {
+  constructor(connect: () => Promise<Cluster>, url?: string) {
+    this.url = url;
     this.#connect = connect;
   }
 

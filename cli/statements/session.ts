@@ -81,6 +81,10 @@ export class Session {
     return this.#link.cluster();
   }
 
+  get url(): string | undefined {
+    return this.#link.url;
+  }
+
   /** Committed changes as they come. */
   async watch(options: WatchOptions): Promise<Watch> {
     return (await this.cluster()).watch(options);

@@ -1,4 +1,4 @@
-/** Files of a cluster: types and calls. */
+/** Files: types and calls. */
 
 import type { Result, TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
@@ -63,7 +63,7 @@ export const WRITE_FILE_RULES: OptionRules<WriteFileOptions> = {
 export type FileDescription = Pick<WriteFileOptions, "type" | "modifiedAt" | "mode">;
 
 /**
- * Content that `files.stage()` has uploaded to every replica. It is kept until a transaction uses it or it is released,
+ * Content that `files.stage()` has uploaded. It is kept until a transaction uses it or it is released,
  * for ten minutes at most.
  */
 export type StagedContent = { staged: string; size: number; digest: string };
@@ -124,7 +124,7 @@ export type FilePage = {
   next?: ListFilesQuery;
 };
 
-/** The cluster's files inside a transaction function. Changes to them commit atomically with the keys. */
+/** The files inside a transaction function. Changes to them commit atomically with the keys. */
 export interface TransactionFiles {
   /**
    * Uploads the content now, and writes the file when the transaction commits. Await the call. A stream is consumed
@@ -150,7 +150,8 @@ export interface TransactionFiles {
 }
 
 /**
- * The files of a cluster, each of at most 16 GiB. A path is relative, has 1 to 1,024 bytes, and contains no `.` or `..`
+ * Files, each of at most 16 GiB in a cluster, 1 GiB in a SQL database, or 4 MiB in etcd.
+ * A path is relative, has 1 to 1,024 bytes, and contains no `.` or `..`
  * segment, empty segment or NUL. Bad input rejects with `invalid` or `too-large`, and nothing is written.
  */
 export interface Files {

@@ -21,6 +21,8 @@ export const LIMITS = {
   fileOperations: 20_000,
   pathBytes: 1024,
   fileBytes: 16 * GIB,
+  sqlFileBytes: GIB,
+  etcdFileBytes: 4 * MIB,
   /** A file up to this size stands in its row. */
   inlineBytes: 64 * KIB,
   /** A JSON Schema in a constraint. */

@@ -1,7 +1,7 @@
 /** What every place for keys can do: a cluster, etcd, or a database. */
 
 import type { Collection, CollectionName, Schema } from "./collections.js";
-import type { FileCheck, FileOperation } from "./files.js";
+import type { FileCheck, FileOperation, Files } from "./files.js";
 import type { Doubts } from "./in-doubt.js";
 import type { CloseOptions } from "./jobs.js";
 import type {
@@ -31,7 +31,7 @@ import type {
   Snapshot,
   SnapshotQuery,
 } from "./reads.js";
-import type { Committed, ThrowingCollection } from "./throwing.js";
+import type { Committed, Throwing, ThrowingCollection } from "./throwing.js";
 import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
 import type { UploadStorage, Uploads, UploadsOptions } from "./uploads.js";
 import type { Watching } from "./watches.js";
@@ -51,7 +51,7 @@ export type StoreReadOptions = Pick<ReadOptions, "deadlineMs" | "signal">;
 /** Options of `transact()` in a `Store`. */
 export type StoreTransactOptions = Pick<TransactOptions, "id" | "deadlineMs" | "signal"> & {
   /** Preconditions for the commit, at most 1,000. If one fails, the transaction is aborted with `check-failed`. */
-  checks?: readonly KeyCheck[];
+  checks?: readonly Check[];
 };
 /** Options of `put()` in a `Store`. */
 export type StorePutOptions = StoreTransactOptions & Pick<PutOptions, "ttlMs">;
@@ -79,8 +79,8 @@ type Global<Name extends string> = typeof globalThis extends Record<Name, { prot
 /** Serves the dashboard's page and its HTTP API. It does not authenticate anyone, so put it behind your own login. */
 export type DashboardHandler = (request: Global<"Request">) => Promise<Global<"Response">>;
 
-/** The argument `t` of a transaction function in a `Store`: a `Transaction` without files and folders. */
-export type StoreTransaction<Joined = NoStores> = Omit<Transaction<Joined>, "files" | "folder">;
+/** The argument `t` of a transaction function in a `Store`: a `Transaction` without attached folders. */
+export type StoreTransaction<Joined = NoStores> = Omit<Transaction<Joined>, "folder">;
 /** The callback of `transaction()` in a `Store`. It may be retried. See `TransactionFunction`. */
 export type StoreFunction<T, Joined = NoStores> = (t: StoreTransaction<Joined>) => Promise<T> | T;
 /** The `transaction` of a store, and that of one with `aborts: "throw"`. */
@@ -88,7 +88,7 @@ type Run<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOp
 type ThrowingRun<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions) => Promise<T>;
 
 /**
- * Transactions, keys and jobs, wherever they are stored. `join()` and `connect("etcd://...")` return a `Store`, and
+ * Transactions, keys, files and jobs, wherever they are stored. `join()` and `connect("etcd://...")` return a `Store`, and
  * every `Cluster` is one. Use this type for code that should work with all three.
  */
 export interface Store<Joined = NoStores>
@@ -104,6 +104,8 @@ export interface Store<Joined = NoStores>
     > {
   /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
+  /** Files that are stored with the keys, and commit together with them. */
+  readonly files: Files;
   /** Reads one key. `value` is undefined if the key does not exist. */
   get<T = Value>(key: Key, options?: StoreReadOptions): Promise<ReadResult<T>>;
   /** Reads up to 1,000 keys from one consistent snapshot. */
@@ -161,7 +163,7 @@ export interface Store<Joined = NoStores>
    * Commits a list of operations atomically. Each key may appear in only one operation. Bad input rejects with
    * `invalid` or `too-large`, and nothing is written.
    */
-  transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Result>;
+  transact(operations: readonly Operation[], options?: StoreTransactOptions): Promise<Result>;
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
@@ -188,6 +190,7 @@ export interface Store<Joined = NoStores>
 export interface ThrowingStore<Joined = NoStores>
   extends Omit<
       Store,
+      | "files"
       | "transaction"
       | "update"
       | "collection"
@@ -202,6 +205,8 @@ export interface ThrowingStore<Joined = NoStores>
       | "unschedule"
     >,
     Working<ThrowingRun<Joined>, string, Date, boolean, string[], string | undefined> {
+  /** Files that are stored with the keys, and commit together with them. */
+  readonly files: Throwing<Files>;
   /**
    * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its
@@ -238,5 +243,5 @@ export interface ThrowingStore<Joined = NoStores>
    * Commits a list of operations atomically. Each key may appear in only one operation. Rejects unless it has
    * committed.
    */
-  transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Committed>;
+  transact(operations: readonly Operation[], options?: StoreTransactOptions): Promise<Committed>;
 }

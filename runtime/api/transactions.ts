@@ -48,7 +48,7 @@ export interface Transaction<Joined = NoStores> {
   collection<T = Value>(name: CollectionName): TransactionCollection<T, Storable<T>>;
   /** Returns a view of the keys that start with `name`, validated by the schema and bound to this transaction. */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): TransactionCollection<T, Input>;
-  /** The cluster's files. Changes to them commit atomically with the rest of the transaction. */
+  /** The stored files. Changes to them commit atomically with the rest of the transaction. */
   readonly files: TransactionFiles;
   /**
    * Returns an attached folder, whose files change atomically with the rest of the transaction. Throws `not-found` for

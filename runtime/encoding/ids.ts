@@ -47,6 +47,11 @@ export function timeOf(id: string): number | undefined {
   return isValid(id) ? decodeTime(id) : undefined;
 }
 
+/** What the ids of one millisecond begin with. */
+export function prefixOfIdsAt(time: number): string {
+  return encodeTime(time);
+}
+
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 /** The same for ids of programs, which may be UUIDs of version 7, too. */

@@ -26,12 +26,13 @@ import type { AttachedFolder } from "../participants/folder/attached-folder.js";
 import type { FolderDraft } from "../participants/folder/draft.js";
 import type { FolderStagings } from "../participants/folder/staging.js";
 import type { Voter } from "../participants/two-phase-commit.js";
+import type { ContentOf } from "../validation/file-operations.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
 import { checkTransaction } from "../validation/transactions.js";
 
 /** Each method checks its arguments, and rejects with `closed` after `close()`. `Store` documents the guarantees. */
 export interface Engine {
-  /** What messages call the engine, as in "files are not available with etcd". */
+  /** What messages call the engine, as in "attached folders are not available with etcd". */
   readonly name: string;
   readonly capabilities: Capabilities;
   readonly doubt: Doubts;
@@ -43,11 +44,13 @@ export interface Engine {
   close(): Promise<void>;
 }
 
-/** What only some engines have. */
+/** The parts of an engine. Only some engines have the optional parts. */
 export type Capabilities = {
   /** The databases and custom participants that `t.join` can enlist. */
   participants?: Coordinator | undefined;
-  files?: FileTraffic;
+  files: FileTraffic;
+  /** For an engine whose connections a transaction function can hold. `current` returns the branches of the function's attempt. */
+  functionFiles?: (current: () => Branches | undefined) => FunctionFiles;
   /** The attached folders that `t.folder` can enlist. */
   folders?: AttachedFolders | undefined;
   constraints?: Constraining;
@@ -78,8 +81,17 @@ export type Capabilities = {
   maxLockedKeys?: number;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
   expiresByClientClocks?: boolean;
+  /** Whether a reverse scan costs as much as reading its whole range. */
+  sortsReverseScans?: boolean;
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
+};
+
+/** The transfers of one transaction function. */
+export type FunctionFiles = {
+  traffic: FileTraffic;
+  /** Must be called between the function and each commit, with the ids of the staged contents that the commit names. */
+  store(ids: readonly string[], count: (bytes: number) => void): Promise<void>;
 };
 
 export type TurnLock = {
@@ -89,8 +101,8 @@ export type TurnLock = {
   release(): void;
 };
 
-/** `expiresAt`: in milliseconds since 1970. */
-export type CopiedEntry = { key: Key; value: Value; expiresAt?: number };
+/** `expiresAt`: in milliseconds since 1970. The row of a file has `content`, which must be read before the next entry. */
+export type CopiedEntry = { key: Key; value: Value; expiresAt?: number; content?: AsyncIterable<Uint8Array> };
 
 /** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
 export type FolderPart = {
@@ -137,14 +149,11 @@ export function checkWithoutProtocol(
   { name }: Engine,
   operations: readonly Operation[],
   options: TransactOptions | undefined,
+  contentOf: ContentOf,
 ): CheckedTransaction {
-  const checked = checkTransaction(operations, options);
+  const checked = checkTransaction(operations, options, contentOf);
   if (checked.protocol === undefined) return checked;
   throw new AyesError("invalid", `the protocol option applies only to clusters, not to ${name}`);
-}
-
-export function fileTrafficOf(engine: Engine): FileTraffic {
-  return engine.capabilities.files ?? missingCapability("files", engine);
 }
 
 /** Stands in for a capability that the engine lacks. Only an application without types can call it, and each call says why it fails. */

@@ -17,7 +17,7 @@ const SECOND_MS = 200;
 /** The same for a library that does not show whether its pool is exhausted. */
 const HIDDEN_POOL_MS = 2000;
 const NO_SECOND =
-  "at the isolation levels repeatable read and serializable, a transaction needs a second connection to check keys that it has scanned or may not write";
+  "at the isolation levels repeatable read and serializable, a transaction needs a second connection to check keys that it has scanned or may not write, and the paths of files";
 const FOR_SECOND = 'make the pool larger, or pass { isolation: "read committed" } to t.join';
 
 const NO_ROOM =

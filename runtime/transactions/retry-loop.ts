@@ -13,7 +13,6 @@ import { requireOutside, Scope } from "../async/nesting.js";
 import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
-import { fileTrafficOf } from "../engines/engine.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import type { JobSink } from "../jobs/job-draft.js";
 import { Branches } from "../participants/branches.js";
@@ -29,7 +28,7 @@ import { AttemptCommit } from "./commit.js";
 import { TurnTaking } from "./contention/turn-taking.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
-import { Stagings } from "./files/stagings.js";
+import { type Stagings, stagingsFor } from "./files/stagings.js";
 import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
 import { NOTHING, type Wanted } from "./read-set.js";
@@ -55,7 +54,7 @@ export async function runFunction<T>(
   const { signal } = settings;
   const { participants, folders, commitDelayMs = 0 } = engine.capabilities;
   const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
-  const stagings = new Stagings(async () => deadline.sparing(fileTrafficOf(engine)));
+  const stagings = stagingsFor(engine, deadline, () => branches);
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = TurnTaking.forFunction(engine);
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
@@ -202,6 +201,7 @@ class Run {
       scope.end();
     };
     let value: T | typeof TIMED_OUT;
+    let unstored: Why | undefined;
     try {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
@@ -211,6 +211,8 @@ class Run {
           if (writing) await writing;
           const settling = attempt.settle(false);
           if (settling) await settling;
+          const storing = this.#stagings.store(() => (attempt.flaw ? [] : attempt.content.written));
+          if (storing) unstored = await storing;
           return worked;
         }),
         TIMED_OUT,
@@ -224,7 +226,8 @@ class Run {
       throw error;
     }
     if (value === TIMED_OUT) return { why: lateAfter(this.#shared.settings, this.#enlisted.branches?.shortage) };
-    return attempt.flaw ? { why: attempt.flaw } : { value };
+    const why = attempt.flaw ?? unstored;
+    return why ? { why } : { value };
   }
 
   /** Why what it has read is not true any more. A commit asks the same with its checks. */

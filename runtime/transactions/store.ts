@@ -43,7 +43,7 @@ import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
-import { fileTrafficOf, missingCapability } from "../engines/engine.js";
+import { missingCapability } from "../engines/engine.js";
 import { releasingJobs } from "../jobs/commits/removed-databases.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
@@ -105,6 +105,7 @@ export class EngineStore extends ReadMethods implements Store {
   readonly count: Capabilities["count"];
   readonly maxLockedKeys: number | undefined;
   readonly expiresByClientClocks: boolean | undefined;
+  readonly sortsReverseScans: boolean | undefined;
   readonly isCluster: boolean;
 
   constructor(engine: Engine, { ordersWrites = false, log, meter, dashboard }: StoreOptions = {}) {
@@ -113,12 +114,13 @@ export class EngineStore extends ReadMethods implements Store {
     this.#engine = engine;
     this.#dashboard = dashboard;
     this.#writeOrder = new WriteOrder(engine, ordersWrites);
-    this.traffic = fileTrafficOf(engine);
+    this.traffic = engine.capabilities.files;
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
     this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
     this.maxLockedKeys = maxLockedKeys;
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
+    this.sortsReverseScans = engine.capabilities.sortsReverseScans;
     this.isCluster = "admin" in engine;
     this.jobs = new Jobs(this, engine.capabilities.jobStore, log, meter);
     this.doubt = releasingJobs(engine.doubt, this.jobs.sagas.commits);

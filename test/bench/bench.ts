@@ -50,7 +50,10 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   orders: () => orderRows(ROUNDS, FOR_MS),
   alone: () => aloneRows(ROUNDS, FOR_MS),
   applications: () => counterRows(ROUNDS, FOR_MS),
-  files: () => fileRows(ROUNDS, FOR_MS),
+  files: async () => [
+    ...(await fileRows(ROUNDS, FOR_MS)),
+    ...(await (await import("./databases/files.js")).postgresFileRows(ROUNDS)),
+  ],
   engine: () => hostRows(ROUNDS, FOR_MS),
   databases: async () => [...(await besideRows(ROUNDS, FOR_MS)), ...(await storeRows(ROUNDS, FOR_MS))],
   jobs: () => jobRows(ROUNDS),

@@ -37,7 +37,7 @@ if (browser) {
     await fillShop(app);
     await visit.see("[data-tone=bad] h1", "Job order-7 in mails is dead-lettered.");
     await visit.see('[data-job="order-7"]', DECLINED);
-    t.same(await visit.texts("nav a"), ["Overview", "In doubt", "Keys", "Jobs"]);
+    t.same(await visit.texts("nav a"), ["Overview", "In doubt", "Keys", "Files", "Jobs"]);
     t.same(await visit.texts(".totals b"), ["0", "1", "0", "0", "1", "0"]);
     missing.length = 0;
     await visit.wear({ width: 390, scheme: "dark" });
@@ -151,6 +151,18 @@ if (browser) {
     t.ok((await app.get("orders/7")).value);
   });
 
+  t.test("files are listed page by page, and can be read", async (t) => {
+    await app.transact(
+      Array.from({ length: 51 }, (_, n) => ({ op: "writeFile", path: `notes/${n + 10}`, content: `note ${n}` })),
+    );
+    await page.goto(`${origin}/ops/#/files`);
+    await visit.see(".key-table", "notes/10");
+    await page.getByRole("link", { name: "Next" }).click();
+    await page.getByText("notes/60").click();
+    await visit.see(".file", "note 50");
+    t.ok(await fits());
+  });
+
   t.test("a read-only dashboard offers no changes", async (t) => {
     await page.goto(`${origin}/view#/data`);
     await visit.see(".key-table", "orders/7");
@@ -163,7 +175,7 @@ if (browser) {
     await page.goto(`${origin}/cluster`);
     await visit.see("[data-tone=bad] h1", "Job order-7 in mails is dead-lettered.");
     await visit.see('[data-node="n1"] [data-state="up"]');
-    t.same(await visit.texts("nav a"), ["Cluster", "Transactions", "In doubt", "Keys", "Jobs"]);
+    t.same(await visit.texts("nav a"), ["Cluster", "Transactions", "In doubt", "Keys", "Files", "Jobs"]);
     t.same([...missing, ...visit.wrongs], []);
   });
 }

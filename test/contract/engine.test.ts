@@ -12,7 +12,7 @@ import { timeLimit } from "../limits.js";
 import { exportOf } from "../runtime/engines/cluster/expiry/dates.js";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
-import { contains, type Test, t } from "../tap.js";
+import { type Test, t } from "../tap.js";
 
 type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
 
@@ -21,6 +21,8 @@ const OF_SQL: Kind["has"] = [
   "commitInBranch",
   "count",
   "export",
+  "files",
+  "functionFiles",
   "hasTables",
   "jobStore",
   "lockTurn",
@@ -43,7 +45,7 @@ const KINDS: Record<string, Kind> = {
     },
   },
   etcd: {
-    has: ["expiresByClientClocks", "export", "requireFit"],
+    has: ["expiresByClientClocks", "export", "files", "requireFit", "sortsReverseScans"],
     skip: NO_ETCD,
     async open(t) {
       const server = await EtcdServer.start();
@@ -177,20 +179,13 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     if (requireFit) t.throws(() => requireFit(many, []), { code: "too-large" });
   },
 
-  "files work where they are declared, and are refused elsewhere": async (t, engine) => {
-    const store = new EngineStore(engine);
-    const writing = store.files.write("large", new Uint8Array(1 << 20));
-    if (engine.capabilities.files) t.match(await writing, { outcome: "committed" });
-    else
-      await t.rejects(writing, { code: "invalid", message: contains(`files are not available with ${engine.name}`) });
-  },
-
   "after close, every call rejects with closed": async (t, engine) => {
     await engine.close();
     await engine.close();
     await t.rejects(engine.transact([put("z", 1)]), { code: "closed" });
     await t.rejects(async () => engine.snapshot({ keys: ["z"] }), { code: "closed" });
     await t.rejects(engine.changes(), { code: "closed" });
+    await t.rejects(async () => engine.capabilities.files.openFile("z"), { code: "closed" });
     await t.rejects(engine.outcome("request 1"), { code: "closed" });
   },
 };

@@ -1,4 +1,4 @@
-/** Runs the steps of a program in Ayes: on the files of a cluster, on an attached folder, and as statements of the prompt. */
+/** Runs the steps of a program in Ayes: on the files of any engine, on an attached folder, and as statements of the prompt. */
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,14 @@ import { Runner } from "../../cli/statements/runner.js";
 import { Session } from "../../cli/statements/session.js";
 import { fileReader } from "../../cli/terminal/values.js";
 import { viewOf } from "../../cli/terminal/view.js";
-import type { Cluster, FileSource, Transaction, TransactionFiles, TransactionFolder } from "../../runtime/client.js";
+import type {
+  Cluster,
+  FileSource,
+  Store,
+  Transaction,
+  TransactionFiles,
+  TransactionFolder,
+} from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { answerOf } from "./answers.js";
 import { summary, type Tree, treeOf } from "./file-judge.js";
@@ -24,7 +31,7 @@ export type Target = { run(step: Step): Promise<Observed>; tree(): Promise<Tree>
 type Make = (call: Call, source: (plan: SourcePlan) => FileSource) => Promise<unknown>;
 type Listing = { files: { path: string }[] };
 
-export function clusterFiles(cluster: Cluster, prefix: string): Target {
+export function clusterFiles(cluster: Store, prefix: string): Target {
   const alone = (call: Call, sources: Sources): Promise<unknown> => {
     const stalled = new AbortController();
     const source = (plan: SourcePlan) => sources.make(plan, () => stalled.abort());
@@ -98,7 +105,7 @@ async function makeCalls(step: Step, sources: Sources, make: (call: Call) => Pro
   return Promise.all(answers);
 }
 
-async function transaction(cluster: Cluster, step: Step, callsOf: (t: Transaction) => Make): Promise<Observed> {
+async function transaction(cluster: Store, step: Step, callsOf: (t: Transaction) => Make): Promise<Observed> {
   const sources = new Sources();
   const stalled = new AbortController();
   // A stream fills its buffer even if its call was refused. Only a call that waits for it is a reason to cancel.
@@ -121,12 +128,12 @@ async function transaction(cluster: Cluster, step: Step, callsOf: (t: Transactio
     if (attempts === 1) await cluster.put("rival", 1);
     t.put("bystander", 1);
   };
-  const ending = await answerOf(cluster.transaction(work, { signal: stalled.signal }));
+  const ending = await answerOf(cluster.transaction((t) => work(t as Transaction), { signal: stalled.signal }));
   await sources.close();
   return { answers, ending: ending === "ok" ? "committed" : ending };
 }
 
-async function storedTree({ files }: Cluster, prefix: string): Promise<Tree> {
+async function storedTree({ files }: Store, prefix: string): Promise<Tree> {
   const tree: Tree = {};
   for (const path of pathsOf(await files.list({ prefix })))
     tree[path.slice(prefix.length)] = summary(await (await files.read(path)).bytes());

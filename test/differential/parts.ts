@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Arbitrary } from "fast-check";
-import type { Pool } from "pg";
-import { type Cluster, postgres, type Store } from "../../runtime/client.js";
-import { connect, join as joinDatabases, open, serve } from "../fixture.js";
+import { LIMITS } from "../../runtime/api/limits.js";
+import type { Cluster, Store } from "../../runtime/client.js";
+import { connect, open, serve } from "../fixture.js";
 import { FileJudge, type Place } from "./file-judge.js";
 import { EVERYTHING, filePrograms, type Step, simplerSteps } from "./file-programs.js";
 import { attachedFolder, clusterFiles, prompt, type Target } from "./file-targets.js";
@@ -19,6 +19,9 @@ export type Parts = { parts: Record<string, Part>; close(): Promise<void> };
 const FOLDER_PROGRAMS = filePrograms({ ...EVERYTHING, calls: ["write", "read", "delete", "list"] }).map((steps) =>
   steps.map((step): Step => ({ transaction: "commit", ...step })),
 );
+const ETCD_PROGRAMS = filePrograms(EVERYTHING).filter((steps) =>
+  steps.every(({ calls }) => calls.every((call) => call.call !== "write" || call.source.size <= LIMITS.etcdFileBytes)),
+);
 const PROMPT_PROGRAMS = filePrograms({
   ...EVERYTHING,
   sources: ["string", "node stream"],
@@ -27,8 +30,8 @@ const PROMPT_PROGRAMS = filePrograms({
   together: false,
 });
 
-/** Without a pool of `pg`, there is no part for `join`. */
-export async function openParts(pool?: Pool): Promise<Parts> {
+/** `engines` has a store in each database, and in etcd, that this computer can run. */
+export async function openParts(engines: Readonly<Record<string, Store>>): Promise<Parts> {
   const dir = mkdtempSync(join(tmpdir(), "ayes-test-"));
   const site = join(dir, "site");
   mkdirSync(site);
@@ -37,7 +40,7 @@ export async function openParts(pool?: Pool): Promise<Parts> {
   await opened.folders.attach("site", site);
   const serving = await serve(opened);
   const connected: Cluster = await connect(serving.url);
-  const joined = pool && (await joinDatabases({ db: postgres(pool) }));
+  const joined = engines.postgresql;
   const files = (programs: Arbitrary<Step[]>, place: Place, target: (prefix: string, dir: string) => Target): Part =>
     part(
       programs,
@@ -58,9 +61,17 @@ export async function openParts(pool?: Pool): Promise<Parts> {
       "keys/open": keys(opened),
       "keys/connect": keys(connected),
       ...(joined && { "keys/join": keys(joined) }),
+      ...Object.fromEntries(
+        Object.entries(engines).map(([name, store]) => [
+          `files/${name}`,
+          files(name === "etcd" ? ETCD_PROGRAMS : filePrograms(EVERYTHING), "cluster", (prefix) =>
+            clusterFiles(store, prefix),
+          ),
+        ]),
+      ),
     },
     async close() {
-      for (const each of [joined, connected, serving, opened]) await each?.close();
+      for (const each of [connected, serving, opened]) await each?.close();
       rmSync(dir, { recursive: true });
     },
   };

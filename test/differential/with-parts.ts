@@ -1,19 +1,22 @@
-/** Opens the targets of all parts, with a PostgreSQL server if this computer has one. */
+/** Opens the targets of all parts, with the databases and the etcd that this computer has. */
 
-import pg from "pg";
-import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
+import { DATABASES } from "../runtime/jobs/joined.js";
+import { inDatabase, inEtcd, type Shop } from "../runtime/jobs/shops.js";
+import { NO_ETCD } from "../servers/etcd-server.js";
 import { openParts } from "./parts.js";
 import type { Part } from "./search.js";
 
 export async function withParts(work: (parts: Record<string, Part>) => Promise<void>): Promise<void> {
-  const server = NO_POSTGRES ? undefined : await PostgresServer.start();
-  const pool = server && new pg.Pool(server.options);
-  const { parts, close } = await openParts(pool);
+  const shops: [string, Shop][] = NO_ETCD ? [] : [["etcd", await inEtcd()]];
+  for (const name of ["PostgreSQL", "MariaDB", "SQLite"] as const)
+    if (!DATABASES[name].skip) shops.push([name.toLowerCase(), await inDatabase(DATABASES[name])]);
+  const { parts, close } = await openParts(
+    Object.fromEntries(shops.map(([name, { programs }]) => [name, programs[0]])),
+  );
   try {
     await work(parts);
   } finally {
     await close();
-    await pool?.end();
-    await server?.stop();
+    for (const [, shop] of shops) await shop.close();
   }
 }

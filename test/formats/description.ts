@@ -27,6 +27,8 @@ const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]
   "XA format": ["runtime/participants/mysql/prepared-transactions.ts", /const FORMAT_ID = (\w+)/g],
   "SQL layout": ["runtime/participants/database/", /const \w*LAYOUT\w*(?:: number)? = (\d+)/g],
   "etcd keys": ["runtime/engines/etcd/key-layout.ts", /const [A-Z_]+ = "(.+)"/g],
+  "keys of uploads": ["runtime/engines/files/layout.ts", /\$\{OWN\}([\w-]+)/g],
+  "fields of files": ["actors/data/file.ts", /^ {2}(\w+\??): .*;$/gm],
   "hidden keys": ["runtime/", /hiddenKey\(\[["`]([\w-]+)/g],
   "fields of jobs as keys": ["runtime/jobs/keys/layout.ts", /^ {2}(\w+\??): .*;$/gm],
   "fields of sagas": ["runtime/jobs/sagas/layout.ts", /^ {2}(\w+\??): .*;$/gm],

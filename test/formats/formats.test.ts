@@ -1,6 +1,6 @@
 /** Every format that was ever released is opened by the code of today, read, written and verified; a newer one is refused. */
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
@@ -9,6 +9,7 @@ import { open } from "../fixture.js";
 import { rerun } from "../runtime/engines/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
+import { expectDatabase } from "./database.js";
 import { describeFormats } from "./description.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 
@@ -46,6 +47,11 @@ for (const version of versions) {
     unpack(join(FORMATS, version, "folder.json.gz"), home);
     await expectFolder(t, home);
   });
+
+  // Databases have held files since 0.7.0.
+  const database = join(FORMATS, version, "database.json.gz");
+  if (existsSync(database))
+    t.test(`the files that ayes ${version} has left in SQLite`, (t) => expectDatabase(t, database));
 
   t.test(`the recordings of ayes ${version} replay`, async (t) => {
     const names = readdirSync(join(FORMATS, version)).filter((name) => name.startsWith("recording"));

@@ -134,6 +134,6 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   {
     name: "files: whoever leaves first removes what others have staged, too",
     test: UPLOADS,
-    patches: [{ file: "runtime/engines/cluster/files/uploads.js", find: "if (!isShared)", put: "if (true)" }],
+    patches: [{ file: "runtime/engines/files/uploads.js", find: "if (!isShared)", put: "if (true)" }],
   },
 ];

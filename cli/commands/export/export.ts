@@ -1,8 +1,8 @@
 /** `ayes export`: all data of one moment as lines of JSON, of a cluster, a stopped folder or a backup. */
 
 import { pipeline } from "node:stream/promises";
-import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import type { UrlEngine } from "../../../runtime/open-url.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
 import { type RegisterFlags, withBackupSource, withStore } from "../../terminal/engine.js";
@@ -14,7 +14,7 @@ import { isFile, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
 import { harmless } from "../../terminal/view.js";
-import { exportedFrom } from "./of-store.js";
+import { exportedFrom, keysFrom } from "./of-store.js";
 
 type ExportFlags = RemoteFlags & RegisterFlags & { csv?: string; semicolon?: boolean };
 
@@ -23,7 +23,7 @@ export function addExport(program: Command): void {
     .summary("export a consistent snapshot as JSON Lines or CSV")
     .description(
       "Exports the keys, files and constraints of a running cluster, a stopped cluster's data folder, or a " +
-        "backup. From etcd or a database, it exports keys and jobs.\n\n" +
+        "backup. From etcd or a database, it exports keys, files and jobs.\n\n" +
         "With --csv, it writes the keys with a prefix as a CSV table, with one column per field. The first column " +
         "contains the keys, unless a field already contains the part of the key after the prefix. Nested arrays " +
         "and objects are written as JSON. A value that is not an object goes in the column `value`. Text that a " +
@@ -50,18 +50,16 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   const { readBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
   const pour = async (pieces: AsyncIterable<Uint8Array>) => {
     const entries = readBackup(pieces);
-    if (csv !== undefined) return writeTable(entries, csv, semicolon, quiet);
+    if (csv !== undefined)
+      return writeTable((await import("./exporter.js")).withoutContents(entries), csv, semicolon, quiet);
     return writeAll((await import("./exporter.js")).exported(entries));
   };
   const source = place ?? placeOf(flags.url);
   requireSchemaFits(source);
   if (isStoreUrl(source)) {
-    if (csv !== undefined)
-      throw new Problem(
-        "--csv does not work with etcd or a database. Export without --csv, import the result into a cluster, and " +
-          "export from there",
-      );
-    return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), "never");
+    const write = ({ export: from }: UrlEngine["capabilities"]): Promise<number> =>
+      csv === undefined ? writeAll(exportedFrom(from)) : writeTable(keysFrom(from), csv, semicolon, quiet);
+    return withStore(source, (_, { capabilities }) => write(capabilities), "never");
   }
   if (isFile(place)) return pour(openInput(place));
   return withBackupSource(source, (found) => pour(found.backup()), flags);
@@ -78,13 +76,13 @@ async function* escaped(lines: AsyncIterable<string>): AsyncGenerator<string> {
 }
 
 async function writeTable(
-  entries: AsyncIterable<BackupEntry>,
+  lines: AsyncIterable<Iterable<object>>,
   prefix: string,
   isLocal: boolean,
   isQuiet: boolean,
 ): Promise<number> {
   const { tableOf } = await import("./table.js");
-  const table = await tableOf(entries, keyIn(prefix, "--csv"), isLocal);
+  const table = await tableOf(lines, keyIn(prefix, "--csv"), isLocal);
   if (table.size === 0) {
     await table.close();
     process.stderr.write(`no key starts with ${prefix}\n`);

@@ -30,6 +30,12 @@ export async function* exported(entries: AsyncIterable<BackupEntry>): AsyncGener
   }
 }
 
+/** The lines without the bytes of large files, for a table. */
+export async function* withoutContents(entries: AsyncIterable<BackupEntry>): AsyncGenerator<Iterable<object>> {
+  const exporter = new Exporter();
+  for await (const entry of entries) if (entry.kind !== "bytes") yield exporter.take(entry);
+}
+
 export class Exporter {
   readonly #constraints: Constraint[] = [];
   /** The expiries by version and key. Only for a backup of 0.2.0 or earlier, whose rows do not name their own. */
@@ -89,7 +95,10 @@ export class Exporter {
     const [first, ...others] = this.#waiting.get(digest) ?? [];
     this.#waiting.delete(digest);
     if (!first) return;
-    for (const { path } of others) this.#copies.push({ file: path, copyOf: first.path });
+    for (const { path, row } of others) {
+      const isSame = row.type === first.row.type && row.modified === first.row.modified;
+      this.#copies.push({ ...(isSame ? { file: path } : headOf(path, row)), copyOf: first.path });
+    }
     yield { ...headOf(first.path, first.row), size: first.row.size, digest };
   }
 }

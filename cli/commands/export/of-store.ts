@@ -1,20 +1,39 @@
-/** Keys of etcd or a database as the lines that an export of a cluster has. */
+/** The keys and files of etcd or a database, as the lines that an export of a cluster has. */
 
-import type { Capabilities } from "../../../runtime/engines/engine.js";
+import { type FileRow, pathIn } from "../../../actors/data/file.js";
+import type { Capabilities, CopiedEntry } from "../../../runtime/engines/engine.js";
+import { base64 } from "../../statements/json.js";
+
+type Source = Required<Capabilities>["export"];
 
 /** The format of `exporter.ts`, which loads the storage. */
 const FORMAT = 1;
 
-export async function* exportedFrom(store: Required<Capabilities>["export"]): AsyncGenerator<string> {
+export async function* exportedFrom(store: Source): AsyncGenerator<string> {
   const takenAt = new Date().toISOString();
   yield line({ export: { format: FORMAT, cluster: await store.scope(), takenAt } });
-  let keys = 0;
-  for await (const { key, value, ...expires } of store.entries()) {
-    keys += 1;
-    const held = value instanceof Uint8Array ? { bytes: Buffer.from(value).toString("base64") } : { value };
-    yield line({ key, ...held, ...expires });
+  const counts = { keys: 0, files: 0 };
+  for await (const entry of store.entries()) {
+    counts[entry.content ? "files" : "keys"] += 1;
+    if (entry.content) yield* fileLines(pathIn(String(entry.key)) ?? "", entry.value as FileRow, entry.content);
+    else yield line(keyLine(entry));
   }
-  yield line({ end: { keys, files: 0 } });
+  yield line({ end: counts });
+}
+
+/** The lines of the keys, for a table. */
+export async function* keysFrom(store: Source): AsyncGenerator<object[]> {
+  for await (const entry of store.entries()) if (!entry.content) yield [keyLine(entry)];
+}
+
+function keyLine({ key, value, expiresAt }: CopiedEntry): object {
+  return { key, ...(value instanceof Uint8Array ? { bytes: base64(value) } : { value }), expiresAt };
+}
+
+async function* fileLines(file: string, row: FileRow, content: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const { type, modified: modifiedAt, inline, size, digest } = row;
+  yield line({ file, type, modifiedAt, ...(inline === undefined ? { size, digest } : { bytes: inline }) });
+  if (inline === undefined) for await (const chunk of content) yield line({ more: base64(chunk) });
 }
 
 function line(entry: object): string {

@@ -1,12 +1,10 @@
 /** `ayes export --csv`: values as rows of a table, which spreadsheets open and `ayes import --key` reads. */
 
 import type { Key } from "../../../runtime/api/operations.js";
-import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { guarded, guardedJson, rowOf } from "../csv.js";
-import { Exporter } from "./exporter.js";
 import { Spool } from "./spool.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -21,10 +19,10 @@ const KEY = "key";
 const VALUE = "value";
 
 /** The keys with a prefix and their values. `isLocal`: for spreadsheets where fractions begin with a comma. The caller closes the table. */
-export async function tableOf(entries: AsyncIterable<BackupEntry>, prefix: Key, isLocal = false): Promise<Table> {
-  const [exporter, table] = [new Exporter(), new Table(prefix, isLocal, await Spool.create())];
+export async function tableOf(lines: AsyncIterable<Iterable<object>>, prefix: Key, isLocal = false): Promise<Table> {
+  const table = new Table(prefix, isLocal, await Spool.create());
   try {
-    for await (const entry of entries) if (entry.kind !== "bytes") await table.add(exporter.take(entry));
+    for await (const some of lines) await table.add(some);
     return table;
   } catch (error) {
     await table.close();

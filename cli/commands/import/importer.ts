@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, explain, isTransient, sentences } from "../../../runtime/api/errors.js";
+import type { FileSource, WriteFileOptions } from "../../../runtime/api/files.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
@@ -25,6 +26,9 @@ export type Target = Pick<Cluster, "transact" | "files"> & Partial<Pick<Cluster,
 /** What one transaction takes. Of a cluster's, the characters are about what is held in memory twice. */
 const OF_CLUSTER = { operations: LIMITS.lightOperations, characters: 4 * 1024 * 1024 };
 const OF_ETCD = { operations: 100, characters: 1024 * 1024 };
+const NO_CONSTRAINTS =
+  "constraints cannot be imported into etcd or a database, so your application must check their rules. " +
+  `To go on without them, pipe the input through: grep -v '^{"constraint":'`;
 /** Transient failures are retried for this long. */
 const PATIENCE_MS = 60_000;
 
@@ -42,6 +46,7 @@ export class Importer {
   readonly #subjects = new Set<string>();
   #batch: Operation[] = [];
   #characters = 0;
+  #weight = 0;
   /** Up to this line all is in the cluster. */
   #done: number;
   #number = 0;
@@ -105,13 +110,11 @@ export class Importer {
     if (asked.kind === "more")
       throw new Problem(`line ${this.#number}: this line continues a file, but no file starts before it`);
     if (asked.kind === "file") await this.#writeFile(asked.file, objects);
+    else if (asked.kind === "copy") await this.#commitFile(asked.file, await this.#cluster.files.read(asked.source));
     else {
       const { prefix, rules } = asked.constraint;
       const { constrain } = this.#cluster;
-      if (!constrain)
-        throw new Problem(
-          `line ${this.#number}: constraints cannot be imported into etcd or a database. Remove this line`,
-        );
+      if (!constrain) throw new Problem(`line ${this.#number}: ${NO_CONSTRAINTS}`);
       await this.#commit(() => constrain.call(this.#cluster, prefix, rules));
       this.imported.constraints += 1;
     }
@@ -128,15 +131,22 @@ export class Importer {
     }
     const subject = "path" in operation ? `file ${operation.path}` : JSON.stringify(operation.key);
     const { operations: most, characters: size } = this.#most;
-    const isFull = this.#batch.length >= most || this.#characters + characters > size;
+    const weight = this.#weightOf(operation);
+    const isFull = this.#weight + weight > most || this.#characters + characters > size;
     // Each may stand in a transaction once, and a copy is made of what is committed.
     if (isFull || this.#subjects.has(subject) || operation.op === "copyFile") await this.#flush(this.#number - 1);
     if (expired) this.imported.expired += 1;
     else {
       this.#batch.push(operation);
       this.#subjects.add(subject);
+      this.#weight += weight;
       this.#characters += characters;
     }
+  }
+
+  /** In etcd, a small file needs up to five operations or comparisons, and one more for each of its folders. */
+  #weightOf(operation: Operation): number {
+    return this.#most === OF_ETCD && "path" in operation ? 4 + operation.path.split("/").length : 1;
   }
 
   async #flush(upTo = this.#number): Promise<void> {
@@ -147,12 +157,12 @@ export class Importer {
       this.imported.files += files;
       this.imported.keys += operations.length - files;
     }
-    [this.#batch, this.#characters, this.#done] = [[], 0, upTo];
+    [this.#batch, this.#characters, this.#weight, this.#done] = [[], 0, 0, upTo];
     this.#subjects.clear();
   }
 
   /** The bytes are in the lines that follow. */
-  async #writeFile({ path, size, ...options }: LargeFile, objects: AsyncIterator<FoundObject>): Promise<void> {
+  async #writeFile({ size, digest, ...file }: LargeFile, objects: AsyncIterator<FoundObject>): Promise<void> {
     const begun = this.#number;
     const take = async () => {
       const next = await objects.next();
@@ -169,9 +179,20 @@ export class Importer {
         yield bytes;
       }
     }
-    const content = await this.#cluster.files.stage(pieces(), { size, digest: options.digest });
-    const { digest: _, ...about } = options;
-    const operation: Operation = { op: "writeFile", path, content, ...about };
+    await this.#commitFile(file, pieces(), { size, digest });
+  }
+
+  async #commitFile(
+    file: Omit<LargeFile, "size" | "digest">,
+    bytes: FileSource,
+    declared?: WriteFileOptions,
+  ): Promise<void> {
+    const content = await this.#cluster.files.stage(bytes, declared).catch((error: unknown) => {
+      if (!(error instanceof AyesError) || error.code !== "too-large") throw error;
+      const { code, detail, ...about } = error.why;
+      throw new AyesError(code, `line ${this.#number}, ${JSON.stringify(file.path)}: ${detail}`, about);
+    });
+    const operation: Operation = { op: "writeFile", content, ...file };
     await this.#commit((id) => this.#cluster.transact([operation], { id, deadlineMs: PATIENCE_MS }));
     await this.#cluster.files.release(content);
     this.imported.files += 1;

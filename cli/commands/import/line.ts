@@ -1,5 +1,6 @@
 /** Parses a line of an import. A mistake names its line, and is found before anything of it is written. */
 
+import { OWN } from "../../../actors/data/key-order.js";
 import type { ConstraintRules } from "../../../runtime/api/cluster/constraints.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import type { Key, Operation, Value } from "../../../runtime/api/operations.js";
@@ -7,6 +8,7 @@ import { NotJson, parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { checkConstraint } from "../../../runtime/validation/constraints.js";
 import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js";
+import { checkPath } from "../../../runtime/validation/file-paths.js";
 import { checkTransaction, requireFields, requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
 import { EXPORT_FORMAT } from "../export/exporter.js";
@@ -24,12 +26,16 @@ export type Asked =
   /** `expired`: there is nothing to write any more. */
   | { kind: "operation"; operation: Operation; expired?: true }
   | { kind: "file"; file: LargeFile }
+  /** A file with the bytes of an earlier one, and with attributes of its own. */
+  | { kind: "copy"; source: string; file: Omit<LargeFile, "size" | "digest"> }
   | { kind: "more"; bytes: Uint8Array }
   | { kind: "constraint"; constraint: { prefix: Key; rules: ConstraintRules } };
 
 type Fields = Record<string, unknown>;
 type Flaw = { number: number; flaw: string };
 
+/** Earlier releases export the rows of files in a database as keys with these prefixes. */
+const OF_FILES = ["chunk/", "content", "file/"].map((name) => OWN + name);
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const KNOWN =
   "expected a key, a file or a constraint in the format of `ayes export`. " +
@@ -84,6 +90,11 @@ function understood(line: Fields): Asked {
 }
 
 function put(line: Fields): Asked {
+  if (typeof line.key === "string" && OF_FILES.some((prefix) => String(line.key).startsWith(prefix)))
+    throw new AyesError(
+      "invalid",
+      "a release before 0.7.0 wrote this export, and could not export the files. Export the database again with this release",
+    );
   for (const field of READ_FIELDS) if (field in line) delete line[field];
   requireFields(line, ["key", "value", "bytes", "expiresAt"], "the line");
   if ("value" in line === "bytes" in line)
@@ -100,11 +111,13 @@ function put(line: Fields): Asked {
 function file(line: Fields): Asked {
   requireFields(line, ["file", "bytes", "type", "modifiedAt", "copyOf", "size", "digest"], "the line");
   const { file: path, type, modifiedAt, copyOf, size, digest } = line as { file: string } & Partial<LargeFile> & Fields;
-  if (copyOf !== undefined) return checked({ op: "copyFile", path, source: copyOf as string });
+  if (copyOf !== undefined && (type ?? modifiedAt) === undefined)
+    return checked({ op: "copyFile", path, source: copyOf as string });
   const about = { path, ...(type !== undefined && { type }), ...(modifiedAt !== undefined && { modifiedAt }) };
   const isLarge = !("bytes" in line);
   const content = isLarge ? "" : bytesOf(line.bytes);
   const small = checked({ op: "writeFile", content, ...about });
+  if (copyOf !== undefined) return { kind: "copy", source: checkPath(copyOf, "copyOf"), file: about };
   if (!isLarge) return small;
   if (typeof size === "number" && typeof digest === "string") return { kind: "file", file: { ...about, size, digest } };
   throw new AyesError("invalid", 'a line with "file" must have either "bytes", or "size" and "digest"');

@@ -8,6 +8,7 @@ import { has, mayWithChaos, session } from "../live/session.js";
 import { ClusterView } from "./cluster.js";
 import { ReplicasView } from "./data.js";
 import { DoubtView, stuckDoubts } from "./doubt.js";
+import { FilesView } from "./files.js";
 import { JobsView } from "./jobs/jobs.js";
 import { KeysView } from "./keys.js";
 import { LabView } from "./lab.js";
@@ -45,6 +46,7 @@ const VIEWS: readonly View[] = [
   { name: "playground", title: "Playground", View: PlaygroundView, needs: "record" },
   { name: "data", title: "Data", View: ReplicasView, with: "server" },
   { name: "data", title: "Keys", View: KeysView, without: "server" },
+  { name: "files", title: "Files", View: FilesView, without: "server" },
   { name: "jobs", title: "Jobs", View: JobsView, needs: "metrics" },
   { name: "load", title: "Load", View: LoadView, needs: "metrics", with: "server" },
   { name: "lab", title: "Tours", View: LabView, needs: "record" },

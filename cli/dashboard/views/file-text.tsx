@@ -10,7 +10,7 @@ export function FileText({ path }: { path: string }) {
   const address = `v1/files/${path.split("/").map(encodeURIComponent).join("/")}`;
   const [text, setText] = useState<string | undefined>(undefined);
   const read = (isOpen: boolean) => {
-    if (isOpen) void textAt(address).then(setText, () => setText("The cluster does not answer."));
+    if (isOpen) void textAt(address).then(setText, () => setText("The server does not answer."));
   };
   return (
     <details class="file" onToggle={({ currentTarget }) => read(currentTarget.open)}>
@@ -27,7 +27,7 @@ export function FileText({ path }: { path: string }) {
 
 async function textAt(address: string): Promise<string> {
   const answer = await fetch(address);
-  if (!answer.ok || !answer.body) return `The cluster answered ${answer.status}.`;
+  if (!answer.ok || !answer.body) return `The server answered ${answer.status}.`;
   const size = Number(answer.headers.get("content-length"));
   if (size > BYTES_MOST) {
     await answer.body.cancel();

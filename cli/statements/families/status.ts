@@ -3,19 +3,25 @@
 import { validatorText } from "../../../actors/validator.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus, Key } from "../../../runtime/api/operations.js";
+import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { withAdvice } from "../../../runtime/support/text.js";
+import { EXIT } from "../../terminal/exit.js";
 import { Problem } from "../../terminal/problem.js";
 import { harmlessTable, table } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { wrapped } from "../../terminal/width.js";
 import type { Family } from "../statement-family.js";
 import { forcedText } from "./doubt.js";
+import { type EngineReport, reportOn, reportText } from "./engine-status.js";
 
 export type StatusStatement =
   /** Without a node, all nodes. */
   { kind: "status"; node?: string } | { kind: "locks" };
 
-export type StatusReply = { kind: "status"; status: Status } | { kind: "locks"; locks: LockStatus[] };
+export type StatusReply =
+  | { kind: "status"; status: Status }
+  | { kind: "engine"; report: EngineReport }
+  | { kind: "locks"; locks: LockStatus[] };
 
 export const STATUS = {
   commands: {
@@ -35,6 +41,10 @@ export const STATUS = {
   },
   handlers: {
     status: async ({ node }, session) => {
+      const { url = "" } = session;
+      if (isStoreUrl(url) && node !== undefined)
+        throw new Problem("only a cluster has nodes. Use `status` without a name");
+      if (isStoreUrl(url)) return { kind: "engine", report: await reportOn(url, session.cluster()) };
       const status = await (await session.cluster()).status();
       return { kind: "status", status: node === undefined ? status : ofNode(status, node) };
     },
@@ -42,6 +52,11 @@ export const STATUS = {
   },
   outputs: {
     status: { text: (view, { status }) => ({ result: statusText(view, status) }), json: ({ status }) => [status] },
+    engine: {
+      text: (view, { report }) => ({ result: reportText(view, report) }),
+      json: ({ report }) => [report],
+      exit: ({ report }) => (report.answers ? EXIT.done : EXIT.unreachable),
+    },
     locks: { text: (view, { locks }) => locksText(view, locks), json: ({ locks }) => locks },
   },
 } satisfies Family<StatusStatement, StatusReply>;

@@ -1,9 +1,9 @@
-/** What a server offers besides keys, jobs, in-doubt transactions and metrics. The dashboard imports this, so nothing here may need Node. */
+/** What a server offers besides keys, files, jobs, in-doubt transactions and metrics. The dashboard imports this, so nothing here may need Node. */
 
 /**
  * - `nodes`: the status and the locks of a cluster's nodes.
  * - `traces`: the traces of transactions, which the player shows.
- * - `server`: what only `ayes` and `ayes up` serve: files, votes, faults, statements, load and tours.
+ * - `server`: what only `ayes` and `ayes up` serve: votes, faults, statements, load and tours.
  */
 export const FEATURES = ["nodes", "traces", "server"] as const;
 export type Feature = (typeof FEATURES)[number];

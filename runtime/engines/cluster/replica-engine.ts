@@ -20,10 +20,11 @@ import { checkId } from "../../validation/transactions.js";
 import type { SomeCalls } from "../calls/engine.js";
 import { partialEngine } from "../calls/engine.js";
 import type { ClusterEngine } from "../engine.js";
+import { OpenFiles } from "../files/open-files.js";
 import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
 import { ExpiryClock } from "./expiry/clock.js";
 import { FolderKeeper } from "./files/keeper.js";
-import { OpenFiles } from "./files/open-files.js";
+import { fromReplicas } from "./files/replica-transfers.js";
 import { UNCONFIRMED } from "./machines/membership-proof.js";
 import type { Post } from "./machines/replica-host.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
@@ -113,7 +114,7 @@ class View {
     const { reads } = this.#post;
     if (!reads) return {};
     const keepers = [new FolderKeeper(self, join(this.#about.folder, "nodes", self))];
-    const open = new OpenFiles({ keepers, snapshot: reads.calls.snapshot, onDamage: () => undefined });
+    const open = new OpenFiles(fromReplicas({ keepers, snapshot: reads.calls.snapshot, onDamage: () => undefined }));
     return {
       openFile: (path: string, options?: ReadOptions) => open.openFile(path, options),
       readFile: (id: string, position: number) => open.readFile(id, position),

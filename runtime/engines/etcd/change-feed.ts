@@ -3,6 +3,7 @@
 import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
 import type { ChangesPage, WatchEvent } from "../../api/watches.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import { BEGIN } from "../../encoding/positions.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
@@ -21,6 +22,11 @@ const PARKED_MS = 5000;
 const QUIET_MS = 5000;
 /** How long a stream may lag behind a change that a read has found. */
 const LAG_MS = 1000;
+/** How long events stay in memory for the watches that were busy when they arrived. */
+const RECENT_MS = 2000;
+
+/** One read of a stream, for all watches at its position. `timer` is set once it has found events. */
+type SharedRead = { opened: Promise<unknown>; found: Promise<EtcdEvents | undefined>; timer?: NodeJS.Timeout };
 
 export class EtcdChanges {
   readonly #etcd: EtcdClient;
@@ -28,6 +34,8 @@ export class EtcdChanges {
   readonly #scope: string;
   /** Streams by the position after which they go on. */
   readonly #parked = new Map<string, { stream: EventStream; timer: NodeJS.Timeout }>();
+  /** The pending and the recent reads, by the same positions. Watches that are up to date thus share one stream. */
+  readonly #reads = new Map<string, SharedRead>();
   #isClosed = false;
 
   constructor({ etcd, history, scope }: { etcd: EtcdClient; history: History; scope: string }) {
@@ -60,35 +68,70 @@ export class EtcdChanges {
       stream.close();
     }
     this.#parked.clear();
+    this.#forgetRecent();
   }
 
   #page(events: WatchEvent[], moment: Moment): ChangesPage {
     return { events, position: textOf(this.#scope, moment) };
   }
 
-  /** Reads what comes next after a moment, and keeps the stream for the next question. */
+  /** Reads what comes next after a moment. Even the shortest deadline waits for the stream, because opening it checks the position. */
   async #read(moment: Moment, until: number): Promise<EtcdEvents | undefined> {
+    if (this.#isClosed) throw new AyesError("closed");
+    const read = this.#reads.get(textOf(this.#scope, moment)) ?? this.#share(moment);
+    await read.opened;
+    const found = await within(Math.max(1, until - performance.now()), read.found);
+    return found === TIMED_OUT ? undefined : found;
+  }
+
+  #share(moment: Moment): SharedRead {
+    const name = textOf(this.#scope, moment);
     const parked = this.#takeParked(moment);
-    const stream = parked ?? (await this.#open(moment));
+    const opened = Promise.resolve(parked ?? this.#open(moment));
+    const read: SharedRead = {
+      opened,
+      found: opened.then((stream) => this.#advance(stream, moment, stream === parked)),
+    };
+    const forget = (): void => void this.#reads.delete(name);
+    this.#reads.set(name, read);
+    read.found.then((found) => {
+      if (found && "events" in found) read.timer = setTimeout(forget, RECENT_MS).unref();
+      else forget();
+    }, forget);
+    return read;
+  }
+
+  /** Reads from a stream, and keeps it for the next read. */
+  async #advance(stream: EventStream, moment: Moment, wasParked: boolean): Promise<EtcdEvents | undefined> {
     try {
-      const found = await this.#next(stream, moment, until);
+      const found = await this.#next(stream, moment);
       if (this.#isClosed) throw new AyesError("closed");
-      if (found && "compacted" in found) stream.close();
-      else this.#park(momentAfter(moment, found?.events ?? []), stream);
+      const next = found && "events" in found ? momentAfter(moment, found.events) : moment;
+      // A stream that has caught up with another one is no longer needed.
+      if (found && ("compacted" in found || this.#reads.has(textOf(this.#scope, next)))) stream.close();
+      else this.#park(next, stream);
       return found;
     } catch (error) {
       stream.close();
+      // etcd may have been restored, and then lacks these events.
+      this.#forgetRecent();
       // It may have ended while nobody read it.
-      if (parked && !this.#isClosed) return this.#read(moment, until);
+      if (wasParked && !this.#isClosed) return undefined;
       throw error;
     }
   }
 
-  /** Resolves with undefined at `until` or after a check. Rejects if the stream has missed a change. */
-  async #next(stream: EventStream, moment: Moment, until: number): Promise<EtcdEvents | undefined> {
-    const checkAt = stream.confirmedAt + QUIET_MS;
-    const found = await stream.next(Math.max(1, Math.min(until, checkAt) - performance.now()));
-    if (found || until < checkAt) return found;
+  #forgetRecent(): void {
+    for (const [name, { timer }] of this.#reads) {
+      clearTimeout(timer);
+      if (timer) this.#reads.delete(name);
+    }
+  }
+
+  /** Resolves with undefined after a check. Rejects if the stream has missed a change. */
+  async #next(stream: EventStream, moment: Moment): Promise<EtcdEvents | undefined> {
+    const found = await stream.next(Math.max(1, stream.confirmedAt + QUIET_MS - performance.now()));
+    if (found) return found;
     stream.confirmedAt = performance.now();
     if (!(await this.#hasChangedSince(moment))) return undefined;
     const late = await stream.next(LAG_MS);

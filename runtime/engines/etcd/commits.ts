@@ -14,9 +14,11 @@ import type { Answer, EtcdClient } from "../../network/etcd/client.js";
 import type { Action, Condition, EtcdEntry } from "../../network/etcd/messages.js";
 import { committedText, decisionIn } from "../../participants/database/decision-rows.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
+import type { FileTransaction } from "../files/vote.js";
 import { etcdRecord, idReused, RETENTION_MS } from "../idempotency.js";
 import { Forgetting } from "./decision-cleanup.js";
 import { type EtcdJudge, ending } from "./decision-log.js";
+import { voteIn } from "./files.js";
 import type { Life } from "./heartbeat.js";
 import { beginnerOf, decisionOf, LATEST } from "./key-layout.js";
 import { LastingLease, revokeLease } from "./leases.js";
@@ -58,7 +60,7 @@ export type Parts = {
 };
 
 /** A transaction under an id. */
-type Named = CheckedTransaction & {
+type Named = FileTransaction & {
   txn: string;
   begunAt: number;
   /** Tells it from another one under the same id. */
@@ -91,7 +93,7 @@ export class EtcdCommits {
     this.#remembered = new LastingLease(parts.etcd, RETENTION_MS / 1000);
   }
 
-  async run(checked: CheckedTransaction): Promise<Result> {
+  async run(checked: FileTransaction): Promise<Result> {
     requireFit(checked);
     const named = { txn: checked.id ?? this.#parts.life.newTxn() };
     return commitUnlessAborted(
@@ -101,7 +103,7 @@ export class EtcdCommits {
     );
   }
 
-  async #commit(checked: CheckedTransaction, named: { txn: string }): Promise<Result> {
+  async #commit(checked: FileTransaction, named: { txn: string }): Promise<Result> {
     const leases = new Map<number, Promise<string>>();
     const result = await this.#run(checked, named, leases);
     if (result.outcome === "aborted") {
@@ -126,7 +128,7 @@ export class EtcdCommits {
     return this.#forgetting.close();
   }
 
-  async #run(checked: CheckedTransaction, named: { txn: string }, leases: Named["leases"]): Promise<Result> {
+  async #run(checked: FileTransaction, named: { txn: string }, leases: Named["leases"]): Promise<Result> {
     const digest = etcdRecord.encode(checked.operations);
     const until = performance.now() + checked.deadlineMs;
     const { life } = this.#parts;
@@ -197,12 +199,7 @@ export class EtcdCommits {
   async #try(named: Named): Promise<Tried> {
     this.#running.add(named.txn);
     try {
-      const seen = new Map<string, Stored | undefined>();
-      const conditions = await this.#conditionsFor(named, seen);
-      if (!conditions || "code" in conditions) return conditions && { why: conditions };
-      const steps = await this.#steps.of({ ...named, seen });
-      if ("code" in steps) return { why: shownWhy(steps) };
-      return await this.#send(named, conditions, steps);
+      return await this.#checkAndSend(named);
     } catch (error) {
       const { code, why, kind } = asAyesError(error);
       if (code !== "not-found") {
@@ -218,6 +215,20 @@ export class EtcdCommits {
     } finally {
       this.#running.delete(named.txn);
     }
+  }
+
+  async #checkAndSend(named: Named): Promise<Tried> {
+    const { moments, known } = this.#parts;
+    const voted = named.files && (await voteIn(moments, named.files, named, restOf(named.until)));
+    if (voted && "code" in voted) return { why: voted };
+    const guards = known.conditions(voted?.guards ?? []);
+    if (!guards) return undefined;
+    const seen = new Map<string, Stored | undefined>();
+    const conditions = await this.#conditionsFor(named, seen);
+    if (!conditions || "code" in conditions) return conditions && { why: conditions };
+    const steps = await this.#steps.of({ ...named, ...voted, seen });
+    if ("code" in steps) return { why: shownWhy(steps) };
+    return this.#send(named, [...conditions, ...guards], steps);
   }
 
   /** The checks as conditions, and that keys to which it adds have not changed. Reads what is not known. */

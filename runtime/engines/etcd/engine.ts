@@ -12,17 +12,19 @@ import { EtcdClient } from "../../network/etcd/client.js";
 import { Coordinator } from "../../participants/coordinator.js";
 import { requireStores } from "../../participants/member.js";
 import { doubtsOf } from "../../participants/removed-participants.js";
+import { SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
 import { checkId, checkTransaction } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { Capabilities, Engine } from "../engine.js";
-import { checkWithoutProtocol } from "../engine.js";
+import { EngineFiles, type FilesOptions } from "../files/engine-files.js";
 import { withFunctionRecord } from "../idempotency.js";
 import { EtcdChanges } from "./change-feed.js";
 import { EtcdCommits, type Parts } from "./commits.js";
 import { EtcdJudge } from "./decision-log.js";
 import { entriesOf } from "./export.js";
+import { etcdFiles } from "./files.js";
 import { Life } from "./heartbeat.js";
 import { SCOPE } from "./key-layout.js";
 import { requireFit } from "./limits.js";
@@ -61,7 +63,7 @@ export async function openEtcdEngine(
     const parts = { etcd, life, judge, known, moments: new Moments(etcd, known, history), history, scope, outages };
     const newTxn = () => life.newTxn();
     const service = stores && new Coordinator({ stores, scope, judge, isAlone: false, log, newTxn });
-    const engine = new EtcdEngine(parts, service);
+    const engine = new EtcdEngine(parts, service, { log, isReadOnly });
     await service?.open().catch(async (error: unknown) => {
       await engine.close();
       throw error;
@@ -88,19 +90,25 @@ export class EtcdEngine implements Engine {
   readonly #parts: Parts;
   readonly #commits: EtcdCommits;
   readonly #changes: EtcdChanges;
+  readonly #files: EngineFiles;
   #isClosed = false;
 
-  constructor(parts: Parts, participants: Coordinator | undefined) {
+  constructor(parts: Parts, participants: Coordinator | undefined, options: FilesOptions) {
     this.#parts = parts;
     this.#commits = new EtcdCommits(parts);
     this.#changes = new EtcdChanges(parts);
+    this.#files = new EngineFiles(this, etcdFiles(parts, this.#commits), options);
+    this.#files.start();
     this.doubt = doubtsOf(participants, parts.judge);
     this.capabilities = {
       participants,
+      files: this.#files.traffic,
+      sortsReverseScans: true,
       expiresByClientClocks: true,
       export: { scope: async () => parts.scope, entries: () => entriesOf(parts.etcd) },
       requireFit(operations, checks) {
-        if (operations.length + checks.length > 0) requireFit(checkTransaction(operations, { checks }));
+        if (operations.length + checks.length > 0)
+          requireFit(checkTransaction(operations, { checks }, SOMETHING_STAGED));
       },
     };
   }
@@ -121,7 +129,7 @@ export class EtcdEngine implements Engine {
 
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
-    return this.#commits.run(checkWithoutProtocol(this, operations, options));
+    return this.#files.commit(operations, options, (checked) => this.#commits.run(checked));
   }
 
   async changes(query?: ChangesQuery): Promise<ChangesPage> {
@@ -137,6 +145,7 @@ export class EtcdEngine implements Engine {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    await this.#files.close();
     await this.capabilities.participants?.close();
     this.#changes.close();
     if (await this.#parts.life.end()) await this.#commits.close();

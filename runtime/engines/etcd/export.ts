@@ -1,12 +1,15 @@
-/** Reads all keys of etcd as they were at one moment. */
+/** Reads all keys and files of etcd as they were at one moment. */
 
+import { FILE_ROWS } from "../../../actors/data/key-order.js";
+import type { Value } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { Answer, EtcdClient } from "../../network/etcd/client.js";
-import type { EtcdEntry, Found } from "../../network/etcd/messages.js";
+import type { EtcdEntry, Found, Range } from "../../network/etcd/messages.js";
 import type { CopiedEntry } from "../engine.js";
-import { after, DATA, LATEST } from "./key-layout.js";
+import { withContent } from "../files/chunks.js";
+import { after, DATA, entryOf, keyAt, LATEST } from "./key-layout.js";
 import { endOfLease } from "./leases.js";
 import type { Moment } from "./restore-detection.js";
 import { expiryOf, storedIn } from "./values.js";
@@ -16,26 +19,32 @@ const NOTHING: Found = { entries: [], more: false };
 
 export async function* entriesOf(etcd: EtcdClient): AsyncGenerator<CopiedEntry> {
   let moment: Moment | undefined;
-  for (let get: string | undefined = DATA; get !== undefined; ) {
+  const read = async (action: { get: string } & Range): Promise<Found> => {
     const at = moment && { revision: moment.revision };
-    const steps = [
-      { get, end: after(DATA), limit: PAGE, ...at },
-      { get: LATEST, ...at },
-    ];
-    const { revision, found }: Answer = await etcd.transact({ do: steps });
-    const [{ entries, more } = NOTHING, latest] = found;
-    const mark = latest?.entries[0]?.value ?? "";
+    const { revision, found }: Answer = await etcd.transact({
+      do: [action, { get: LATEST }].map((one) => ({ ...one, ...at })),
+    });
+    const mark = found[1]?.entries[0]?.value ?? "";
     if (moment && moment.mark !== mark)
       throw new AyesError("unavailable", "etcd was restored from a snapshot while its keys were being read");
     moment ??= { revision, mark };
-    for (const entry of entries) if (expiryOf(entry) > Date.now()) yield await copied(etcd, entry);
-    get = more ? `${entries.at(-1)?.key}\0` : undefined;
+    return found[0] ?? NOTHING;
+  };
+  const valueAt = async (key: string): Promise<Value | undefined> =>
+    (await read({ get: entryOf(key) })).entries.map(({ value }) => storedIn(value).value)[0];
+  for (const place of [entryOf(FILE_ROWS), DATA]) {
+    for (let get: string | undefined = place; get !== undefined; ) {
+      const { entries, more }: Found = await read({ get, end: after(place), limit: PAGE });
+      for (const entry of entries)
+        if (expiryOf(entry) > Date.now()) yield withContent(await copied(etcd, entry), valueAt);
+      get = more ? `${entries.at(-1)?.key}\0` : undefined;
+    }
   }
 }
 
 async function copied(etcd: EtcdClient, entry: EtcdEntry): Promise<CopiedEntry> {
   const { key, value, lease } = entry;
-  const copy = { key: shownKey(key.slice(DATA.length)), value: decodeValue(storedIn(value).value) };
+  const copy = { key: shownKey(keyAt(key)), value: decodeValue(storedIn(value).value) };
   if (lease === undefined) return copy;
   const expiresAt = expiryOf(entry);
   return { ...copy, expiresAt: Number.isFinite(expiresAt) ? expiresAt : await endOfLease(etcd, lease) };

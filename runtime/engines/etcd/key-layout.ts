@@ -1,6 +1,7 @@
 /** Names of entries in etcd, as `etcdctl get --prefix shop/` shows them. */
 
 import { programIn } from "../../encoding/ids.js";
+import { belongsToFiles } from "../files/layout.js";
 
 /** Values of keys. */
 export const DATA = "data/";
@@ -14,6 +15,22 @@ export const LATEST = "latest";
 export const PROGRAMS = "programs/";
 /** The id of all this, for names of branches and positions. */
 export const SCOPE = "scope";
+/** The rows of files and the keys of uploads. The name sorts after everything that watches receive. */
+export const STORAGE = "storage/";
+
+/** Where the entry of a key is. */
+export function areaOf(key: string = ""): string {
+  return belongsToFiles(key) ? STORAGE : DATA;
+}
+
+export function entryOf(key: string): string {
+  return areaOf(key) + key;
+}
+
+/** The key of an entry in `DATA` or `STORAGE`. */
+export function keyAt(entry: string): string {
+  return entry.slice(entry.indexOf("/") + 1);
+}
 
 /** The first name after all that begin with this one, which ends with a slash. */
 export function after(place: string): string {

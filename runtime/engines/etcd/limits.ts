@@ -10,9 +10,6 @@ export const STEPS_MOST = 128;
 const BYTES_MOST = 1_500 * 1024;
 
 export function requireFit({ operations, checks }: Pick<CheckedTransaction, "operations" | "checks">): void {
-  if (operations.some(({ op, key }) => op === "copy" || pathIn(key) !== undefined)) {
-    throw new AyesError("invalid", "files are not supported with etcd. Use a cluster, with open() or `ayes up`");
-  }
   // The outcome is one more step.
   const steps = 1 + operations.reduce((sum, { op }) => sum + (op === "del" ? 2 : 1), 0);
   // The program's own entry and that of the outcome are two more; an `add` is checked, too.
@@ -20,7 +17,8 @@ export function requireFit({ operations, checks }: Pick<CheckedTransaction, "ope
   const conditions = 2 + sums + checks.reduce((sum, { is }) => sum + (is === "rangeUnchanged" ? 2 : 1), 0);
   if (Math.max(steps, conditions) > STEPS_MOST) {
     const detail = `the transaction needs ${steps} operations and ${conditions} comparisons, and etcd allows ${STEPS_MOST} of each`;
-    throw new AyesError("too-large", `${detail} (a delete and a range check count twice)`);
+    const ofFiles = operations.some(({ key }) => pathIn(key) !== undefined) ? ", and a file up to six times" : "";
+    throw new AyesError("too-large", `${detail} (a delete and a range check count twice${ofFiles})`);
   }
   const bytes = operations.reduce((sum, operation) => sum + sizeOf(operation), 0);
   if (bytes > BYTES_MOST) {

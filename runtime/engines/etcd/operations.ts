@@ -5,7 +5,7 @@ import { addTo } from "../../../actors/data/value.js";
 import type { ClientOperation, Stored, TxnId, Why } from "../../../actors/transaction.js";
 import type { EtcdClient } from "../../network/etcd/client.js";
 import type { Action } from "../../network/etcd/messages.js";
-import { DATA, DELETED } from "./key-layout.js";
+import { DELETED, entryOf } from "./key-layout.js";
 import { grantLease, type LastingLease, SharedLeases } from "./leases.js";
 import { valueText } from "./values.js";
 
@@ -37,16 +37,16 @@ export class Steps {
       const { key } = operation;
       if (operation.op === "del") {
         const lease = await this.#marked.get();
-        steps.push({ remove: DATA + key }, { put: DELETED + key, value: txn, lease });
+        steps.push({ remove: entryOf(key) }, { put: DELETED + key, value: txn, lease });
       } else if (operation.op === "add") {
         const sum = addTo(seen.get(key)?.value, operation.delta);
         if (typeof sum !== "string") return { ...sum, key };
-        steps.push({ put: DATA + key, value: valueText(txn, sum) });
+        steps.push({ put: entryOf(key), value: valueText(txn, sum) });
       } else if (operation.op === "put") {
         const expiresAt = expiryIn(operation, begunAt);
         const lease = expiresAt === undefined ? undefined : await this.#leaseOf(key, expiresAt, leases);
         const value = valueText(txn, operation.value, expiresAt);
-        steps.push({ put: DATA + key, value, ...(lease !== undefined && { lease }) });
+        steps.push({ put: entryOf(key), value, ...(lease !== undefined && { lease }) });
       }
     }
     return steps;

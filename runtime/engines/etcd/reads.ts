@@ -10,7 +10,7 @@ import type { ReadAnswer } from "../../encoding/results.js";
 import type { EtcdClient } from "../../network/etcd/client.js";
 import type { AskOptions } from "../../network/etcd/gateway.js";
 import type { Action, Condition, EtcdEntry, Found } from "../../network/etcd/messages.js";
-import { DATA, LATEST } from "./key-layout.js";
+import { areaOf, entryOf, keyAt, LATEST } from "./key-layout.js";
 import type { History } from "./restore-detection.js";
 import { expiryOf, storedIn } from "./values.js";
 import { type Known, placeOf } from "./version-cache.js";
@@ -91,7 +91,7 @@ export class Moments {
 
   /** Undefined when the conditions do not hold. */
   async #look(keys: readonly Key[], ranges: readonly RangeQuery[], reader: Reader) {
-    const gets = keys.map((key): Action => ({ get: DATA + key }));
+    const gets = keys.map((key): Action => ({ get: entryOf(key) }));
     const found = await reader.all([...gets, ...ranges.map((query) => firstOf(query))]);
     if (!found) return undefined;
     const { revision: position, mark } = reader;
@@ -196,7 +196,7 @@ function firstOf({ limit, ...query }: RangeQuery): Action {
 }
 
 function actionFor({ range, limit, reverse }: RangeQuery): Action {
-  const { key, end } = placeOf(DATA, range);
+  const { key, end } = placeOf(areaOf(range.start), range);
   return { get: key, end, limit, reverse };
 }
 
@@ -210,7 +210,7 @@ function pageIn(entries: readonly Entry[], query: RangeQuery) {
 }
 
 function keyOf({ key }: EtcdEntry): Key {
-  return key.slice(DATA.length);
+  return keyAt(key);
 }
 
 function sizeOf(entries: readonly EtcdEntry[]): number {

@@ -5,7 +5,7 @@
 
 import type { Check, KeyRange } from "../../../actors/transaction.js";
 import type { Condition, EtcdEntry } from "../../network/etcd/messages.js";
-import { after, DATA, DELETED } from "./key-layout.js";
+import { after, areaOf, DELETED, entryOf, keyAt } from "./key-layout.js";
 import { expiryOf, storedIn } from "./values.js";
 
 const MOST = 10_000;
@@ -30,7 +30,7 @@ export class Known {
   noteEntries(entries: readonly EtcdEntry[]): void {
     for (const entry of entries) {
       const { key, value, changed: revision } = entry;
-      this.note(key.slice(DATA.length), storedIn(value).version, { revision, expiresAt: expiryOf(entry) });
+      this.note(keyAt(key), storedIn(value).version, { revision, expiresAt: expiryOf(entry) });
     }
   }
 
@@ -66,7 +66,7 @@ export class Known {
 
   #conditionsOf(check: Check): Condition[] | undefined {
     if (check.is === "rangeUnchanged") return this.#unchanged(check.range, check.version);
-    const key = DATA + check.key;
+    const key = entryOf(check.key);
     const expired = this.#expired.get(check.key);
     if (check.is === "absent") return [expired === undefined ? { key, created: 0 } : { key, changed: expired }];
     // An entry that exists may have expired, and its value tells.
@@ -80,7 +80,7 @@ export class Known {
     if (known.leased.some((entry) => expiryOf(entry) <= Date.now())) return undefined;
     const before = known.revision + 1;
     return [
-      { ...placeOf(DATA, range), before },
+      { ...placeOf(areaOf(range.start), range), before },
       { ...placeOf(DELETED, range), before },
       ...known.leased.map(({ key, changed }) => ({ key, changed })),
     ];

@@ -21,8 +21,9 @@ import { checkReadOptions } from "../../validation/requests.js";
 import { checkId } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { Capabilities, Engine } from "../engine.js";
-import { checkWithoutProtocol } from "../engine.js";
+import { EngineFiles } from "../files/engine-files.js";
 import { withFunctionRecord } from "../idempotency.js";
+import { sqlFiles } from "./files.js";
 import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
@@ -52,6 +53,7 @@ export async function openSqlEngine(stores: Stores, options: SqlOptions): Promis
     // A send in the application's transaction could not find the tables later, if that transaction has the pool's last connection.
     if (homes.found && !isLazy) await engine.findJobTables();
   });
+  engine.files.start();
   return engine;
 }
 
@@ -59,6 +61,7 @@ export class SqlEngine implements Engine {
   readonly name = "join()";
   readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
+  readonly files: EngineFiles;
   readonly #keys: SqlKeys;
   readonly #turnLocks: TurnLocks;
   readonly #jobDatabase: JobDatabase;
@@ -70,15 +73,20 @@ export class SqlEngine implements Engine {
     const jobs = new JobCommits(this.#jobDatabase);
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
+    const files = new EngineFiles(this, sqlFiles(keys, homes), { log, isReadOnly: homes.isReadOnly });
+    this.files = files;
     this.#turnLocks = new TurnLocks(participants, homes);
     this.#onClose = onClose;
     this.doubt = doubtsOf(participants);
     this.capabilities = {
       participants,
       export: keys,
+      files: files.traffic,
+      functionFiles: (current) => files.forFunction(current),
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       maxLockedKeys: LOCKS_MOST,
-      commitInBranch: (branches, operations, checks, changes) => keys.commitWith(branches, operations, checks, changes),
+      commitInBranch: (branches, operations, checks, changes) =>
+        files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
       jobStore: (access, outages) => new SqlJobStore(jobs, access, outages),
       count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
@@ -104,7 +112,7 @@ export class SqlEngine implements Engine {
 
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
-    return this.#keys.transact(checkWithoutProtocol(this, operations, options));
+    return this.files.commit(operations, options, (checked) => this.#keys.transact(checked));
   }
 
   async changes(query?: ChangesQuery): Promise<ChangesPage> {
@@ -121,6 +129,7 @@ export class SqlEngine implements Engine {
     if (this.#isClosed) return;
     this.#isClosed = true;
     try {
+      await this.files.close();
       await Promise.all([this.#keys.close(), this.#turnLocks.close()]);
       await this.capabilities.participants?.close();
     } finally {

@@ -1,10 +1,10 @@
 /** The keys of the SQL engine: reads, commits and changes in the database that holds them. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { HIDDEN_ROWS } from "../../../actors/data/key-order.js";
+import { isOwnKey } from "../../../actors/data/key-order.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../api/errors.js";
-import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
@@ -14,20 +14,21 @@ import { timeOf } from "../../encoding/ids.js";
 import type { JobChange } from "../../jobs/job-store.js";
 import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
 import { jobEntries } from "../../jobs/upgrade/export.js";
+import { alreadyEnded } from "../../participants/branch-errors.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
-import { type KeyBranch, keyBranchOf } from "../../participants/database/adapter.js";
+import { type Ask, type KeyBranch, type KeyTables, keyBranchOf } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import type { WriteKeysIn } from "../../participants/voter.js";
 import { compact } from "../../support/defined-properties.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
-import { checkTransaction } from "../../validation/transactions.js";
 import type { CheckedChanges } from "../../validation/watches.js";
 import { commitDecidedByDatabase } from "../commit/database-decides.js";
 import type { CopiedEntry } from "../engine.js";
+import type { FileTransaction } from "../files/vote.js";
 import { idReused, RETENTION_MS, sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
 import { KeyChanges } from "./change-feed.js";
@@ -37,7 +38,7 @@ import { FirstUse } from "./first-use.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, mayShare, type Question } from "./reads.js";
-import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
+import { type KeyPart, KeyWriter } from "./writes.js";
 
 const WAITING_JOBS = hiddenKey(["waiting"]);
 const PAUSE_MS = 20;
@@ -98,6 +99,25 @@ export class SqlKeys {
     );
   }
 
+  /** Runs statements that are safe to repeat, and retries them while the database is unavailable. */
+  run<Answer>(work: (tables: KeyTables) => Promise<Answer>, withinMs: number): Promise<Answer> {
+    return this.#persist(({ tables }) => work(tables), withinMs);
+  }
+
+  /** Begins the branches that a commit of keys would begin. The result runs statements in the database that holds the keys. */
+  async askIn(branches: Branches): Promise<Ask> {
+    if (!this.#homes.found) await this.#firstUse.keys.beforeCommit(branches);
+    const { name } = this.#homes.expected.member;
+    const begun = await branches.beginMissing(name);
+    if ("code" in begun) throw new AyesError(begun.code, begun.detail);
+    return async (statements) => {
+      // After a timeout or a cancellation, the connection may already serve another transaction.
+      const branch = branches.isOpen && branches.keyBranchIn(name);
+      if (!branch) throw alreadyEnded();
+      return branch.ask(statements);
+    };
+  }
+
   /** Lets a read that needs a connection of its own wait in front of the pool, where it costs nothing if it times out. */
   #queued<Answer>(read: (home: Home) => Promise<Answer>, withinMs: number): (home: Home) => Promise<Answer> {
     const deadline = new Deadline(withinMs);
@@ -132,7 +152,7 @@ export class SqlKeys {
   }
 
   /** Commits keys without rows of the application. It retries after a conflict. */
-  async transact(checked: CheckedTransaction): Promise<Result> {
+  async transact(checked: FileTransaction): Promise<Result> {
     const named = { txn: checked.id ?? this.#coordinator.newTxn() };
     return commitUnlessAborted(
       checked,
@@ -141,7 +161,7 @@ export class SqlKeys {
     );
   }
 
-  async #transact({ id, deadlineMs, ...checked }: CheckedTransaction, named: { txn: string }): Promise<Result> {
+  async #transact({ id, deadlineMs, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
     const until = performance.now() + deadlineMs;
     const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id);
     if (earlier) return earlier;
@@ -170,14 +190,9 @@ export class SqlKeys {
   }
 
   /** Commits the keys and the jobs of a transaction function together with the rows of its branches. */
-  async commitWith(
-    branches: Branches,
-    operations: readonly Operation[],
-    checks: readonly Check[],
-    changes: readonly JobChange[],
-  ): Promise<Result> {
+  async commitWith(branches: Branches, part: FileTransaction, changes: readonly JobChange[]): Promise<Result> {
     const { txn } = branches;
-    const [hasKeys, hasJobs, jobs] = [operations.length + checks.length > 0, changes.length > 0, this.#jobs];
+    const [hasKeys, hasJobs, jobs] = [part.operations.length + part.checks.length > 0, changes.length > 0, this.#jobs];
     if (!hasKeys && !hasJobs) return await commitDecidedByDatabase(branches);
     try {
       if (hasJobs) jobs.database.requireOpen();
@@ -186,7 +201,6 @@ export class SqlKeys {
     } catch (error) {
       return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
     }
-    const part = hasKeys ? checkTransaction(operations, { checks }) : { operations: [], checks: [] };
     const found = this.#keysOf(
       { txn, ...part },
       hasJobs ? (branch) => jobs.rowsOf(branch, changes, hasKeys) : undefined,
@@ -207,7 +221,6 @@ export class SqlKeys {
   }
 
   #keysOf(part: KeyPart, jobsIn?: JobsIn): KeyCommit | Promise<KeyCommit> {
-    requireKeys(part.operations);
     return this.#found
       ? commitIn(this.#found, part, jobsIn)
       : this.#during(async (home) => commitIn(home, part, jobsIn));
@@ -363,7 +376,7 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart,
 
 /** Of the hidden keys, only waiting jobs have a watch. The steps of sagas and the results of transactions need no notification. */
 function mayBeWatched(key: Key): boolean {
-  return !key.startsWith(HIDDEN_ROWS) || key.startsWith(WAITING_JOBS);
+  return !isOwnKey(key) || key.startsWith(WAITING_JOBS);
 }
 
 function withPosition(result: Result, keys: KeyCommit): Result {

@@ -99,7 +99,7 @@ export class KeyReader {
     const [[, mayWrite] = []] = rowsOf(rows, IS_BEHIND);
     if (!snapshots || mayWrite === undefined) return foundIn(question, rows, dialect);
     // No statement can find keys that were added to a range since the snapshot. Another connection can, and the locks keep them as they are.
-    if (rangesIn(question.checks).length > 0 || mayWrite !== "true") {
+    if (question.ranges.length + rangesIn(question.checks).length > 0 || mayWrite !== "true") {
       return foundIn(question, await this.#elsewhere(dialect.onPrimary(asked)), dialect);
     }
     const { valued, versioned } = keysIn(question.keys, question.checks);

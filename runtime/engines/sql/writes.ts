@@ -15,6 +15,8 @@ import type { Closing, KeyBranch, KeyTables, Locks, WrittenKey } from "../../par
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import { requireRoom } from "../../participants/database/statements.js";
+import { belongsToFiles, HEADERS, type ReadKeys } from "../files/layout.js";
+import type { FileVote } from "../files/vote.js";
 import type { KeyReader } from "./reads.js";
 
 /** Keys that a transaction locks one by one. One with more commits alone: locks take memory of the server. */
@@ -30,6 +32,7 @@ export type KeyPart = {
   checks: readonly Check[];
   once?: { key: Key; value: string };
   rows?: RowsPart;
+  files?: FileVote | undefined;
 };
 
 /** Keys as they are under their locks. */
@@ -58,7 +61,9 @@ export class KeyWriter {
     branch.seal();
     const locks = locksOf(part);
     const { write: stored } = this.#tables;
-    const write = locks.isAlone ? undefined : stored;
+    if (part.files) return this.#enterWithFiles(branch, part, part.files, locks, numbered);
+    // The stored function adds all that it writes to the change feed.
+    const write = locks.isAlone || operations.some(({ key }) => belongsToFiles(key)) ? undefined : stored;
     const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
     const append = (first: readonly Statement[], needed?: Locks, seen?: Seen): void => {
       if (operations.length === 0) return this.#appendRows(branch, first, part.rows, needed);
@@ -73,6 +78,28 @@ export class KeyWriter {
     if (!blind) return this.#read(branch, part, added, locks).then((seen) => append([], undefined, seen));
     append([...(part.rows?.guards ?? []), ...blind], blind.length === 0 ? locks : undefined);
     return undefined;
+  }
+
+  async #enterWithFiles(
+    branch: KeyBranch,
+    part: KeyPart,
+    files: FileVote,
+    locks: Locks,
+    numbered: (number: number) => void,
+  ): Promise<void> {
+    const added = part.operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
+    const seen = await this.#read(branch, part, added, locks);
+    const read: ReadKeys = (keys, ranges) =>
+      this.#reader.readLocked({ keys, ranges, checks: [] }, [], (texts) => branch.ask(texts));
+    const operations = await files.cast(part.operations, read, true);
+    if ("code" in operations) throw refusal(operations);
+    // Only the vote finds the headers of the replaced files. Marks need no locks, because the rows of their files are locked.
+    const headers = locks.isAlone ? [] : operations.map(({ key }) => key).filter((key) => key.startsWith(HEADERS));
+    const more = headers.length > 0 ? { written: headers, read: [], isAlone: false } : undefined;
+    const statements = this.#statements(part.txn, summed(operations.map(writtenBy), seen), more);
+    branch.append(this.#fitting([...statements, ...(part.rows?.statements ?? [])]), ([row]) =>
+      numbered(Number(row?.[0])),
+    );
   }
 
   /**
@@ -105,9 +132,10 @@ export class KeyWriter {
     const keys = once ? [...added, once.key] : added;
     const { dialect } = this.#tables;
     const asked = new Set([...keys, ...checks.flatMap((check) => ("key" in check ? [check.key] : []))]);
-    const both = locks.written.filter((key) => asked.has(key));
+    const both = locks.written.filter((key) => asked.has(key) || pathIn(key) !== undefined);
     const occupied = dialect.occupy && both.length > 0 ? [dialect.occupy(this.#place + KEYS_TABLE, both)] : [];
     const taken = [...(rows?.guards ?? []), ...dialect.lock(locks, this.#place), ...occupied];
+    if (keys.length + checks.length === 0) return branch.ask(taken).then(() => new Map());
     const found = await this.#reader.readLocked({ keys, ranges: [], checks }, taken, (texts) => branch.ask(texts));
     const seen = new Map(keys.map((key, index) => [key, found.values[index]]));
     const earlier = once && seen.get(once.key)?.value;
@@ -132,7 +160,11 @@ export class KeyWriter {
   #statements(txn: string, written: readonly WrittenKey[], locks: Locks | undefined): string[] {
     const place = this.#place;
     const { dialect } = this.#tables;
-    const change = dialect.insertChange(place + CHANGES_TABLE, txn, changesText(written));
+    const change = dialect.insertChange(
+      place + CHANGES_TABLE,
+      txn,
+      changesText(written.filter(({ key }) => !belongsToFiles(key))),
+    );
     const taken = locks ? dialect.lock(locks, place) : [];
     return [...taken, ...this.#steps(place + KEYS_TABLE, txn, written), ...change];
   }
@@ -158,16 +190,12 @@ export class KeyWriter {
   }
 }
 
-/** Throws for what needs nodes. */
-export function requireKeys(operations: readonly ClientOperation[]): void {
-  if (!operations.some(({ op, key }) => op === "copy" || pathIn(key) !== undefined)) return;
-  throw new AyesError("invalid", "files are not supported with join(). Use a cluster, with open() or `ayes up`");
-}
-
-function locksOf({ operations, checks, rows }: KeyPart): Locks {
+function locksOf({ operations, checks, rows, files }: KeyPart): Locks {
   const written = new Set(operations.map(({ key }) => key));
   for (const key of rows?.locked ?? []) written.add(key);
+  for (const key of files?.locks.written ?? []) written.add(key);
   const read = new Set(checks.flatMap((check) => ("key" in check && !written.has(check.key) ? [check.key] : [])));
+  for (const key of files?.locks.read ?? []) if (!written.has(key)) read.add(key);
   const isAlone = checks.some(({ is }) => is === "rangeUnchanged") || written.size + read.size > LOCKS_MOST;
   return { written: [...written], read: [...read], isAlone };
 }

@@ -10,9 +10,10 @@ import { countOf, entriesOf } from "../key-requests.js";
 import { JOB_STATES } from "../validation.js";
 import { blockedJobs, getJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
+import type { Scanning } from "./newest-first.js";
 import { kindOf, PAGE_ROWS } from "./summaries.js";
 
-export type Counting = Pick<KeyAccess, "snapshot" | "count">;
+export type Counting = Scanning & Pick<KeyAccess, "count">;
 
 /** How many queues are counted concurrently. */
 export const CONCURRENCY = 4;

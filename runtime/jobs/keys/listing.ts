@@ -2,12 +2,13 @@
 
 import type { JobState } from "../../api/jobs.js";
 import type { JobPage, JobRecord, KeyAccess, WaitingKind } from "../job-store.js";
-import { chunksOf, entriesOf } from "../key-requests.js";
+import { chunksOf } from "../key-requests.js";
 import { previewOf, requireRoom } from "../selection/page-size.js";
 import type { JobSummary, SummaryPage } from "../selection/summary.js";
 import { type FinishedRow, finishedRecord } from "./history.js";
 import { blockedJobs, type ListedJob, recordsOf, rowsUnder, take } from "./inspection.js";
 import { allOf, idIn, type KeyRange, rangeOf, WAITING_RANGES } from "./layout.js";
+import { newestFirst } from "./newest-first.js";
 import { byUrgency } from "./polling.js";
 import { kindOf, PAGE_ROWS, type SummarizedRow, summaryOf } from "./summaries.js";
 
@@ -32,8 +33,7 @@ async function* rowsOf(
   reverse: boolean,
 ): AsyncGenerator<Found> {
   if (state === "done" || state === "cancelled") {
-    const scan = { prefix: allOf(state, queue), reverse: true, limit: Math.min(PAGE_ROWS, expected) };
-    for await (const { key, value } of entriesOf<FinishedRow>(keys, scan))
+    for await (const { key, value } of newestFirst(keys, queue, state, Math.min(PAGE_ROWS, expected)))
       yield { ...value, key: String(key), finished: value };
     return;
   }

@@ -11,6 +11,7 @@ import {
   NO_STATUS,
   periodOf,
   RECENT_MS,
+  type RecentJobs,
   recentOf,
   sampleSizeFor,
   sortedByQueue,
@@ -20,6 +21,7 @@ import type { FinishedRow } from "./history.js";
 import { blockedJobs, take } from "./inspection.js";
 import { allOf } from "./layout.js";
 import { listJobs } from "./listing.js";
+import { newestFirst } from "./newest-first.js";
 import { blockersOf, kindOf, PAGE_ROWS } from "./summaries.js";
 
 /** Only a row tells a delay from a retry. Jobs beyond this many count as delayed, or as ready if they wait for their group. */
@@ -39,8 +41,7 @@ export async function queueStats(keys: Counting): Promise<QueueStats[]> {
       ? await statusOf(keys, queue)
       : { status: { queue, ...NO_STATUS }, isAllReady: true };
     const later = isAllReady || status.waiting === 0 ? undefined : await laterJobs(keys, queue, MAX_ROWS);
-    const sample = withDone.has(queue) ? await samplesOf(keys, queue, size) : [];
-    const recent = recentOf(sample, isPartial(sample, size) ? await countRecent(keys, queue, periodOf(sample)) : 0);
+    const recent = withDone.has(queue) ? await recentIn(keys, queue, size) : recentOf([]);
     const blocked = status.failed > 0 && !isAllReady && (await blockedOf(keys, queue));
     stats.push({ ...status, ...splitWaiting(status.waiting, later), recent, ...(blocked && { blocked }) });
   });
@@ -73,6 +74,28 @@ async function blockedOf(keys: Counting, queue: string): Promise<QueueStats["blo
   return by === undefined
     ? undefined
     : { count: waits.length, groups: blockers.size, oldestMs: Math.max(0, ...waits), by };
+}
+
+async function recentIn(keys: Counting, queue: string, size: number): Promise<RecentJobs> {
+  if (keys.sortsReverseScans) return recentInOnePass(keys, queue, size);
+  const sample = await samplesOf(keys, queue, size);
+  return recentOf(sample, isPartial(sample, size) ? await countRecent(keys, queue, periodOf(sample)) : 0);
+}
+
+/** etcd returns values with all keys, so the pass that takes the sample goes on to count. */
+async function recentInOnePass(keys: Counting, queue: string, size: number): Promise<RecentJobs> {
+  const sample: DoneSample[] = [];
+  let [count, periodMs] = [0, RECENT_MS];
+  for await (const { value } of newestFirst(keys, queue, "done", size)) {
+    if (count < size) sample.push(sampleOf(value));
+    else if (sampleOf(value).ageMs >= periodMs) break;
+    count += 1;
+    if (count === PROBED_ROWS && sample.every(({ ageMs }) => ageMs >= RECENT_MS)) break;
+    if (count !== size) continue;
+    if (!isPartial(sample, size)) break;
+    periodMs = periodOf(sample);
+  }
+  return recentOf(sample, count > size ? count : 0);
 }
 
 async function samplesOf(keys: Counting, queue: string, size: number): Promise<DoneSample[]> {

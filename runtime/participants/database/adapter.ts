@@ -119,6 +119,8 @@ export type Dialect = {
   now: string;
   /** Inserts rows, or replaces those that have the same first column. */
   replace(table: string, columns: readonly string[], rows: readonly string[]): string;
+  /** Inserts a chunk of a file unless it exists, where a parameter is faster than the literal that `replace` needs. */
+  insertChunk?(table: string, key: Key, bytes: Uint8Array): Statement;
   /** Inserts a change with a number above all visible ones, and selects that number. */
   insertChange(table: string, txn: string, changes: string): readonly string[];
   /** Takes locks until the transaction ends, also on keys that have no row. */

@@ -90,6 +90,7 @@ export function dialectOf(facts: Facts): Dialect {
     onPrimary: (query) => [onPrimary(query)],
     size: (column) => `octet_length(${column})`,
     replace: insertOrReplace,
+    insertChunk,
     insertChange: (table, txn, changes) => {
       const { sequence } = facts;
       const row = `${text(txn)}, ${text(changes)}, ${NOW}`;
@@ -112,6 +113,11 @@ export function dialectOf(facts: Facts): Dialect {
     lock: (locks) => [lockAll(locks)],
     turnLocks: (keys, place) => ({ take: takeTurn(keys, place) }),
   };
+}
+
+function insertChunk(table: string, key: Key, bytes: Uint8Array): Statement {
+  return q`insert into ${trusted(table)} (encoded, name, version, bytes)
+    values (decode(${parameter(hexOf(key))}, 'hex'), '', '', decode(${parameter(hexOf(bytes))}, 'hex')) on conflict do nothing`;
 }
 
 function unescapeForeign(text: string, facts: Facts): string {

@@ -30,13 +30,15 @@ export type HttpApp = Hono<{ Bindings: HttpBindings }>;
 /** What a route can use in every server, and in `app.dashboard()`. */
 export type Served = { cluster: Cluster; rights: Rights; traffic: Pick<HttpTraffic, "text"> };
 
-/** What a route can use in a cluster's own server. */
-export type ClusterServed = Served & {
+/** What the routes for files need. */
+export type FilesServed = Served & {
   bodies: Bodies;
   /** How long a client may take for the next part of a file. */
   patienceMs: number;
-  room: Room;
 };
+
+/** What a route can use in a cluster's own server. */
+export type ClusterServed = FilesServed & { room: Room };
 
 export type Route<From = Served> = {
   /** A route without it is not in the OpenAPI document. */

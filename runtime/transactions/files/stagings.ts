@@ -1,23 +1,46 @@
 /** Uploads the contents of files for all attempts of one transaction function. A retry does not upload the same content again. */
 
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { FileTraffic, StagedContent, WriteFileOptions } from "../../api/files.js";
 import { UPLOAD_IDLE_MS } from "../../api/limits.js";
 import type { Operation } from "../../api/operations.js";
 import { requireDeclared, type Sent, send, uploadLost } from "../../encoding/file-sources.js";
 import type { Source } from "../../encoding/source.js";
+import type { Engine, FunctionFiles } from "../../engines/engine.js";
+import { flawOf } from "../../engines/retries.js";
+import type { Branches } from "../../participants/branches.js";
+import type { FunctionDeadline } from "../function-deadline.js";
 import { isStaged } from "./files.js";
 import { FunctionSources } from "./function-sources.js";
 
+type Store = (ids: readonly string[]) => Promise<void>;
+
+/** `current` returns the branches of the function's attempt. All transfers stop the clock of the deadline. */
+export function stagingsFor(
+  { capabilities }: Engine,
+  deadline: FunctionDeadline,
+  current: () => Branches | undefined,
+): Stagings {
+  let own: FunctionFiles | undefined;
+  const traffic = async (): Promise<FileTraffic> => {
+    own ??= capabilities.functionFiles?.(current);
+    return deadline.sparing(own?.traffic ?? capabilities.files);
+  };
+  const store: Store = (ids) => deadline.moving(async (count) => own?.store(ids, count));
+  return new Stagings(traffic, capabilities.functionFiles && store);
+}
+
 export class Stagings {
   readonly #traffic: () => Promise<FileTraffic>;
+  readonly #store: Store | undefined;
   readonly #sent = new WeakMap<Source, Promise<Sent>>();
   readonly #staged: StagedContent[] = [];
   #sources: FunctionSources | undefined;
   #firstStagedAt: number | undefined;
   #isOver = false;
 
-  constructor(traffic: () => Promise<FileTraffic>) {
+  constructor(traffic: () => Promise<FileTraffic>, store?: Store) {
+    this.#store = store;
     this.#traffic = traffic;
   }
 
@@ -55,6 +78,18 @@ export class Stagings {
     }
     if (this.#isOver) await this.release();
     return sent;
+  }
+
+  /** Has the engine store the contents that it has held back while the function ran. Resolves with the reason of a transient failure. */
+  store(written: () => readonly Operation[]): Promise<Why | undefined> | undefined {
+    if (!this.#store || this.#staged.length === 0) return undefined;
+    const ids = written().flatMap((one) =>
+      one.op === "writeFile" && isStaged(one.content) ? [one.content.staged] : [],
+    );
+    return this.#store([...new Set(ids)]).then(
+      () => undefined,
+      (error: unknown) => flawOf(error) ?? Promise.reject(error),
+    );
   }
 
   /** The error to report for a refused commit. A repeated call cannot help if the caller staged the content, or if it has expired. */

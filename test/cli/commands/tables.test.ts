@@ -2,6 +2,7 @@
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { withoutContents } from "../../../cli/commands/export/exporter.js";
 import { tableOf } from "../../../cli/commands/export/table.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { recordsIn } from "../../../cli/commands/import/records.js";
@@ -39,7 +40,7 @@ async function exporting(
   async function* all() {
     yield* entries;
   }
-  const table = await tableOf(all(), keyIn(prefix, "--csv"), isLocal);
+  const table = await tableOf(withoutContents(all()), keyIn(prefix, "--csv"), isLocal);
   const [, key = "", types] = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?$/.exec(table.importOptions) ?? [];
   let text = "";
   for await (const row of table.rows()) text += row;

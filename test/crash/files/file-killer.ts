@@ -10,6 +10,7 @@ const PROGRAM = new URL("./files-program.js", import.meta.url);
 export type Round = { violations: string[]; committed: number };
 
 export type KillerOptions = {
+  /** The folder of a cluster, or the URL of a database or of etcd. */
   data: string;
   hosts: "threads" | "processes";
   /** How many files change in one transaction. */

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { settle } from "../../../cli/prove/torture/health.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ReadOptions } from "../../../runtime/api/reads.js";
-import type { FunctionEnd, Transaction } from "../../../runtime/api/transactions.js";
+import type { Store, StoreTransaction } from "../../../runtime/api/store.js";
+import type { FunctionEnd } from "../../../runtime/api/transactions.js";
 import { sha256 } from "../../../runtime/encoding/file-contents.js";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
 
@@ -31,7 +32,7 @@ export function bytesOf(path: string, version: number): Buffer {
 
 /** Goes on with a story from a version on, until `goesOn` says no more. */
 export async function tell(
-  cluster: Cluster,
+  cluster: Store,
   {
     story,
     from,
@@ -47,7 +48,7 @@ export async function tell(
     say(said: Said): void;
   },
 ): Promise<void> {
-  const next = story === "site" ? (t: Transaction, version: number) => site(t, version, files) : turn;
+  const next = story === "site" ? (t: StoreTransaction, version: number) => site(t, version, files) : turn;
   for (let version = from + 1; goesOn(); version += 1) {
     say({ story, version, outcome: "begun" });
     const { outcome } = await cluster.transaction((t) => next(t, version), { deadlineMs: DEADLINE_MS });
@@ -56,7 +57,7 @@ export async function tell(
 }
 
 /** All files of the folder, and a key that says which version they are. */
-async function site(t: Transaction, version: number, files: number): Promise<void> {
+async function site(t: StoreTransaction, version: number, files: number): Promise<void> {
   for (let index = 0; index < files; index += 1) {
     await t.files.write(`site/${index}`, bytesOf(`site/${index}`, version));
   }
@@ -64,7 +65,7 @@ async function site(t: Transaction, version: number, files: number): Promise<voi
 }
 
 /** What was new becomes old, a copy of it goes, and there is something new. */
-async function turn(t: Transaction, version: number): Promise<void> {
+async function turn(t: StoreTransaction, version: number): Promise<void> {
   const { value } = await t.get("turn");
   const { version: last } = (value ?? { version: 0 }) as { version: number };
   if (last > 0) await t.files.rename("turn/new", "turn/old");
@@ -73,7 +74,7 @@ async function turn(t: Transaction, version: number): Promise<void> {
 }
 
 /** Which version each story has come to, by its key. */
-export async function versions(cluster: Cluster, replica?: string): Promise<Record<Story, number>> {
+export async function versions(cluster: Store, replica?: string): Promise<Record<Story, number>> {
   const entries = await Promise.all(STORIES.map((key) => cluster.get(key, at(replica))));
   const [site = 0, turn = 0] = entries.map(({ value }) => (value as { version: number } | undefined)?.version ?? 0);
   return { site, turn };
@@ -89,6 +90,23 @@ export async function fileViolations(cluster: Cluster, data: string): Promise<st
   const said = await Promise.all(replicas.map((replica) => versions(cluster, replica)));
   const differ = new Set(said.map((one) => JSON.stringify(one))).size > 1;
   return [...found.flat(), ...(differ ? [`replicas differ: ${JSON.stringify(said)}`] : [])];
+}
+
+/** The same for a database or etcd, which have no replicas to compare. */
+export async function storedViolations(store: Store): Promise<string[]> {
+  // A commit of the killed process may still be in flight. Rewriting the keys waits for its locks.
+  const settled = await store.transaction(async (t) => {
+    for (const { key, value } of await t.read(STORIES)) t.put(key, value ?? null);
+  }, at(undefined));
+  if (settled.outcome !== "committed") return [`the keys stay locked: ${settled.why.code}`];
+  const expected = await expectedAt(store);
+  const found: string[] = [];
+  for await (const { path } of store.files.listAll({}, at(undefined))) {
+    const bytes = await (await store.files.read(path, at(undefined))).bytes();
+    if (!expected.get(path)?.equals(bytes)) found.push(`${path} is not of the version that its key says`);
+    expected.delete(path);
+  }
+  return [...found, ...[...expected.keys()].map((path) => `${path} is missing`)];
 }
 
 async function violationsAt(cluster: Cluster, data: string, replica: string): Promise<string[]> {
@@ -110,7 +128,7 @@ async function violationsAt(cluster: Cluster, data: string, replica: string): Pr
 }
 
 /** What there must be, by what the keys say. */
-async function expectedAt(cluster: Cluster, replica: string): Promise<Map<string, Buffer>> {
+async function expectedAt(cluster: Store, replica?: string): Promise<Map<string, Buffer>> {
   const [site, turn] = await cluster.read(["site", "turn"], at(replica));
   const expected = new Map<string, Buffer>();
   const put = (path: string, version: number) => expected.set(path, bytesOf(path, version));

@@ -23,6 +23,8 @@ type End = { isRemote: boolean; path: string };
 const REMOTE = /^ayes:/;
 /** With `--in-parts`: well below what one transaction takes. */
 const FILES_IN_PART = 5000;
+/** This many files of 64 KiB fit into a transaction of etcd, together with the checks of their folders. */
+const FILES_IN_PART_OF_ETCD = 12;
 
 /** Parses source and target. Throws when they do not fit the options. */
 export function endsOf(source: string, target: string, options: CopyOptions): readonly [End, End] {
@@ -58,8 +60,9 @@ function requireSense(
 
 export async function copy(cluster: Cluster, [from, to]: readonly [End, End], flags: CopyOptions, transfer: Transfer) {
   const { recursive = false, delete: mirror = false, inParts = false, type } = flags;
+  const most = "isEtcd" in cluster && cluster.isEtcd ? FILES_IN_PART_OF_ETCD : FILES_IN_PART;
   if (recursive)
-    return copyFolder(cluster, from, to, { mirror, type, transfer, filesInPart: inParts ? FILES_IN_PART : undefined });
+    return copyFolder(cluster, from, to, { mirror, type, transfer, filesInPart: inParts ? most : undefined });
   if (to.isRemote) {
     const path = /(^|\/)$/.test(to.path) ? to.path + (from.isRemote ? posix.basename : basename)(from.path) : to.path;
     if (from.isRemote) return copyOne(cluster, from.path, path);

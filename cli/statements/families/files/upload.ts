@@ -55,7 +55,7 @@ async function upload(
   cluster: Cluster,
   files: readonly Outgoing[],
   prefix: string | undefined,
-  { mirror = false, type, transfer }: UploadOptions,
+  { mirror = false, type, transfer, filesInPart }: UploadOptions,
   all = files,
 ): Promise<Copied> {
   const outbox = new Outbox(cluster, transfer);
@@ -67,7 +67,7 @@ async function upload(
     const ending = await changeFiles(cluster, prefix === undefined ? [] : [prefix], async (there) => {
       const below = filesBelow(prefix ?? "", there);
       const extra = mirror ? [...below.files.keys()].filter((path) => !kept.has(path)) : [];
-      const deletions = extra.map((path): FileOperation => ({ op: "deleteFile", path }));
+      const deletions = extra.slice(0, filesInPart).map((path): FileOperation => ({ op: "deleteFile", path }));
       skipped = mirror ? below.skipped : [];
       operations = [...(await outbox.operations(typed, there)), ...deletions];
       return operations;
@@ -100,12 +100,14 @@ async function uploadInParts(
     requireCommitted(copied.ending);
     sum = added(sum, copied);
     transfer.changed = sum.written;
+    return copied;
   };
   try {
     for (let start = 0; start < files.length; start += filesInPart) {
       await add(files.slice(start, start + filesInPart), options);
     }
-    if (mirror) await add([], { ...options, mirror });
+    for (let hasMore = mirror; hasMore; )
+      hasMore = (await add([], { ...options, mirror, filesInPart })).deleted === filesInPart;
     return sum;
   } catch (error) {
     throw transfer.isStopped ? error : partly(error, sum.written, files.length - sum.same);

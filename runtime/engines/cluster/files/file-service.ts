@@ -12,12 +12,13 @@ import { Outages } from "../../../diagnostics/outages.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { tryOr } from "../../../support/thrown-values.js";
+import { OpenFiles } from "../../files/open-files.js";
+import { Uploads } from "../../files/uploads.js";
 import { DistantKeeper } from "./distant-keeper.js";
 import { FolderKeeper, type Keeper } from "./keeper.js";
 import { Mender } from "./mender.js";
-import { OpenFiles } from "./open-files.js";
+import { fromReplicas, toReplicas } from "./replica-transfers.js";
 import { Restorer } from "./restorer.js";
-import { Uploads } from "./uploads.js";
 
 export type FileServiceOptions = {
   /** The folder of the cluster. */
@@ -48,11 +49,11 @@ export class FileService {
     const { replicas, snapshot, host } = options;
     this.#options = options;
     this.#keepers = this.#keepersOf(replicas);
-    const uploads = new Uploads(this.#keepers);
+    const uploads = new Uploads(toReplicas(this.#keepers));
     const health = Outages.inLog(options.log).loop("a damaged copy of a file could not be repaired");
     this.mender = new Mender({ keepers: this.#keepers, host, health });
     this.restorer = new Restorer({ replicas, mender: this.mender, snapshot, host });
-    const open = new OpenFiles({ keepers: this.#keepers, snapshot, onDamage: this.mender.report });
+    const open = new OpenFiles(fromReplicas({ keepers: this.#keepers, snapshot, onDamage: this.mender.report }));
     this.uploads = uploads;
     this.#open = open;
     this.traffic = {

@@ -12,9 +12,12 @@ import { requireRole } from "../../access/rights.js";
 import { plainApp } from "../app.js";
 import { documentRoute, OPENAPI_PATH } from "../openapi.js";
 import { ok } from "../protocol/answers.js";
+import { Bodies } from "../protocol/body-stream.js";
+import { PATIENCE_MS } from "../protocol/connection-limits.js";
 import { isWrite } from "../protocol/request.js";
-import { type HttpApp, mount, type Route, type Served } from "../route.js";
+import { type FilesServed, type HttpApp, mount, type Route, type Served } from "../route.js";
 import { doubtRoutes } from "../routes/doubt.js";
+import { fileRoutes } from "../routes/files.js";
 import { allJobRoutes } from "../routes/jobs/all.js";
 import { keyRoutes } from "../routes/keys.js";
 import { metricRoutes } from "../routes/metrics.js";
@@ -29,10 +32,14 @@ export type Shown = { store: EngineStore; engine: Engine; readOnly: boolean; nam
 
 const WELCOME = { name: "ayes", version: VERSION, links: { status: "/v1/status", openapi: OPENAPI_PATH } };
 
+/** The limit on concurrent uploads protects the memory of the process, so all dashboards and grants share it. */
+const BODIES = new Bodies(PATIENCE_MS);
+
 /** Reading a key or a job would create the tables for them. */
-const DATA_ROUTES: readonly Route[] = [
+const DATA_ROUTES: readonly Route<FilesServed>[] = [
   ...keyRoutes,
   ...readRoutes,
+  ...fileRoutes,
   ...transactionRoutes,
   ...allJobRoutes,
   ...watchRoutes,
@@ -42,14 +49,14 @@ export function offerOf({ store, readOnly }: Shown): Offer {
   return { features: store instanceof ClusterStore ? ["nodes", "traces"] : [], readOnly };
 }
 
-export function routesOf(shown: Shown): Route[] {
+export function routesOf(shown: Shown): Route<FilesServed>[] {
   const welcome = async () => ({ ...ok(WELCOME), headers: { vary: "accept" } });
   // A cluster takes heuristic decisions only through its own server, which knows whether `--chaos` allows them.
   const own =
     shown.store instanceof ClusterStore
       ? [...statusRoutes, ...traceRoutes, ...doubtRoutes.filter(({ method }) => method === "get")]
       : [statusRoute(shown), ...doubtRoutes];
-  const routes: Route[] = [
+  const routes: Route<FilesServed>[] = [
     { method: "get", path: "/", answer: welcome },
     ...DATA_ROUTES.map((route) => withoutCreation(route, shown.engine)),
     ...own,
@@ -72,7 +79,7 @@ export function storeApp(shown: Shown, grant: Grant, traffic: Served["traffic"])
     if (isWrite(request)) requireRole(grant, "client");
     return next();
   });
-  mount(app, routesOf(shown), { cluster, rights, traffic });
+  mount(app, routesOf(shown), { cluster, rights, traffic, bodies: BODIES, patienceMs: PATIENCE_MS });
   return app;
 }
 
@@ -96,7 +103,7 @@ function statusRoute({ engine, name }: Shown): Route {
 }
 
 /** Looking at the dashboard must not create tables in the database of an application that uses no keys or jobs. */
-function withoutCreation(route: Route, { capabilities }: Engine): Route {
+function withoutCreation(route: Route<FilesServed>, { capabilities }: Engine): Route<FilesServed> {
   return {
     ...route,
     async answer(request, ...rest) {

@@ -1,5 +1,6 @@
 /** Sends the bytes of a file, as fast as the client reads them. An answer that fails is visibly cut off. */
 
+import { ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
@@ -23,15 +24,25 @@ export async function sendFile(
   patienceMs: number,
 ): Promise<Response> {
   const reading = await readingOf(traffic, file, { start, end });
+  const pieces = reading[Symbol.asyncIterator]();
+  const first = await pieces.next();
+  // `app.dashboard()` has no connection to write to, so the application's server sends the body.
+  if (!(outgoing instanceof ServerResponse)) return new Response(streamOf(first, pieces), { status, headers });
   try {
-    const pieces = reading[Symbol.asyncIterator]();
-    const first = await pieces.next();
     outgoing.writeHead(status, headers);
     await sendPieces(outgoing, first, pieces, patienceMs);
   } finally {
     await reading.close();
   }
   return RESPONSE_ALREADY_SENT;
+}
+
+function streamOf(first: IteratorResult<Uint8Array>, rest: AsyncIterator<Uint8Array>): ReadableStream<Uint8Array> {
+  const pieces = startingWith(first, rest);
+  return new ReadableStream({
+    pull: (stream) => pieces.next().then(({ done, value }) => (done ? stream.close() : stream.enqueue(value))),
+    cancel: async () => void (await rest.return?.()),
+  });
 }
 
 /** The first piece is there already. Resolves when all is sent, or the client is lost. */

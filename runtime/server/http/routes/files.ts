@@ -31,9 +31,9 @@ import {
 } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
 import { declaredIn } from "../protocol/upload-headers.js";
-import { type ClusterServed, fromQuery, type Route } from "../route.js";
+import { type FilesServed, fromQuery, type Route } from "../route.js";
 
-export const fileRoutes: readonly Route<ClusterServed>[] = [
+export const fileRoutes: readonly Route<FilesServed>[] = [
   {
     operationId: "listFiles",
     method: "get",
@@ -85,7 +85,7 @@ export const fileRoutes: readonly Route<ClusterServed>[] = [
   },
 ];
 
-async function read(request: Request, { cluster, patienceMs }: ClusterServed, path: string): Promise<Response> {
+async function read(request: Request, { cluster, patienceMs }: FilesServed, path: string): Promise<Response> {
   const options = readOptionsOf(queryOf(request, READ_FIELDS));
   const { headers } = request.env.incoming;
   if (request.req.method === "HEAD") {
@@ -98,13 +98,15 @@ async function read(request: Request, { cluster, patienceMs }: ClusterServed, pa
     const representation = representationFor(headers, file);
     if (representation.status !== 304)
       return await sendFile(request.env, cluster.traffic, file, representation, patienceMs);
-    return new Response(null, representation);
-  } finally {
     await cluster.traffic.closeFile(file.id);
+    return new Response(null, representation);
+  } catch (error) {
+    await cluster.traffic.closeFile(file.id);
+    throw error;
   }
 }
 
-async function write(request: Request, { cluster, bodies }: ClusterServed, path: string): Promise<Answer> {
+async function write(request: Request, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
   const { headers } = request.env.incoming;
   const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
   const { type, ...declared } = declaredIn(headers);
@@ -123,7 +125,7 @@ async function write(request: Request, { cluster, bodies }: ClusterServed, path:
 }
 
 /** The transaction finds out whether the file exists. */
-async function remove(request: Request, { cluster }: ClusterServed, path: string): Promise<Answer> {
+async function remove(request: Request, { cluster }: FilesServed, path: string): Promise<Answer> {
   const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
   const conditions = preconditionsIn(request.env.incoming.headers);
   const checks = await checksOf(cluster, conditions, path, options);

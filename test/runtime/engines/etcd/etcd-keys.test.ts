@@ -5,7 +5,7 @@ import { exportedFrom } from "../../../../cli/commands/export/of-store.js";
 import { Importer, type Target } from "../../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../../cli/commands/import/objects.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster, EtcdUrl, Store, Transaction } from "../../../../runtime/client.js";
+import type { EtcdUrl, Store, Transaction } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { runAyes } from "../../../cli/ayes.js";
@@ -35,7 +35,12 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     const large = [{ op: "put", key: "large", value: "x".repeat(1_000_000) } as const];
     t.match(await shop.transact(large), { outcome: "committed" });
     await t.rejects(shop.transact([...large, { ...large[0], key: "2" } as never]), { code: "too-large" });
-    await t.rejects((shop as never as Cluster).files.write("a", "b"), { code: "invalid", message: /cluster/ });
+    const writeFiles = (count: number): Promise<unknown> =>
+      shop.transaction(async ({ files }) => {
+        for (let index = 0; index < count; index += 1) await files.write(`site/${index}`, Buffer.alloc(70_000, index));
+      });
+    t.match([await writeFiles(20), await writeFiles(20)], [{ outcome: "committed" }, { outcome: "committed" }]);
+    await t.rejects(writeFiles(30), { code: "too-large", message: /a file up to six times/ });
   });
 
   t.test("beside a store that decides there is no room for keys", async (t) => {
@@ -89,7 +94,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     t.match(await type("tx", "put", "typed", "1,", "add", "sum of typed", "2"), { code: 0, out: /^committed/ });
     t.match(await type("get", "typed"), { code: 0, out: "1\n" });
     t.match(await type("scan", "sum of"), { code: 0, out: /sum of typed.*2/ });
-    t.match(await type("status"), { code: 2, err: /this operation is not available with etcd/ });
+    t.match(await type("locks"), { code: 2, err: /this operation is not available with etcd/ });
   });
 
   t.test("data moves there and back", async (t) => {

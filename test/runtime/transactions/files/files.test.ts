@@ -9,7 +9,8 @@ import { mock } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../../cli/terminal/polling.js";
-import { OpenFiles } from "../../../../runtime/engines/cluster/files/open-files.js";
+import { fromReplicas } from "../../../../runtime/engines/cluster/files/replica-transfers.js";
+import { OpenFiles } from "../../../../runtime/engines/files/open-files.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { open } from "../../../fixture.js";
@@ -317,7 +318,9 @@ t.test("a file stays open as long as its reader, and no longer", async (t) => {
   await files.write("paused", "text");
   const intervals = mock.method(globalThis, "setInterval");
   t.teardown(() => intervals.mock.restore());
-  const opened = new OpenFiles({ keepers: [], snapshot: (query) => cluster.snapshot(query), onDamage() {} });
+  const opened = new OpenFiles(
+    fromReplicas({ keepers: [], snapshot: (query) => cluster.snapshot(query), onDamage() {} }),
+  );
   t.teardown(() => opened.close());
   const sweep = intervals.mock.calls.at(-1)?.arguments[0] as () => void;
   const read = async () => {

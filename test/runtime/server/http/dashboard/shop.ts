@@ -4,14 +4,18 @@ import { poll, until } from "../../../../../cli/terminal/polling.js";
 import type { Store } from "../../../../../runtime/client.js";
 import { startsWith, type Test } from "../../../../tap.js";
 
-export type Shop = Pick<Store, "put" | "get" | "send" | "queue" | "work" | "dashboard">;
+export type Shop = Pick<Store, "files" | "put" | "get" | "send" | "queue" | "work" | "dashboard">;
 
 export const DECLINED = "the card was <b>declined</b>";
 
-/** Leaves two keys, the waiting job `later` in `reports`, and the dead-lettered job `order-7` in `mails`. */
+/** It has two chunks. */
+const INVOICE = "1 tea\n".repeat(200_000);
+
+/** Leaves two keys, a file, the waiting job `later` in `reports`, and the dead-lettered job `order-7` in `mails`. */
 export async function fillShop(app: Shop): Promise<void> {
   // The first write creates the tables, which can exceed the default deadline on a busy machine.
   await app.put("orders/7", { total: 70 }, { deadlineMs: 60_000 });
+  await app.files.write("orders/7.txt", INVOICE);
   await app.put("secret", "of another team");
   await app.send("reports", null, { id: "later", delayMs: 3_600_000 });
   await app.send("mails", { order: 7 }, { id: "order-7" });
@@ -68,7 +72,9 @@ export async function checkReads(t: Test, ask: Ask): Promise<void> {
   );
   t.match(doubts, { status: 200, body: { doubts: [] } });
   t.match(await ask("POST", "/v1/snapshot", { keys: ["orders/7"] }), { body: { entries: [{ value: { total: 70 } }] } });
-  t.match(await ask("GET", "/v1/files"), { status: 404 });
+  t.match(await ask("GET", "/v1/files"), { body: { files: [{ path: "orders/7.txt" }] } });
+  t.ok((await ask("GET", "/v1/files/orders/7.txt")).body === INVOICE);
+  t.match(await ask("GET", "/v1/files/orders/7.txt", undefined, { range: "bytes=2-4" }), { status: 206, body: "tea" });
   t.match(await ask("GET", "/", undefined, { accept: "text/html" }), { status: 200, body: /<title>Ayes/ });
 }
 
@@ -80,10 +86,14 @@ export async function checkReadOnly(t: Test, ask: Ask, app: Shop): Promise<void>
   t.match(await ask("PUT", "/v1/pauses/mails", {}), refused);
   t.match(await ask("POST", "/v1/tickets", { queue: "mails" }), refused);
   t.match(await ask("DELETE", "/v1/keys/secret"), refused);
+  t.match(await ask("PUT", "/v1/files/new", 1), refused);
   t.match(await app.queue("mails").counts(), { failed: 1 });
 }
 
 export async function checkWrites(t: Test, ask: Ask, app: Shop): Promise<void> {
+  t.match(await ask("PUT", "/v1/files/new", "x".repeat(70_000)), { status: 200 });
+  t.match(await app.files.stat("new"), { size: 70_002 });
+  t.match(await ask("DELETE", "/v1/files/new"), { status: 200 });
   t.match(await ask("POST", "/v1/retries", { queue: "mails", id: "order-7" }), { status: 200, body: { retried: 1 } });
   t.match(await ask("POST", "/v1/jobs/mails", { data: 8 }), { status: 200 });
   t.match(await app.queue("mails").counts(), { failed: 0, waiting: 2 });

@@ -1,48 +1,60 @@
-/** Writes one upload to every replica, in chunks, and compares it with the declared size and digest. */
+/** Writes one upload in chunks, and compares it with the declared size and digest. */
 
 import { createHash } from "node:crypto";
-import type { Digest } from "../../../../actors/data/file.js";
-import { AyesError } from "../../../api/errors.js";
-import { LIMITS } from "../../../api/limits.js";
-import { handled } from "../../../async/handled-promises.js";
-import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../../encoding/file-contents.js";
-import { inUnits } from "../../../support/text.js";
-import { forEach, type Keeper, type Staging } from "./keeper.js";
+import type { Digest } from "../../../actors/data/file.js";
+import { AyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import { handled } from "../../async/handled-promises.js";
+import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../encoding/file-contents.js";
+import { inUnits } from "../../support/text.js";
 
 /** Chunks of one upload that are written at once: this limits its memory. */
 const WINDOW = 4;
 
-export type UploadOptions = {
-  /** The replicas that get it. */
-  keepers: readonly Keeper[];
-  /** A name that no other upload has. */
-  name: string;
+/** Takes the chunks of one upload. `write` may use its buffer only until it resolves. */
+export type Staging = {
+  write(chunk: Uint8Array, position: number): Promise<unknown>;
+  /** Makes the chunks durable, unless `write` has done that. */
+  seal?(digest: Digest): Promise<unknown>;
+  /** Is called at each use of the upload, for chunks that would expire otherwise. */
+  renew?(): Promise<unknown>;
+  drop(): Promise<unknown>;
+};
+
+/** The size of the largest file. `engine` names an engine whose limit is below that of a cluster. */
+export type SizeLimit = { bytes: number; engine?: string };
+
+export type UploadOptions<Own> = {
+  /** Is called before the first chunk. */
+  stage(): Promise<Own>;
+  limit: SizeLimit;
   /** The declared size. */
   size: number | undefined;
   /** Whether a small file may stand in its row. */
   inline: boolean;
 };
 
-export class Upload {
-  readonly #options: UploadOptions;
+export class Upload<Own extends Staging> {
+  /** Undefined until the first chunk, and for a file that stands in its row. */
+  staging: Own | undefined;
+  readonly #options: UploadOptions<Own>;
   readonly #whole = createHash("sha256");
   readonly #digests: Buffer[] = [];
   readonly #free: Buffer[] = [];
   /** Writes under way, oldest first. */
   readonly #writing: Promise<void>[] = [];
-  #files: Staging[] | undefined;
   #digest: Digest | undefined;
   #chunk: Buffer | undefined;
   #filled = 0;
   #size = 0;
 
-  constructor(options: UploadOptions) {
+  constructor(options: UploadOptions<Own>) {
     this.#options = options;
   }
 
   /** Takes the next bytes. Resolves when more can be taken. Rejects with `too-large` or `disk-full`. */
   async write(bytes: Uint8Array): Promise<void> {
-    const { size = LIMITS.fileBytes } = this.#options;
+    const { limit, size = limit.bytes } = this.#options;
     if (this.#size + bytes.length > size) throw this.#tooMuch();
     for (let taken = 0; taken < bytes.length; ) {
       this.#chunk ??= await this.#buffer();
@@ -81,7 +93,7 @@ export class Upload {
   /** Removes all of an unfinished upload. */
   async drop(): Promise<void> {
     await Promise.allSettled(this.#writing);
-    await Promise.all((this.#files ?? []).map((file) => file.drop()));
+    await this.staging?.drop();
   }
 
   #inline(): Content {
@@ -99,12 +111,11 @@ export class Upload {
 
   async #seal(digest: Digest): Promise<void> {
     this.#digest = digest;
-    await this.#onDisk(() => forEach(this.#files ?? [], (file) => file.seal(digest)));
+    await this.#onDisk(async () => this.staging?.seal?.(digest));
   }
 
   /** Begins to write the chunk that is filled. */
   async #flush(): Promise<void> {
-    const { keepers, name } = this.#options;
     const buffer = this.#chunk as Buffer;
     const chunk = buffer.subarray(0, this.#filled);
     const position = this.#digests.length * CHUNK_BYTES;
@@ -113,11 +124,10 @@ export class Upload {
     this.#digests.push(sha256(chunk));
     this.#whole.update(chunk);
     await this.#onDisk(async () => {
-      this.#files ??= await createAll(keepers, name);
+      this.staging ??= await this.#options.stage();
     });
-    const files = this.#files ?? [];
     const written = this.#onDisk(async () => {
-      await forEach(files, (file) => file.write(chunk, position));
+      await this.staging?.write(chunk, position);
       this.#free.push(buffer);
     });
     // The next call that waits for it rejects with a failure.
@@ -130,12 +140,8 @@ export class Upload {
   }
 
   #tooMuch(): AyesError {
-    const { size } = this.#options;
-    if (size === undefined)
-      return new AyesError(
-        "too-large",
-        `the file exceeds the limit of ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`,
-      );
+    const { size, limit } = this.#options;
+    if (size === undefined) return tooLarge("the file exceeds the limit of", limit);
     return new AyesError("invalid", `the source is larger than its declared size of ${size} bytes`);
   }
 
@@ -151,15 +157,9 @@ export class Upload {
   }
 }
 
-/** Rejects when one refuses, and leaves nothing then. */
-async function createAll(keepers: readonly Keeper[], name: string): Promise<Staging[]> {
-  if (keepers.length === 0) throw new AyesError("unavailable", "no replica is available to store the file");
-  const begun: Staging[] = [];
-  try {
-    await forEach(keepers, async (keeper) => begun.push(await keeper.stage(name)));
-    return begun;
-  } catch (error) {
-    await Promise.all(begun.map((file) => file.drop()));
-    throw error;
-  }
+export function tooLarge(start: string, { bytes, engine }: SizeLimit): AyesError {
+  const detail = `${start} ${bytes} bytes (${inUnits(bytes)})`;
+  if (engine === undefined) return new AyesError("too-large", detail);
+  const next = "store larger files in S3 or on a disk, with uploads()";
+  return new AyesError("too-large", `${detail} in ${engine}. The file was not written`, { next });
 }

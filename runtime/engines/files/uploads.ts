@@ -1,17 +1,14 @@
-/** Keeps the uploads of a cluster until a transaction takes them, they are dropped, or they are not used for ten minutes. */
+/** Keeps the uploads of an engine until a transaction takes them, they are dropped, or they are not used for ten minutes. */
 
-import { AyesError } from "../../../api/errors.js";
-import type { FileTraffic, StagedContent } from "../../../api/files.js";
-import { LIMITS, UPLOAD_IDLE_MS } from "../../../api/limits.js";
-import { handled } from "../../../async/handled-promises.js";
-import { type Content, checkDigest } from "../../../encoding/file-contents.js";
-import { newId } from "../../../encoding/ids.js";
-import { inUnits } from "../../../support/text.js";
-import { mustBe } from "../../../validation/expectations.js";
-import { requireObject } from "../../../validation/transactions.js";
-import { forEach, type Keeper, type Room } from "./keeper.js";
-import { spread } from "./spread.js";
-import { Upload } from "./upload.js";
+import { AyesError } from "../../api/errors.js";
+import type { FileTraffic, StagedContent } from "../../api/files.js";
+import { UPLOAD_IDLE_MS } from "../../api/limits.js";
+import { handled } from "../../async/handled-promises.js";
+import { type Content, checkDigest } from "../../encoding/file-contents.js";
+import { newId } from "../../encoding/ids.js";
+import { mustBe } from "../../validation/expectations.js";
+import { requireObject } from "../../validation/transactions.js";
+import { type SizeLimit, type Staging, tooLarge, Upload } from "./upload.js";
 
 /** Uploads, and staged contents, at once. */
 const MOST = 10_000;
@@ -20,8 +17,17 @@ const SWEEP_MS = 30_000;
 const CHECK_BYTES = 16 * 1024 * 1024;
 const PIECE_LIMIT_BYTES = 8 * 1024 * 1024;
 
-type Entry = {
-  upload: Upload;
+/** Where uploads go. The optional calls are for replicas, which have disks of their own and name contents by their digest. */
+export type UploadTarget<Own extends Staging = Staging> = {
+  limit: SizeLimit;
+  stage(name: string): Promise<Own>;
+  requireRoom?(bytes: number): Promise<void>;
+  spread?(digest: string): Promise<unknown>;
+  unstage?(digest: string): Promise<unknown>;
+};
+
+type Entry<Own extends Staging = Staging> = {
+  upload: Upload<Own>;
   content: Content | undefined;
   /** Bytes since the last check for room. */
   unchecked: number;
@@ -30,27 +36,28 @@ type Entry = {
   last: Promise<unknown>;
 };
 
-export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "endUpload" | "dropUpload"> {
-  readonly #keepers: readonly Keeper[];
-  readonly #entries = new Map<string, Entry>();
+export class Uploads<Own extends Staging = Staging>
+  implements Pick<FileTraffic, "beginUpload" | "upload" | "endUpload" | "dropUpload">
+{
+  readonly #target: UploadTarget<Own>;
+  readonly #entries = new Map<string, Entry<Own>>();
   readonly #sweeper: NodeJS.Timeout;
   #isClosed = false;
 
-  /** `keepers` changes. */
-  constructor(keepers: readonly Keeper[]) {
-    this.#keepers = keepers;
+  constructor(target: UploadTarget<Own>) {
+    this.#target = target;
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
 
-  async beginUpload(options: unknown = {}): Promise<string> {
+  async beginUpload(options: unknown = {}, stage: UploadTarget<Own>["stage"] = this.#target.stage): Promise<string> {
+    const { limit } = this.#target;
     const record = requireObject(options, "the options", ["size", "inline"]);
-    const size = record.size === undefined ? undefined : checkSize(record.size);
+    const size = record.size === undefined ? undefined : checkSize(record.size, limit);
     if (this.#entries.size >= MOST)
       throw new AyesError("overloaded", `the limit of ${MOST} concurrent uploads has been reached`);
-    const keepers = this.#present;
-    if (size !== undefined) await requireRoom(keepers, size);
+    if (size !== undefined) await this.#target.requireRoom?.(size);
     const id = newId();
-    const upload = new Upload({ keepers, name: id, size, inline: record.inline !== false });
+    const upload = new Upload({ stage: () => stage(id), limit, size, inline: record.inline !== false });
     this.#entries.set(id, {
       upload,
       content: undefined,
@@ -79,7 +86,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
       const content = entry.content ?? (await entry.upload.finish(expected));
       // Before: a replica that comes back meanwhile gets it too.
       entry.content = content;
-      if (content.chunks !== undefined) await spread(content.digest, this.#present);
+      if (content.chunks !== undefined) await this.#target.spread?.(content.digest);
       const { size, digest } = content;
       return { staged: id, size, digest };
     });
@@ -104,10 +111,14 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     );
   }
 
+  stagingOf(id: string): Own | undefined {
+    return this.#entries.get(id)?.upload.staging;
+  }
+
   /** Copies staged contents to replicas that are new, or were away. */
   async spread(): Promise<void> {
     for (const { content } of this.#entries.values()) {
-      if (content?.chunks !== undefined) await spread(content.digest, this.#present);
+      if (content?.chunks !== undefined) await this.#target.spread?.(content.digest);
     }
   }
 
@@ -115,10 +126,6 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     this.#isClosed = true;
     clearInterval(this.#sweeper);
     await Promise.all([...this.#entries.keys()].map((id) => this.dropUpload(id)));
-  }
-
-  get #present(): Keeper[] {
-    return this.#keepers.filter(({ canStage }) => canStage);
   }
 
   /** A failed upload cannot go on. */
@@ -134,7 +141,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
         ),
       );
     entry.touchedAt = performance.now();
-    const done = entry.last.then(() => work(entry));
+    const done = entry.last.then(() => entry.upload.staging?.renew?.()).then(() => work(entry));
     entry.last = done;
     return done.catch(async (error: unknown) => {
       await this.dropUpload(id);
@@ -148,7 +155,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     const { digest } = upload;
     if (digest === undefined) return;
     const isShared = [...this.#entries.values()].some((other) => other.upload.digest === digest);
-    if (!isShared) await forEach(this.#present, (keeper) => keeper.unstage(digest));
+    if (!isShared) await this.#target.unstage?.(digest);
   }
 
   /** Its size may not be known, so the reserve stays free in any case. */
@@ -156,7 +163,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     entry.unchecked += bytes;
     if (entry.unchecked < CHECK_BYTES) return;
     entry.unchecked = 0;
-    await requireRoom(this.#present, CHECK_BYTES);
+    await this.#target.requireRoom?.(CHECK_BYTES);
   }
 
   #sweep(): void {
@@ -165,28 +172,10 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   }
 }
 
-async function requireRoom(keepers: readonly Keeper[], size: number): Promise<void> {
-  const disks = new Map<string, Room[]>();
-  for (const room of await forEach(keepers, (keeper) => keeper.room())) {
-    disks.set(room.disk, [...(disks.get(room.disk) ?? []), room]);
-  }
-  for (const sharing of disks.values()) {
-    const room = Math.floor((sharing[0]?.bytes ?? 0) / sharing.length);
-    if (room < size)
-      throw new AyesError(
-        "disk-full",
-        `the upload needs ${size} bytes of disk space for each replica, and only ${room} are free`,
-      );
-  }
-}
-
-function checkSize(size: unknown): number {
+function checkSize(size: unknown, limit: SizeLimit): number {
   if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) {
     throw mustBe("size", "a non-negative integer", size);
   }
-  if (size <= LIMITS.fileBytes) return size;
-  throw new AyesError(
-    "too-large",
-    `the file has ${size} bytes, and the limit is ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`,
-  );
+  if (size <= limit.bytes) return size;
+  throw tooLarge(`the file has ${size} bytes, and the limit is`, limit);
 }

@@ -1,0 +1,61 @@
+/** Stores the chunks of files in etcd, and turns the vote on files into conditions of a commit. */
+
+import type { Check, ClientOperation } from "../../../actors/transaction.js";
+import type { Why } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import type { Result } from "../../api/operations.js";
+import { shownWhy } from "../../encoding/user-keys.js";
+import type { EtcdClient } from "../../network/etcd/client.js";
+import { type FileBackend, REQUEST_MS } from "../files/backend.js";
+import type { ReadKeys } from "../files/layout.js";
+import type { FileTransaction, FileVote } from "../files/vote.js";
+import { entryOf } from "./key-layout.js";
+import { requireFit } from "./limits.js";
+import { type Moment, type Moments, unchangedAt } from "./reads.js";
+import { valueText } from "./values.js";
+
+export function etcdFiles(
+  { etcd, moments }: { etcd: EtcdClient; moments: Moments },
+  commits: { run(checked: FileTransaction): Promise<Result> },
+): FileBackend {
+  const how = { isRepeatable: true, withinMs: REQUEST_MS };
+  return {
+    limit: { bytes: LIMITS.etcdFileBytes, engine: "etcd" },
+    isReady: () => true,
+    reader: () => (keys, ranges) => moments.read({ keys, ranges, checks: [], withinMs: REQUEST_MS }),
+    commit: (operations, checks) =>
+      commits.run({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
+    // In base64, a chunk has 1.4 MB, and etcd accepts 1.5 MiB by default.
+    async putChunk(key, bytes) {
+      await etcd.transact({ do: [{ put: entryOf(key), value: valueText("", bytes) }] }, how);
+    },
+    async deleteChunks({ start = "", end = "" }) {
+      await etcd.transact({ do: [{ remove: entryOf(start), end: entryOf(end) }] }, how);
+    },
+  };
+}
+
+/** The operations to commit, and the checks that everything is still as the vote has read it. */
+export type Voted = { operations: ClientOperation[]; guards: Check[] };
+
+export async function voteIn(
+  moments: Moments,
+  files: FileVote,
+  { operations: given, checks }: FileTransaction,
+  withinMs: number,
+): Promise<Voted | Why> {
+  const guards: Check[] = [];
+  let failed: Moment["flaw"];
+  const read: ReadKeys = async (keys, ranges) => {
+    const found = await moments.read({ keys, ranges, checks, withinMs });
+    failed ??= found.flaw;
+    guards.push(...keys.map((key, index) => unchangedAt(key, found.values[index])));
+    guards.push(...found.pages.map(({ covered: range, version }): Check => ({ range, is: "rangeUnchanged", version })));
+    return found;
+  };
+  const operations = await files.cast(given, read, false);
+  if (failed) return shownWhy({ code: "check-failed", ...failed });
+  if ("code" in operations) return shownWhy(operations);
+  requireFit({ operations, checks: [...checks, ...guards] });
+  return { operations, guards };
+}

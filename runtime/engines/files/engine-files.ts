@@ -1,0 +1,134 @@
+/** The files of a SQL database or of etcd: transfers, the staged contents of transactions, and the collector. layout.ts has the keys. */
+
+import { pathIn } from "../../../actors/data/file.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
+import type { FileTraffic } from "../../api/files.js";
+import type { Log } from "../../api/log.js";
+import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import { Semaphore } from "../../async/semaphore.js";
+import { Outages } from "../../diagnostics/outages.js";
+import type { Branches } from "../../participants/branches.js";
+import { checkWithoutProtocol, type Engine, type FunctionFiles } from "../engine.js";
+import type { FileBackend } from "./backend.js";
+import { StoredContent } from "./chunks.js";
+import { Collector } from "./collector.js";
+import { type FileOrigin, OpenFiles } from "./open-files.js";
+import { Spool } from "./spool.js";
+import { DirectStaging, type Placement, SpooledStaging, type StagingParts } from "./stagings.js";
+import { Uploads } from "./uploads.js";
+import { type FileTransaction, FileVote, type StagedUpload } from "./vote.js";
+
+/** A read-only engine runs no collector. */
+export type FilesOptions = { log?: Log | undefined; isReadOnly: boolean };
+
+type EngineStaging = DirectStaging | SpooledStaging;
+type Transfers = { uploads: Uploads<EngineStaging>; open: OpenFiles };
+
+export class EngineFiles {
+  readonly traffic: FileTraffic;
+  readonly #engine: Engine;
+  readonly #parts: StagingParts;
+  #started: Transfers | undefined;
+  #isClosed = false;
+
+  constructor(engine: Engine, backend: FileBackend, options: FilesOptions) {
+    const health = Outages.inLog(options.log).loop("the unneeded chunks of files cannot be deleted");
+    this.#engine = engine;
+    this.#parts = { backend, collector: options.isReadOnly ? undefined : new Collector(backend, health) };
+    this.traffic = {
+      beginUpload: async (options) => this.#transfers.uploads.beginUpload(options),
+      upload: async (id, bytes) => this.#transfers.uploads.upload(id, bytes),
+      endUpload: async (id, options) => this.#transfers.uploads.endUpload(id, options),
+      dropUpload: async (id) => this.#started?.uploads.dropUpload(id),
+      openFile: async (path, options) => this.#transfers.open.openFile(path, options),
+      readFile: async (id, position) => this.#transfers.open.readFile(id, position),
+      closeFile: async (id) => this.#started?.open.closeFile(id),
+    };
+  }
+
+  /** Schedules the regular rounds of the collector. Only `close` ends them. */
+  start(): void {
+    this.#parts.collector?.wake();
+  }
+
+  /** The transfers of one transaction function. `current` returns the branches of its attempt. */
+  forFunction(current: () => Branches | undefined): FunctionFiles {
+    const { uploads, open } = this.#transfers;
+    const [spool, origin] = [new Spool(), this.#origin(current)];
+    return {
+      traffic: {
+        ...this.traffic,
+        beginUpload: (options) => uploads.beginUpload(options, async () => new SpooledStaging(this.#parts, spool)),
+        openFile: (path, options) => open.openFile(path, options, origin),
+      },
+      async store(ids, count) {
+        const branches = current();
+        for (const staging of ids.map((id) => uploads.stagingOf(id)))
+          if (staging instanceof SpooledStaging) await staging.store(branches, count);
+      },
+    };
+  }
+
+  /** Checks a transaction, and passes it to `commit` with the vote on its files. */
+  commit(
+    operations: readonly Operation[],
+    options: TransactOptions | undefined,
+    commit: (checked: FileTransaction) => Promise<Result>,
+  ): Promise<Result> {
+    const staged = new Map<string, StagedUpload & { placement: Placement }>();
+    let checked: FileTransaction;
+    try {
+      checked = checkWithoutProtocol(this.#engine, operations, options, (id) => {
+        const content = this.#transfers.uploads.contentOf(id);
+        const placement = this.#transfers.uploads.stagingOf(id)?.placement;
+        if (placement) staged.set(content.digest, { ...placement, size: content.size, placement });
+        else if (content.chunks !== undefined) throw new AyesError("no-content");
+        return content;
+      });
+    } catch (error) {
+      return this.#earlier(options?.id, error);
+    }
+    if (checked.operations.every(({ key }) => pathIn(key) === undefined)) return commit(checked);
+    for (const { placement } of staged.values()) placement.uses += 1;
+    return commit({ ...checked, files: new FileVote(checked.operations, staged) }).then((result) => {
+      if (result.outcome === "aborted") for (const { placement } of staged.values()) placement.uses -= 1;
+      return result;
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([this.#parts.collector?.close(), this.#started?.uploads.close(), this.#started?.open.close()]);
+  }
+
+  /** A repeated transaction gets its outcome even if its staged content has been released since. */
+  async #earlier(txn: string | undefined, error: unknown): Promise<Result> {
+    const mayHaveRun = txn !== undefined && asAyesError(error).code === "no-content";
+    if (mayHaveRun && (await this.#engine.outcome(txn)).outcome === "committed") return { outcome: "committed", txn };
+    throw error;
+  }
+
+  /** The first transfer also starts a round of the collector, because a command may not live until the regular round. */
+  get #transfers(): Transfers {
+    if (this.#isClosed) throw new AyesError("closed");
+    if (this.#started) return this.#started;
+    const stage = async (): Promise<EngineStaging> => new DirectStaging(this.#parts);
+    this.#parts.collector?.wake(0);
+    this.#started = {
+      uploads: new Uploads({ limit: this.#parts.backend.limit, stage }),
+      open: new OpenFiles(this.#origin()),
+    };
+    return this.#started;
+  }
+
+  #origin(current?: () => Branches | undefined): FileOrigin {
+    // A download reads ahead, and the connection of a function takes one statement at a time.
+    const reads = new Semaphore(current ? 1 : Number.POSITIVE_INFINITY);
+    const get = (key: string): Promise<string | Uint8Array | undefined> =>
+      reads.run(async () => (await this.#parts.backend.reader(current?.())([key], [])).values[0]?.value);
+    return {
+      snapshot: (query, options) => reads.run(() => this.#engine.snapshot(query, options, current?.())),
+      open: async ({ path, row }) => new StoredContent(path, row, get),
+    };
+  }
+}

@@ -1,0 +1,65 @@
+/** Idle watches and old jobs add little to the work of etcd. */
+
+import { until } from "../../../../cli/terminal/polling.js";
+import type { Operation } from "../../../../runtime/client.js";
+import { prefixOfIdsAt } from "../../../../runtime/encoding/ids.js";
+import { finishedKey } from "../../../../runtime/jobs/keys/layout.js";
+import { connect } from "../../../fixture.js";
+import { EtcdProxy } from "../../../servers/etcd-proxy.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { t } from "../../../tap.js";
+import { clientOf } from "../../server/http/dashboard/shop.js";
+
+t.test("etcd", { skip: NO_ETCD }, async (t) => {
+  const server = await EtcdServer.start();
+  const { proxy, url } = await EtcdProxy.before(server.url());
+  t.teardown(() => server.stop().then(() => proxy.close()));
+  await using app = await connect(url);
+
+  await t.test("watches that are up to date share one stream, and each gets all its changes", async (t) => {
+    const seen = Array.from({ length: 20 }, (): unknown[] => []);
+    const watches = [];
+    for (const [user, values] of seen.entries()) {
+      const watch = app.watch({ prefix: `users/${user}/` });
+      watches.push(watch);
+      void (async () => {
+        for await (const { changes } of watch) values.push(changes[0]?.value);
+      })();
+      await watch.started;
+      await app.put(`users/${user}/name`, 1);
+    }
+    for (const value of [2, 3])
+      await app.transact(seen.map((_, user) => ({ op: "put", key: `users/${user}/name`, value })));
+    await until("all changes have arrived", () => seen.every(({ length }) => length >= 3));
+    t.same(
+      seen,
+      seen.map(() => [1, 2, 3]),
+    );
+    await until("etcd counts one watcher", async () => {
+      const metrics = await (await fetch(`http://127.0.0.1:${proxy.target}/metrics`)).text();
+      return /^etcd_debugging_mvcc_watcher_total 1$/m.test(metrics);
+    });
+    await Promise.all(watches.map((watch) => watch.return()));
+  });
+
+  await t.test("statistics and listings find the newest jobs, and etcd sorts nothing", async (t) => {
+    const now = Date.now();
+    // The newest 1,200 jobs have just finished, although all jobs were sent hours ago.
+    const records = Array.from({ length: 2000 }, (_, age): Operation => {
+      const [sentAt, finishedAt] = [now - 7_200_000 - age * 1000, age < 1200 ? now : now - 3_600_000];
+      const id = prefixOfIdsAt(sentAt).padEnd(26, "0");
+      const value = { id, row: { sentAt, attempt: 1 }, finishedAt, keptUntil: now + 3_600_000, data: String(age) };
+      return { op: "put", key: finishedKey("mails", "done", id), value };
+    });
+    while (records.length > 0) await app.transact(records.splice(0, 100));
+    let sorts = 0;
+    proxy.fault = ({ body }) => {
+      sorts += Number(body.includes("DESCEND"));
+      return undefined;
+    };
+    const ask = clientOf("http://localhost", app.dashboard());
+    t.match((await ask("GET", "/v1/queues")).body, { queues: [{ recent: { donePerMinute: 240 } }] });
+    t.match((await ask("GET", "/v1/jobs/mails?state=done&limit=2")).body, { jobs: [{ data: 0 }, { data: 1 }] });
+    t.equal(sorts, 0);
+  });
+});

@@ -1,0 +1,66 @@
+/** The chunks of files in a database or in etcd: their limits, their collection, and what an earlier release makes of them. */
+
+import { randomBytes } from "node:crypto";
+import { until } from "../../../../cli/terminal/polling.js";
+import { holds, MIB } from "../../../contract/files.js";
+import { sampledKinds } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
+import { NO_HISTORY, ROLLING, released } from "../../released.js";
+import { collect } from "./collecting.js";
+import { PLACES, startPlace } from "./places.js";
+
+for (const kind of [...sampledKinds("MariaDB"), "SQLite", "etcd"] as const) {
+  t.test(kind, { skip: PLACES[kind] }, async (t) => {
+    const place = await startPlace(t, kind);
+    await using app = await place.open();
+    const bytes = randomBytes(MIB + 1);
+
+    await t.test("a file that is too large or whose source fails leaves no chunk", async (t) => {
+      const tooLarge = { code: "too-large", why: { next: /uploads/ } };
+      const limit = kind === "etcd" ? 4 * MIB : 1024 * MIB;
+      await t.rejects(app.files.write("large", [bytes], { size: limit + 1 }), tooLarge);
+      if (kind === "etcd") await t.rejects(app.files.write("large", [bytes, bytes, bytes, bytes]), tooLarge);
+      function* failing(): Generator<Buffer> {
+        yield* [bytes, bytes];
+        throw new Error("the disk has failed");
+      }
+      await t.rejects(app.files.write("large", failing()), { message: /the disk has failed/ });
+      t.match(await app.files.write("large", bytes, { checks: [{ key: "none", is: "exists" }] }), {
+        outcome: "aborted",
+      });
+      await until("the chunks are gone", async () => (await place.count("chunk")) === 0);
+    });
+
+    await t.test("the collector deletes exactly the chunks that no file needs", async (t) => {
+      for (const path of ["original", "replaced", "deleted"]) await app.files.write(path, bytes);
+      await app.files.copy("original", "copy");
+      await app.files.rename("copy", "renamed");
+      await app.files.delete("original");
+      await app.files.write("replaced", "small");
+      const staged = await app.files.stage(bytes);
+      t.same(await collect(place), { chunks: 4, marks: 2 });
+      t.match(await app.files.write("late", staged), { outcome: "aborted", why: { code: "no-content", file: "late" } });
+      const reading = await app.files.read("deleted");
+      await app.files.delete("deleted");
+      t.same(await collect(place), { chunks: 2, marks: 1 }, "also after an earlier round has kept them");
+      await t.rejects(reading.bytes(), { code: "unavailable", message: /replaced or deleted during its download/ });
+      t.ok(await holds(app, "renamed", bytes));
+    });
+
+    await t.test("the last release neither shows nor deletes files", { skip: NO_HISTORY }, async (t) => {
+      await using old = await place.open(await released(ROLLING.at(-1)));
+      const watch = old.watch();
+      await watch.started;
+      await app.files.write("new", bytes);
+      await app.transact([
+        { op: "deleteFile", path: "replaced" },
+        { op: "put", key: "seen", value: 1 },
+      ]);
+      t.match((await watch.next()).value, { changes: [{ key: "seen" }] });
+      await watch.return();
+      t.same(await old.keys(), ["seen"]);
+      t.match(await old.clear({ prefix: "" }), { value: 1 });
+      t.ok(await holds(app, "new", bytes));
+    });
+  });
+}
