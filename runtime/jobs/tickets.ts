@@ -10,7 +10,8 @@ import type { Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import { SharedRuns } from "../async/shared-runs.js";
 import { Bell } from "../async/wake-up.js";
-import { decodeValue, encodeValue } from "../encoding/values.js";
+import { encodePayload } from "../encoding/payloads.js";
+import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
@@ -137,7 +138,7 @@ async function admitted(sagas: Jobs["sagas"], jobs: ClaimedJob[]): Promise<Claim
 export async function finishTicket(served: Served, ticket: string, completion: Completion = {}): Promise<void> {
   const { store } = jobsIn(served);
   const { keepMs } = checkPolicy({ keepMs: completion.keepMs ?? undefined });
-  const result = completion.result === undefined ? undefined : encodeValue(completion.result, "the result");
+  const result = completion.result === undefined ? undefined : encodePayload(completion.result, "the result");
   await end(jobsIn(served), { kind: "done", job: await leasedBy(store, ticket), keepMs, result });
 }
 

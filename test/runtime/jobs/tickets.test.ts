@@ -105,3 +105,16 @@ t.test("send, take, finish and fail", async (t) => {
   t.match(await ask("POST", "jobs/mails", { data: 1 }, scoped), refused);
   t.match(await ask("POST", "tickets", { queue: "mails" }, scoped), refused);
 });
+
+t.test("a result that is cut inside an emoji completes its job", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1 });
+  const serving = await serve(cluster);
+  t.teardown(() => serving.close().then(() => cluster.close()));
+  const headers = { "content-type": "application/json" };
+  const post = (path: string, body: object) =>
+    fetch(`${serving.url}/v1/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+  await post("jobs/orders", { id: "cake", data: "Ann 🎂" });
+  const { jobs } = (await (await post("tickets", { queue: "orders", waitMs: 60_000 })).json()) as Body;
+  t.equal((await post(`tickets/${jobs[0]?.ticket}`, { result: "Ann 🎂".slice(0, -1) })).status, 200);
+  t.match(await cluster.queue("orders").get("cake"), { state: "done", result: "Ann \ufffd" });
+});
