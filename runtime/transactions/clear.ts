@@ -7,7 +7,7 @@ import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
 import { grouped } from "../support/text.js";
-import { requireNoSecondFilter } from "../validation/deletions.js";
+import { requireNoBareFilter, requireNoSecondFilter } from "../validation/deletions.js";
 import { checkScan } from "../validation/reads.js";
 
 /** The calls of a store that `clear` is made of. */
@@ -41,6 +41,7 @@ export async function clear(
   options?: ClearOptions,
   isMeant = ANY,
 ): Promise<FunctionResult<number>> {
+  requireNoBareFilter("clear", options);
   // An earlier write of this process that committed later would bring its key back.
   const waiting = awaitEarlier(checkScan({ ...boundedBy(query), limit: 1 }).range, options);
   const why = waiting && (await waiting);

@@ -10,6 +10,7 @@ import { requireOutside } from "../async/nesting.js";
 import { withoutTags } from "../encoding/payloads.js";
 import { BulkRun } from "../jobs/bulk-actions.js";
 import { infosOf } from "../jobs/inspection.js";
+import { WAITING_KINDS } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { isPaused, pause, resume } from "../jobs/pausing.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
@@ -26,10 +27,12 @@ import {
   checkSchedule,
   checkScheduleName,
   checkWork,
+  JOB_STATES,
   requireNoOptions,
   requireValidData,
 } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
+import { requireNoBareFilter } from "../validation/deletions.js";
 import { checkInteger } from "../validation/numbers.js";
 import { warnIfIgnored } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
@@ -160,6 +163,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async #changeAll(action: BulkAction, filter: unknown, options: unknown): Promise<number> {
     requireNoOptions(`${action}All`, options);
+    requireNoBareFilter(`queue.${action}All`, options, [...JOB_STATES, ...WAITING_KINDS]);
     warnIfIgnored(`queue.${action}All`, options);
     requireOutside();
     const bulk = new BulkRun(this.#jobs, this.name, action, filter);

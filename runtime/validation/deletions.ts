@@ -1,5 +1,7 @@
-/** Keeps `clear` from deleting more than was asked, where it would otherwise ignore a part of its arguments. */
+/** Keeps `clear` and bulk actions from changing more than was asked, where they would otherwise ignore a part of their arguments. */
 
+import { isDeepStrictEqual } from "node:util";
+import { isDate, isRegExp } from "node:util/types";
 import { COLLECTION_QUERY_RULES, type CollectionQuery } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import { edits } from "../encoding/text/nearest.js";
@@ -8,6 +10,18 @@ import { warnOfOptions } from "./options.js";
 
 /** The options of reads and transactions, which select no keys. */
 const OPTIONS = ["deadlineMs", "maxAttempts", "protocol", "read", "replica", "signal", "values"];
+/** The fields that explain or confirm a deletion. */
+const REMARKS = ["reason", "comment", "force"];
+/** With these values, a filter selects everything. */
+const NEUTRAL: Readonly<Record<string, unknown>> = {
+  prefix: "",
+  where: {},
+  filter: {},
+  offset: 0,
+  skip: 0,
+  dryRun: false,
+  all: true,
+};
 /** The names by which Ayes and other storage libraries narrow a deletion. */
 const FILTERS =
   /^(prefix|suffix|startsWith|endsWith|where|filter|match|pattern|ids?|keys?|[gl]te?|from|to|before|until|olderThan|except|exclude|offset|skip|take|dryRun)$/i;
@@ -27,18 +41,28 @@ export function checkCollectionClear(query: CollectionQuery): CollectionQuery {
   return query;
 }
 
+/** A number is not refused, because `filters.map(queue.removeAll)` passes an index. `states` are the texts that would select something. */
+export function requireNoBareFilter(call: string, second: unknown, states: readonly unknown[] = []): void {
+  if (typeof second !== "function" && !isDate(second) && !isRegExp(second) && !states.includes(second)) return;
+  const detail = `${call}() cannot select by ${describe(second)} in its second argument. Nothing was changed`;
+  throw new AyesError("invalid", detail, { next: "select with the fields of the first argument only" });
+}
+
 /** In a transaction function, `clear` has no second argument. */
 export function requireNoSecondFilter(options: unknown): void {
+  requireNoBareFilter("clear", options);
   const ignored = fieldsOf(Object(options)).find(isFilter);
   if (ignored !== undefined)
     throw refusal(`clear() cannot select by ${describe(ignored)} in its second argument`, "pass a single query");
   warnOfOptions("t.clear", options, {});
 }
 
-/** The fields that can select something. An empty prefix selects everything. */
+/** The fields that can select something. */
 function fieldsOf(record: object): string[] {
-  const given = Object.entries(record).filter(([name, value]) => value !== undefined && !OPTIONS.includes(name));
-  return given.filter(([name, value]) => name !== "prefix" || value !== "").map(([name]) => name);
+  const given = Object.entries(record).filter(
+    ([name, value]) => value !== undefined && !isDeepStrictEqual(value, NEUTRAL[name]),
+  );
+  return given.map(([name]) => name).filter((name) => !OPTIONS.includes(name) && !REMARKS.includes(name));
 }
 
 function isFilter(name: string): boolean {

@@ -52,6 +52,29 @@ t.test("a surplus field that selects nothing is not refused", async (t) => {
   }
 });
 
+t.test("an open range tolerates a remark, and a filter that selects everything", async (t) => {
+  const surplus = [{ reason: "retention" }, { force: true }, { dryRun: false }, { offset: 0 }, { where: {} }];
+  for (const clear of CLEARS) {
+    for (const more of surplus) t.equal(await fill().then(() => clear({ end: "c", ...more })), 2);
+    for (const query of [{ dryRun: true }, { offset: 1 }, { where: { user: undefined } }, { all: false }])
+      await t.rejects(clear(query), { code: "invalid" });
+  }
+});
+
+t.test("a filter in place of the options changes nothing", async (t) => {
+  const mails = app.queue("mails");
+  await Promise.all([fill(), mails.send(null)]);
+  const refusal = { code: "invalid", message: /second argument/ };
+  const actions = ["retryAll", "runAll", "cancelAll", "removeAll"].map((name) => mails[name].bind(mails));
+  for (const filter of [() => false, new Date(0), /ann/]) {
+    for (const call of [...CLEARS, ...actions]) await t.rejects(call({}, filter), refusal);
+    await t.rejects(app.clear({ prefix: "" }, filter), refusal);
+  }
+  for (const action of actions) await t.rejects(action({}, "failed"), refusal);
+  t.equal((await sessions.scan()).entries.length, 3);
+  t.equal(await mails.cancelAll({}, "the customer has left"), 1);
+});
+
 t.test("an ignored argument gets a warning", async (t) => {
   warnings.length = 0;
   await app.put("code", 1, 500);
