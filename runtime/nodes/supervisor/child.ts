@@ -1,57 +1,67 @@
 /** A node as its supervisor knows it: its state, and who waits for a change of it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../../actors/transaction.js";
 import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import type { NodeState } from "../../api/cluster/status.js";
 import type { Life } from "../../api/cluster/tracing.js";
-import type { ErrorCode } from "../../api/error-codes.js";
 import { Waiters } from "../../async/wake-up.js";
 import { compact } from "../../support/defined-properties.js";
 import type { Call } from "../control.js";
-import type { Exit, Host } from "../hosts/host.js";
+import type { Host } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
+import {
+  type Effect,
+  type Event,
+  type Failure,
+  failureOf,
+  type Lifecycle,
+  NEW,
+  shownAs,
+  transition,
+} from "./lifecycle.js";
+
+/** What the status shows of a node's lifecycle. `keeper` is the work that keeps the node down. */
+type View = Failure & Pick<Lifecycle, "epoch" | "restarts"> & { state: NodeState; keeper: string | undefined };
 
 /** A node as its supervisor knows it. */
-export type Child = {
+export type Child = Readonly<View> & {
   spec: NodeSpec;
   host: Host | undefined;
-  state: NodeState;
-  epoch: number | undefined;
-  restarts: number;
-  reason: string | undefined;
-  code: ErrorCode | undefined;
-  /** What to do if a certificate is why its machine cannot be reached, or if the participants refuse this coordinator. */
-  remedy?: string | undefined;
-  /** The work for which it is held down: only the end of that brings it back. */
-  keeper?: string | undefined;
   /** The crash to come, and the incarnation that was told. */
-  armed?: { at: CrashPoint; host: Host };
+  armed?: { at: CrashPoint; host: Host } | undefined;
 };
 
 export type Running = Child & { host: Host };
 
 /** A child with what only the supervisor needs. */
 export type ChildRecord = Child & {
-  /** When it has ended recently. */
-  history: number[];
-  /** Why it is held down. */
-  hold: string | undefined;
-  /** Why it was killed, if that is a reason not to restart it. */
-  verdict?: Exit | undefined;
+  readonly life: Lifecycle;
   /** The trace filter with which it was started. */
-  traceFilter: TraceFilter | undefined;
-  timer: NodeJS.Timeout | undefined;
+  traceFilter?: TraceFilter | undefined;
+  /** The backoff, or the time limit of a start. The timer ends with the state that has set it. */
+  timer?: NodeJS.Timeout;
   /** Callers that wait until it serves, or is known not to. */
   settled: Waiters;
   /** Callers that wait for its end. */
   gone: Waiters;
 };
 
-/** Whether others begin without it: a node on another machine, once it has a store. */
-export function isOptional({ spec }: Child): boolean {
-  return spec.machine !== undefined && !spec.create;
+/** The only function that changes the state of a child. Returns what the supervisor has to do. */
+export function advance(child: ChildRecord, event: Event): Effect[] {
+  const { machine, create, sinceEpoch } = child.spec;
+  const isRemote = machine !== undefined;
+  const [life, effects] = transition(child.life, event, { isRemote, isOptional: isRemote && !create, sinceEpoch });
+  if (life.state.is !== child.life.state.is) clearTimeout(child.timer);
+  Object.assign(child, viewOf(life));
+  return effects;
+}
+
+function viewOf(life: Lifecycle): Required<View> & Pick<ChildRecord, "life"> {
+  const { state, epoch, restarts } = life;
+  const { reason, code, remedy } = failureOf(state);
+  const keeper = "keeper" in state ? state.keeper : undefined;
+  return { life, state: shownAs(state), epoch, restarts, reason, code, remedy, keeper };
 }
 
 export function isRunning(child: Child): child is Running {
@@ -73,38 +83,17 @@ const SEEN_WITHIN_MS = 1000;
 
 /** Whether a node that was told to crash and stay down has died, and only its end was not seen yet. */
 export async function isDying(child: ChildRecord): Promise<boolean> {
-  if (child.hold === undefined || !child.host) return false;
+  if (child.life.state.is !== "crashing" || !child.host) return false;
   const gone = child.gone.wait().then(() => true);
   const answer = child.host.control.call((control) => control.doubts()).catch(() => sleep(SEEN_WITHIN_MS));
   return Promise.race([gone, answer.then(() => false)]);
 }
 
-/** Calls off the crash that a node is to come to. */
-export async function disarm(child: ChildRecord): Promise<void> {
-  const { armed, host } = child;
-  if (!armed || armed.host !== host) return;
-  await host.control.call((control) => control.arm(undefined));
-  Object.assign(child, { armed: undefined, hold: undefined });
-}
-
-export function newChild(spec: NodeSpec): [NodeId, ChildRecord] {
-  const unknown = { host: undefined, epoch: undefined, reason: undefined, code: undefined };
-  const idle = { hold: undefined, keeper: undefined, traceFilter: undefined, timer: undefined };
-  const waiters = { settled: new Waiters(), gone: new Waiters() };
-  return [spec.self, { spec, state: "starting", restarts: 0, history: [], ...waiters, ...unknown, ...idle }];
-}
-
-/** Says how a node on another machine comes back if it has run on, and counts its restart if not. */
-export function returnOf(child: ChildRecord, epoch: number): string | undefined {
-  const { spec, epoch: before } = child;
-  if (spec.machine === undefined) return undefined;
-  if (spec.sinceEpoch === epoch)
-    return before === undefined ? "it was already running" : "it was unreachable, but kept running";
-  if (before !== undefined) child.restarts += 1;
-  return undefined;
+export function newChild(spec: NodeSpec): ChildRecord {
+  return { spec, host: undefined, settled: new Waiters(), gone: new Waiters(), ...viewOf(NEW) };
 }
 
 /** The state of a child as an event. */
-export function lifeOf({ spec, epoch, state, reason, code }: Child): Life {
+export function lifeOf({ spec, epoch, state }: Child, { reason, code }: Failure): Life {
   return { node: spec.self, at: Date.now(), state, ...compact({ epoch, reason, code }) };
 }

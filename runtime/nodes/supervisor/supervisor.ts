@@ -1,6 +1,6 @@
 /**
  * Keeps nodes running: starts each one again when it ends (one-for-one, with back-off and a bound), and reports to the
- * others which are up.
+ * others which are up. `lifecycle.ts` decides each change of a node's state, and this class carries out the effects.
  */
 
 import type { MessagePort } from "node:worker_threads";
@@ -10,24 +10,22 @@ import type { Life } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { ANSWER_MS, type Call } from "../control.js";
-import { type Exit, type Host, type Report, STUCK, type StartHost } from "../hosts/host.js";
+import { type Host, type Report, STUCK, type StartHost } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
 import {
+  advance,
   type Child,
   type ChildRecord,
   callIfUp,
-  disarm,
   isDying,
-  isOptional,
   isRunning,
   lifeOf,
   listenTo,
   newChild,
-  returnOf,
 } from "./child.js";
 import { FailureDetector } from "./failure-detector.js";
-import { fateOf, withDeath } from "./restart-policy.js";
+import type { Effect, Event, Failure } from "./lifecycle.js";
 
 export type SupervisorOptions = {
   start: StartHost;
@@ -73,12 +71,13 @@ export class Supervisor {
    * those that failed.
    */
   async start(specs: readonly NodeSpec[], canWait: (failed: readonly Child[]) => boolean = () => false): Promise<void> {
-    for (const spec of specs) this.#children.set(...newChild(spec));
-    for (const child of this.#children.values()) this.#launch(child);
-    await Promise.all([...this.#children.values()].map((child) => this.#settled(child)));
+    const starts = this.#adopt(specs, false).map((child) => this.#settled(child).then(() => child));
+    // A new cluster waits for its machines without a limit, which must not hide that one of them has refused.
+    const isRefusal = ({ spec, state }: Child): boolean => spec.create && !!spec.machine && state === "gave-up";
+    await Promise.race(starts.map(async (start) => isRefusal(await start) || Promise.all(starts)));
     await this.#vouched(this.children());
     const lacking = [...this.#children.values()].filter((child) => child.state !== "up");
-    const [failed] = lacking;
+    const failed = lacking.find(({ state }) => state === "gave-up") ?? lacking[0];
     if (!failed || canWait(lacking)) return;
     await this.stop();
     throw new AyesError(failed.code ?? "unavailable", failed.reason ?? `${failed.spec.self} did not start`, {
@@ -135,7 +134,7 @@ export class Supervisor {
       );
     const { at } = plan;
     if (at === VOTE_NO) return host.control.call((control) => control.validate({ rule: "no-next" }));
-    child.hold = plan.restart === false ? "it was told to stay down until it is restarted" : undefined;
+    this.#handle(child, { kind: "plan-crash", staysDown: plan.restart === false });
     if (at !== undefined) {
       child.armed = { at, host };
       const armed = host.control.call((control) => control.arm({ ...plan, at }));
@@ -150,24 +149,16 @@ export class Supervisor {
     await gone;
   }
 
-  /**
-   * Starts a node that is down, and waits until it serves; one that is up will not crash any more, if it was to. `scrubbed`:
-   * its store need not be checked.
-   */
-  async restart(node: NodeId, scrubbed = false): Promise<void> {
+  /** Starts a node that is down, and waits until it serves. For a node that is up, it cancels a planned crash. */
+  async restart(node: NodeId): Promise<void> {
     if (this.#abandoned.has(node)) await this.requireEnded(node);
     const child = this.#child(node);
+    const isAlive = child.state === "up" && !(await isDying(child));
     if (child.keeper !== undefined)
       throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
-    if (child.state === "up" && !(await isDying(child))) return disarm(child);
-    child.hold = undefined;
-    child.history = [];
-    if (!child.host && child.state !== "starting") this.#launch(child, scrubbed);
-    await this.#settled(child);
-    await this.#vouched([child]);
-    if (this.host(node) === undefined) {
-      throw new AyesError(child.code ?? "unavailable", child.reason ?? `${node} did not start`, { node });
-    }
+    if (isAlive) return this.#disarm(child);
+    this.#handle(child, { kind: "start", scrubbed: false });
+    await this.#serving(child);
   }
 
   /** Ends a node, if it runs, and keeps it down until the returned function is called. */
@@ -195,54 +186,35 @@ export class Supervisor {
   async fence(node: NodeId, keeper: string): Promise<Release> {
     const child = this.#child(node);
     if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is already ${child.keeper}`, { node });
-    const { state, reason, code, host } = child;
-    clearTimeout(child.timer);
-    Object.assign(child, { keeper, hold: `it is ${keeper}` });
-    if (host) {
-      const gone = child.gone.wait();
-      host.kill();
+    const { host } = child;
+    const gone = host && child.gone.wait();
+    this.#handle(child, { kind: "fence", keeper });
+    if (gone) {
       await within(STOP_MS, gone);
-      const ended = child.host === host ? host.abandon?.() : undefined;
-      if (ended)
-        this.#abandoned.set(
-          node,
-          ended.then(() => this.#onEnded(child)),
-        );
+      const ended = child.host === host ? host.abandon?.().then(() => this.#onUnstuck(child)) : undefined;
+      if (ended) this.#abandoned.set(node, ended);
       await gone;
     }
-    // Its last failure is not that of its next start.
-    Object.assign(child, { state: "held", reason: child.hold, code: undefined });
     return async (start, scrubbed = false) => {
-      child.keeper = undefined;
-      if (this.#stopping) return;
-      if (this.#abandoned.has(node)) Object.assign(child, { state: "down", reason: STUCK, code: "storage-failed" });
-      else if (start || (state !== "held" && state !== "gave-up")) await this.restart(node, scrubbed);
-      else Object.assign(child, { state, reason, code });
+      this.#handle(child, { kind: "release", start, scrubbed, isStuck: this.#abandoned.has(node) });
+      if (child.host) await this.#serving(child);
     };
   }
 
   /** Adds and starts a node whose store was just made. Resolves when it serves; rejects when it is known not to. */
   async add(spec: NodeSpec): Promise<void> {
-    const [node, child] = newChild(spec);
-    this.#children.set(node, child);
-    this.#launch(child, true);
-    await this.restart(node);
+    for (const child of this.#adopt([spec], true)) await this.#serving(child);
   }
 
   /** Ends a node for a reason that no restart cures. */
-  giveUp(node: NodeId, { code, message: reason }: AyesError): void {
-    const child = this.#child(node);
-    child.verdict = { code, reason };
-    if (child.host) child.host.kill();
-    else this.#onExit(child, child.verdict);
+  giveUp(node: NodeId, verdict: Failure): void {
+    this.#handle(this.#child(node), { kind: "condemn", verdict });
   }
 
   /** Removes a node that is kept down. */
   remove(node: NodeId): void {
-    const child = this.#child(node);
-    clearTimeout(child.timer);
+    this.#handle(this.#child(node), { kind: "remove" });
     this.#children.delete(node);
-    this.#options.life?.(lifeOf({ ...child, state: "stopped", reason: "it was removed" }));
   }
 
   /** Stops all nodes in order, and by force those that do not stop. */
@@ -251,112 +223,112 @@ export class Supervisor {
     await Promise.all([...this.#children.values()].map((child) => this.#stop(child)));
   }
 
-  /** Starts a node. Its store is checked first, unless it is `scrubbed`: only this node has had it since the last check. */
-  #launch(child: ChildRecord, scrubbed = false): void {
-    clearTimeout(child.timer);
-    child.hold = undefined;
-    // A node on another machine runs on: it is only dialled.
-    const wasDialled = child.epoch !== undefined || child.state === "down";
-    const state = child.spec.machine !== undefined && wasDialled ? "down" : "starting";
-    const isNews = child.state !== "down" || state !== "down";
-    child.state = state;
-    if (isNews && !isOptional(child)) this.#options.life?.(lifeOf(child));
+  #adopt(specs: readonly NodeSpec[], scrubbed: boolean): ChildRecord[] {
+    const children = specs.map(newChild);
+    for (const child of children) this.#children.set(child.spec.self, child);
+    for (const child of children) this.#handle(child, this.#stopping ? { kind: "stop" } : { kind: "start", scrubbed });
+    return children;
+  }
+
+  #handle(child: ChildRecord, event: Event): void {
+    for (const effect of advance(child, event)) this.#perform(child, effect);
+  }
+
+  #perform(child: ChildRecord, effect: Effect): void {
+    switch (effect.do) {
+      case "launch":
+        return this.#launch(child, effect.scrubbed);
+      case "schedule":
+        child.timer = setTimeout(
+          () => this.#handle(child, { kind: "retry", scrubbed: effect.scrubbed }),
+          effect.afterMs,
+        );
+        return;
+      case "save-epoch":
+        // The storage exists now. If it is missing later, prepared transactions are lost, and it must not be created again.
+        child.spec = { ...child.spec, create: false, sinceEpoch: effect.epoch };
+        return this.#options.epoch?.(child.spec.self, effect.epoch);
+      case "log":
+        return this.#options.life?.(lifeOf(child, effect.failure ?? child));
+      case "kill":
+        return child.host?.kill();
+      case "shut-down":
+        return void child.host?.control.call((control) => control.stop()).catch(() => undefined);
+      case "connect":
+        return this.#connect(child);
+      case "disconnect":
+        return this.#options.peer(child.spec.self, false);
+      case "report-down":
+        return this.#detector.reportDown(child, this.children());
+      case "settle":
+        return child.settled.wakeAll();
+    }
+  }
+
+  #launch(child: ChildRecord, scrubbed: boolean): void {
+    // A message of a process or a failed dial can arrive after the exit, when the node may have its next host.
+    const handle = (event: Event): void => (child.host === host ? this.#handle(child, event) : undefined);
     child.traceFilter = this.#traceFilter;
-    child.host = this.#options.start(
+    const host = this.#options.start(
       { ...child.spec, scrubbed, traceFilter: child.traceFilter },
       {
-        ready: (epoch) => this.#onReady(child, epoch),
-        exit: (exit) => this.#onExit(child, exit),
-        away: (reason, remedy) => this.#onAway(child, reason, remedy),
+        ready: (epoch) => handle({ kind: "ready", epoch }),
+        away: (reason, remedy) => handle({ kind: "unreachable", failure: { reason, remedy } }),
+        exit: (failure) => {
+          child.host = undefined;
+          child.gone.wakeAll();
+          this.#handle(child, { kind: "exit", failure, at: performance.now() });
+        },
         report: (report) => this.#options.report?.(report, child.spec.self),
       },
     );
-    if (child.host.kind !== "machine") child.timer = setTimeout(() => child.host?.kill(), START_MS);
-  }
-
-  /** The machine of a node does not answer yet. Nobody waits for it, unless its store has still to be made. */
-  #onAway(child: ChildRecord, reason: string, remedy: string | undefined): void {
-    const isNews = child.state !== "down";
-    Object.assign(child, { state: "down", reason, remedy });
-    if (isNews) this.#detector.reportDown(child, this.children());
-    if (isNews) this.#options.life?.(lifeOf(child));
-    if (isOptional(child)) child.settled.wakeAll();
+    child.host = host;
+    if (host.kind !== "machine") child.timer = setTimeout(() => host.kill(), START_MS);
   }
 
   /** Links come before the report that a node is up, so that no message is lost. */
-  #onReady(child: ChildRecord, epoch: number): void {
-    const { host } = child;
-    clearTimeout(child.timer);
-    // There is a store now. If it is missing later, promises are lost, and it must not be made anew.
-    const spec = { ...child.spec, create: false, sinceEpoch: epoch };
-    const reason = returnOf(child, epoch);
-    Object.assign(child, { spec, epoch, state: "up", reason: undefined, code: undefined, remedy: undefined });
-    this.#options.epoch?.(spec.self, epoch);
-    this.#options.life?.(lifeOf({ ...child, reason }));
-    if (!host) return;
-    // Stops a node that was asked to stop before it could hear that.
-    if (this.#stopping) return void host.control.call((control) => control.stop()).catch(() => undefined);
+  #connect(child: ChildRecord): void {
+    if (!isRunning(child)) return;
+    const { host, spec } = child;
     if (this.#traceFilter !== child.traceFilter) listenTo(host, this.#traceFilter);
     const routerPort = this.#options.linkRouter?.(spec.self);
     if (routerPort) void host.control.link(this.#options.router, routerPort).catch(() => undefined);
     for (const other of this.#children.values()) {
       if (other === child) continue;
-      if (isRunning(child) && isRunning(other)) this.#detector.introduce(child, other);
+      if (isRunning(other)) this.#detector.introduce(child, other);
       else this.#detector.report(host, other, false);
     }
     this.#options.peer(spec.self, true);
-    child.settled.wakeAll();
   }
 
-  #onExit(child: ChildRecord, exit: Exit): void {
-    const node = child.spec.self;
-    const { code, reason } = child.verdict ?? exit;
-    child.verdict = undefined;
-    const [wasUp, wasUnreported] = [child.state === "up", child.state === "starting" && child.epoch === undefined];
-    // A machine that refuses every dial for the same reason is reported once.
-    const isRepeated = child.state === "down" && child.reason === reason;
-    Object.assign(child, { host: undefined, state: this.#stopping ? "stopped" : "down", reason, code });
-    if (wasUp) this.#options.peer(node, false);
-    // UP5. After a clean stop, no log may say that its node has outlived the others.
-    if ((wasUp || wasUnreported) && !this.#stopping) this.#detector.reportDown(child, this.children());
-    clearTimeout(child.timer);
-    child.gone.wakeAll();
-    if (!this.#stopping) this.#recover(child, wasUp);
-    if (!isRepeated || child.state !== "down") this.#options.life?.(lifeOf(child));
-    if (wasUp || child.state !== "down" || isOptional(child)) child.settled.wakeAll();
+  async #disarm(child: ChildRecord): Promise<void> {
+    const { armed, host } = child;
+    if (!armed || armed.host !== host) return;
+    await host.control.call((control) => control.arm(undefined));
+    child.armed = undefined;
+    if (child.host === host) this.#handle(child, { kind: "plan-crash", staysDown: false });
   }
 
-  /** An abandoned node has ended at last. It starts again, unless it was removed or is still kept down. */
-  #onEnded(child: ChildRecord): void {
+  #onUnstuck(child: ChildRecord): void {
     this.#abandoned.delete(child.spec.self);
-    if (child.keeper === undefined && !this.#stopping) this.#launch(child);
-  }
-
-  #recover(child: ChildRecord, wasUp: boolean): void {
-    child.history = withDeath(child.history, wasUp, performance.now());
-    const isElsewhere = child.spec.machine !== undefined;
-    const fate = fateOf({ ...child, wasUp, isElsewhere, everUp: child.epoch !== undefined });
-    if ("state" in fate) {
-      Object.assign(child, fate);
-      return;
-    }
-    if (!isElsewhere) child.restarts += 1;
-    child.timer = setTimeout(() => this.#launch(child, fate.scrubbed), fate.restartAfterMs);
+    this.#handle(child, { kind: "unstuck" });
   }
 
   async #stop(child: ChildRecord): Promise<void> {
-    clearTimeout(child.timer);
-    const { host } = child;
-    if (!host) {
-      child.state = "stopped";
-      return;
-    }
-    const gone = child.gone.wait();
-    const force = setTimeout(() => host.kill(), STOP_MS);
-    if (host.kind === "machine") host.kill();
-    else void host.control.call((control) => control.stop()).catch(() => undefined);
+    const gone = child.host && child.gone.wait();
+    const force = setTimeout(() => child.host?.kill(), STOP_MS);
+    this.#handle(child, { kind: "stop" });
     await gone;
     clearTimeout(force);
+  }
+
+  /** Resolves when a node that is starting serves, and rejects with its failure otherwise. */
+  async #serving(child: ChildRecord): Promise<void> {
+    const node = child.spec.self;
+    await this.#settled(child);
+    await this.#vouched([child]);
+    if (child.state !== "up")
+      throw new AyesError(child.code ?? "unavailable", child.reason ?? `${node} did not start`, { node });
   }
 
   /**

@@ -61,10 +61,9 @@ export class OutdatedCoordinator {
       const says = `cannot save that coordinator ${node} is outdated: ${messageOf(error)}`;
       this.#log?.({ level: "error", event: "node-damaged", says, node });
     }
-    supervisor.giveUp(node, new AyesError("stale-store", reason));
+    // With outdated members, a repair cannot help, and no watch would ever get another change.
+    supervisor.giveUp(node, { code: "stale-store", reason, remedy: what === "members" ? REBUILD_ADVICE : undefined });
     if (what === "log") return;
-    // A repair cannot help, and no watch would ever get another change.
-    coordinator.remedy = REBUILD_ADVICE;
     this.#endWatches(this.error);
     for (const { spec } of participants)
       void handled(supervisor.fence(spec.self, "disconnected, because this coordinator is outdated or was replaced"));
