@@ -194,7 +194,7 @@ export type Prepare = {
   alone?: number;
   /** VOTE1, STORE1. Who settles it if the client does not: the coordinator of the id, or the store that decides. */
   settler?: NodeId;
-  /** VOTE6. The hash of the operations and checks, which each participant keeps then. */
+  /** VOTE6, MEM8. The hash of the operations and checks, which each participant keeps. */
   fingerprint?: number;
   /** JOINT1. The transactions of which this is made, in order: the numbers of their operations and checks. */
   parts?: Part[];

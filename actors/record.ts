@@ -21,7 +21,7 @@ export type Prepared = {
   coordinator: NodeId;
   /** The attempt that it voted on. The vote holds for no other one. 0 if a client counts the votes (VOTE1). */
   attempt: number;
-  /** Absent if its coordinator decides, and in old records. */
+  /** Absent in old records, and in three-phase commit. */
   way?: Way;
   participants: NodeId[];
   writes: Write[];
@@ -35,7 +35,7 @@ export type Prepared = {
   at: Millis;
   /** Until when it leaves the decision to its coordinator. Only with a register (REG3). */
   until?: Millis;
-  /** Hash of the operations and checks. Only if a client counts the votes (VOTE6). */
+  /** Hash of the operations and checks. Up to 0.6.0 only if a client counts the votes (VOTE6). */
   fingerprint?: number;
   /** Only in three-phase commit. */
   membership?: Membership;
@@ -74,11 +74,11 @@ export type Regrouped = { kind: "regrouped"; txn: TxnId; attempt: number; group:
 /** A participant knows the outcome. The data of a commit is in the same batch (PA8, 3PC6). */
 export type Concluded = Conclusion & {
   kind: "concluded";
-  /** Absent if its coordinator has decided, and in old records. */
+  /** May be absent if its coordinator has decided, and in old records. */
   way?: Way;
   /** Only in three-phase commit. */
   membership?: Pick<Membership, "fingerprint">;
-  /** Hash of the operations and checks. Only if this node has decided alone (ONE2), or a client has counted (VOTE6). */
+  /** Hash of the operations and checks. Up to 0.6.0 only if this node has decided alone (ONE2), or a client has counted (VOTE6). */
   fingerprint?: number;
 };
 
@@ -144,6 +144,11 @@ export function wayOf(record: Prepared | Concluded): Way {
   if (record.attempt === 0) return "counted";
   if (record.kind === "prepared") return record.until === undefined ? "led" : "register";
   return record.fingerprint === undefined ? "led" : "alone";
+}
+
+/** Whether the coordinator collects the votes. */
+export function isLed(way: Way): boolean {
+  return way === "led" || way === "register";
 }
 
 /** JOINT3. The transactions of which a promise is made. None if it is of a single one. */

@@ -24,7 +24,7 @@ const WRITE = structure(0x40, "key value version");
 const EXPIRING_WRITE = structure(0x47, "key value version expiresAt");
 const PREPARED = structure(0x41, "kind txn attempt coordinator participants writes reads position at");
 const CONCLUDED = structure(0x42, "kind txn attempt outcome position");
-// What its coordinator does not decide has a fingerprint, too.
+// Up to 0.6.0, only a transaction that its coordinator does not decide had a fingerprint.
 const UNLED = structure(0x45, "kind txn attempt coordinator participants writes reads position at fingerprint way");
 const UNLED_END = structure(0x46, "kind txn attempt outcome position fingerprint way");
 const ENDED = structure(0x43, "kind txn attempt outcome position fingerprint");

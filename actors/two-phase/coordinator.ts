@@ -60,6 +60,8 @@ export class Coordinator {
 
   protected prepare(state: CoordinatorState, begin: Begin, env: Env): Step {
     const body = prepareOf(begin, env.replicas, env.epoch, env.date);
+    // MEM8. A log that is rebuilt from the replicas must still tell a repeated request from another one under the same id.
+    body.fingerprint = state.fingerprint;
     return still(state, ...env.replicas.map((target) => ({ target, body })));
   }
 

@@ -5,7 +5,7 @@
 
 import type { Claim, Prepare } from "../message.js";
 import { type Env, type Event, still } from "../protocol.js";
-import type { Concluded } from "../record.js";
+import { type Concluded, isLed } from "../record.js";
 import type { NodeId } from "../transaction.js";
 import { decided, onlyReplica, standingAt } from "./alone.js";
 import { positionIn, promiseOf } from "./by-votes.js";
@@ -25,7 +25,7 @@ function onPrepare(state: ParticipantState, coordinator: NodeId, prepare: Prepar
   if (isAtStore(state)) return still(state);
   // What it has promised to a client may be a commit.
   if (phase === "prepared" && way === "counted") return still(state, promiseOf(state, coordinator));
-  const isAlone = prepare.way === "alone" || state.fingerprint !== undefined;
+  const isAlone = prepare.way === "alone" || (state.fingerprint !== undefined && !isLed(way));
   // A coordinator that does not know of this commit has not led it, or has lost its log. A no would deny it.
   const isUnknown = prepare.attempt !== attempt && phase === "committed" && env.register === undefined;
   if (isAlone || isUnknown) return tellStanding(state, coordinator);

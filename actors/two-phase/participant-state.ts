@@ -113,6 +113,7 @@ export function promised(
   const about = { txn, attempt, participants, writes: ballot.writes, ...readLocksOf(ballot) };
   const position = env.propose(versionsIn(ballot.writes).length);
   const record: Prepared = { kind: "prepared", ...about, position, at: env.date, ...kept };
+  if (prepare.fingerprint !== undefined) [record.fingerprint, record.way] = [prepare.fingerprint, wayOf(record)];
   const prepared = apply(state, record);
   if (prepare.parts) prepared.parts = prepare.parts.map(({ txn: part, fingerprint }) => ({ txn: part, fingerprint }));
   prepared.until = untilOf(prepare, env);
@@ -139,7 +140,8 @@ export function concluded(state: ParticipantState, { outcome, position, why }: D
   if (committed) record.position = position;
   if (why) record.why = why;
   if (fingerprint !== undefined) record.fingerprint = fingerprint;
-  if (way !== "led") record.way = way;
+  // A fingerprint without a way marks the old records of a replica that has decided alone.
+  if (way !== "led" || fingerprint !== undefined) record.way = way;
   const own = { record, forced: committed };
   return [
     apply(state, record),

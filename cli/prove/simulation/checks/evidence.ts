@@ -4,7 +4,15 @@ import { pathIn } from "../../../../actors/data/file.js";
 import { isWithin, prefixRange } from "../../../../actors/data/key-order.js";
 import { decodeView, VIEW_KEY, type View } from "../../../../actors/membership/view.js";
 import type { Envelope } from "../../../../actors/message.js";
-import { type Concluded, isEnd, type LogRecord, type Prepared, partsIn } from "../../../../actors/record.js";
+import {
+  type Concluded,
+  isEnd,
+  isLed,
+  type LogRecord,
+  type Prepared,
+  partsIn,
+  wayOf,
+} from "../../../../actors/record.js";
 import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Why, Write } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { footprintOf } from "../../../../actors/vote.js";
@@ -209,7 +217,7 @@ export class Evidence {
     const joint = record.attempt === COUNTED ? replica?.joint.get(record.txn) : undefined;
     if (replica && joint && !replica.promised.has(nameOf(record.txn, COUNTED))) {
       this.#promiseAll(node, replica, joint);
-    } else if (record.fingerprint !== undefined) {
+    } else if (record.fingerprint !== undefined && !isLed(wayOf(record))) {
       // It has only read, and is durable at some later time, which says nothing about what it found.
       if (record.position === undefined) return;
       this.#promise(node, this.#aloneIn(record, writes));

@@ -24,9 +24,10 @@ function normalized(data: unknown): unknown {
   return Object.fromEntries(fields.map(([name, value]) => [name, normalized(value)]));
 }
 
-/** Adds the variant where an earlier release has left it out, and drops the fields that releases up to 0.5.0 did not send. */
+/** Adds the variant where an earlier release has left it out, and drops the fields that releases up to 0.6.0 did not send. */
 function inCommonForm(data: Message | LogRecord): object {
   if (data.kind === "prepared" || data.kind === "concluded") return { ...data, way: wayOf(data) };
+  if (data.kind === "prepare" && upgraded(data) === data && !data.way) return { ...data, fingerprint: undefined };
   if (data.kind === "ends") return { ...data, horizon: undefined };
   if (data.kind === "outcome") return { ...data, tentative: undefined };
   if (data.kind === "undecided") return { ...data, obsolete: undefined };
