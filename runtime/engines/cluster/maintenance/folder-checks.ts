@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 import { mayHaveForgotten } from "../../../../actors/forgotten-ids.js";
-import { type Horizon, isEnd, type LogRecord, partsIn } from "../../../../actors/record.js";
+import { type Horizon, isEnd, type LogRecord, partsIn, wayOf } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { isFile } from "../../../../storage/guard.js";
@@ -52,7 +52,7 @@ export async function withLockedFolder<T>(folder: string, work: () => Promise<T>
 }
 
 /** The transactions in the log of a node. It may have forgotten those up to one of the horizons. */
-type Memory = { committed: TxnId[]; counted: Set<TxnId>; known: Set<TxnId>; horizons: Horizon[] };
+type Memory = { committed: TxnId[]; unled: Set<TxnId>; known: Set<TxnId>; horizons: Horizon[] };
 
 /**
  * Throws `live-copy` when a store of a copied folder has commits that another one does not know. A folder that was copied while
@@ -81,7 +81,7 @@ export async function requireOneMoment(folder: string): Promise<void> {
 
 /**
  * Before anything commits, every replica has it on disk, and its coordinator too unless a client has counted the votes
- * (VOTE1). In an up-set some can do without the others.
+ * (VOTE1) or the only replica has decided (ONE2). In an up-set some can do without the others.
  */
 export function areOfOneMoment(
   logs: ReadonlyMap<NodeId, readonly LogRecord[]>,
@@ -90,9 +90,9 @@ export function areOfOneMoment(
   if (membership === "up-set") return true;
   const memories = new Map([...logs].map(([node, records]) => [node, memoryOf(records)]));
   const isKnownAt = (txn: TxnId) => (node: NodeId) => recalls(memories.get(node), txn);
-  const isCounted = (txn: TxnId) => [...memories.values()].some(({ counted }) => counted.has(txn));
+  const needsNoCoordinator = (txn: TxnId) => [...memories.values()].some(({ unled }) => unled.has(txn));
   const isKnown = (txn: TxnId) =>
-    replicas.every(isKnownAt(txn)) && (isCounted(txn) || coordinators.some(isKnownAt(txn)));
+    replicas.every(isKnownAt(txn)) && (needsNoCoordinator(txn) || coordinators.some(isKnownAt(txn)));
   return [...memories.values()].every(({ committed }) => committed.every(isKnown));
 }
 
@@ -102,11 +102,15 @@ function memoryOf(records: readonly LogRecord[]): Memory {
   const committed = records.flatMap((record) =>
     isEnd(record) && record.outcome === "committed" && record.position ? [record.txn] : [],
   );
-  const counted = new Set(
-    records.flatMap((record) => ("attempt" in record && record.attempt === COUNTED ? [record.txn] : [])),
-  );
+  const unled = new Set(records.flatMap((record) => ("txn" in record && isUnled(record) ? [record.txn] : [])));
   const horizons = records.flatMap((record) => (record.kind === "forgotten" ? [record.horizon] : []));
-  return { committed, counted, known, horizons };
+  return { committed, unled, known, horizons };
+}
+
+function isUnled(record: LogRecord): boolean {
+  return (
+    ("attempt" in record && record.attempt === COUNTED) || (record.kind === "concluded" && wayOf(record) === "alone")
+  );
 }
 
 function recalls(memory: Memory | undefined, txn: TxnId): boolean {

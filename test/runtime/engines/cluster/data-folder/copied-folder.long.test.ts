@@ -85,3 +85,14 @@ t.test(
     t.match(await verifyFolder(voted, { what: "verify", done: 0, of: 0 }), { whole: true });
   },
 );
+
+t.test("the only replica decides without its coordinator, and a copy of one moment is opened", async (t) => {
+  const [data, copy] = [join(temporaryFolder(t), "data"), join(temporaryFolder(t), "copy")];
+  const original = await open({ data, replicas: 1 });
+  t.teardown(() => original.close());
+  await original.put("balance", 1000);
+  await copied(data, copy, ["c1", "n1"], async () => undefined);
+  const cluster = await open({ data: copy });
+  t.match(await cluster.get("balance"), { value: 1000 });
+  await cluster.close();
+});
