@@ -77,8 +77,9 @@ export async function persist(
   const deadline = new Deadline(options?.deadlineMs ?? DEFAULT_DEADLINE_MS);
   let result = await send(options);
   for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
-    const name = await nameAfter(result);
     const pause = retryBackoffMs(tries);
+    // `nameAfter` may ask the server, which is wasted if no time is left for a retry.
+    const name = pause < deadline.patienceMs() && (await nameAfter(result));
     if (!name || pause >= deadline.patienceMs()) return result;
     await sleep(pause);
     try {

@@ -1,6 +1,7 @@
 /** The engine of a cluster behind a connection. It chooses transaction ids itself, so that it can ask for the outcome after a lost response. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
+import type { Status } from "../../api/cluster/status.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
@@ -61,9 +62,14 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
 function partsOver(calls: LinkCalls): Parts {
   const parts = partsFrom((method, args) => ask(calls, method, args));
   const { status, changes, count } = parts.cluster;
+  // A status lists all open transactions, so the writes that fail together share one.
+  let asking: Promise<Status> | undefined;
   const retries = new Retries(async (node) => {
+    asking ??= status().finally(() => {
+      asking = undefined;
+    });
     // Without a status there is no other try.
-    const seen = await status().catch(() => undefined);
+    const seen = await asking.catch(() => undefined);
     // In an up-set the next try does not need this node.
     if (seen?.membership === "up-set") return undefined;
     return seen?.nodes.find(({ id }) => id === node)?.state;
