@@ -8,6 +8,7 @@
 
 import { RAISE } from "../positions.js";
 import type { Millis, NodeId } from "../transaction.js";
+import { epochOfNewStorage } from "./new-epoch.js";
 import { awaitVotes, inStandstill, requireAbsent, requireOthers } from "./standstill.js";
 import { type Keeper, type Layout, type Members, orderOf, type Procedure, Refusal, step } from "./steps.js";
 
@@ -17,7 +18,7 @@ export type Changed = { source: NodeId; waitedMs: Millis };
 export function* add(node: NodeId, layout: Layout): Procedure<Changed> {
   const sources = yield* checked(node, layout);
   // Every old member takes part in every commit, so a new machine may vote before the members are written to disk.
-  let source = layout.isRemote ? "" : yield* step("copy", node, sources);
+  let source = layout.isRemote ? "" : yield* step("copy", node, sources, yield* epochOfNewStorage(node));
   const waitedMs = yield* inStandstill(function* () {
     if (layout.isRemote) source = yield* admitMachine(node, layout);
     else yield* admit(node, layout);
@@ -43,10 +44,10 @@ export function* replace(node: NodeId, layout: Layout): Procedure<Changed> {
     const source = yield* repair(node, layout, false);
     return { source, waitedMs: Math.round((yield* step("now")) - beganAt) };
   }
-  const source = yield* step("copy", node, yield* checked(node, layout));
+  const source = yield* step("copy", node, yield* checked(node, layout), yield* epochOfNewStorage(node));
   const waitedMs = yield* whileStopped(node, "being replaced", function* () {
     yield* raisePositions(yield* requireAbsent(node, layout.replicas), layout);
-    yield* renew();
+    yield* renew(node);
     yield* step("place", node, "replaced");
     yield* step("restart", node);
     yield* step("spreadUploads");
@@ -74,9 +75,10 @@ export function* repair(node: NodeId, layout: Layout, compare: boolean): Procedu
     const serving = yield* requireOthers(node, layout.replicas);
     yield* raisePositions(serving, layout);
     const sources = compare ? yield* step("soundOf", serving) : serving;
-    const source = layout.isRemote ? (sources[0] as NodeId) : yield* step("copy", node, sources);
+    const epoch = yield* epochOfNewStorage(node);
+    const source = layout.isRemote ? (sources[0] as NodeId) : yield* step("copy", node, sources, epoch);
     if (!layout.isRemote) yield* step("place", node, "damaged");
-    yield* step("restart", node, source);
+    yield* step("restart", node, layout.isRemote ? { source, epoch } : undefined);
     return source;
   } catch (error) {
     yield* step("release", node);
@@ -96,7 +98,7 @@ function* admit(node: NodeId, layout: Layout): Procedure {
   yield* step("enroll", after);
   try {
     yield* raisePositions(yield* requireAbsent(node, layout.replicas), after);
-    yield* renew();
+    yield* renew(node);
     yield* step("place", node, "removed");
     yield* step("saveMembers", after);
   } catch (error) {
@@ -128,11 +130,12 @@ function* admitMachine(node: NodeId, layout: Layout): Procedure<NodeId> {
     yield* step("enroll", after);
     const sources = yield* requireAbsent(node, layout.replicas);
     yield* raisePositions(sources, after);
+    const copy = { source: sources[0] as NodeId, epoch: yield* epochOfNewStorage(node) };
     yield* step("assign", after);
     isLaunched = true;
-    yield* step("launch", node, sources[0]);
+    yield* step("launch", node, copy);
     yield* step("saveMembers", after);
-    return sources[0] as NodeId;
+    return copy.source;
   } catch (error) {
     if (isLaunched) {
       yield* step("stop", node, "being removed");
@@ -184,8 +187,9 @@ function* raisePositions(replicas: readonly NodeId[], members: Members): Procedu
     throw new Refusal("unavailable", `${replicas.join(", ")} did not respond. Nothing was changed`);
 }
 
-function* renew(): Procedure {
-  if (yield* step("renew")) return;
+/** The old storage may have started again since the copy, so the draft gets its epoch anew. */
+function* renew(node: NodeId): Procedure {
+  if (yield* step("renew", yield* epochOfNewStorage(node))) return;
   throw new Refusal("unavailable", "the new replica could not catch up with concurrent writes. Nothing was changed", {
     next: "try again when there are fewer writes",
   });

@@ -14,6 +14,7 @@ import { beginningAt } from "../forgotten-ids.js";
 import { isChangeId } from "../membership/view.js";
 import type { Concluded, Decided, Forgotten, LogRecord, Prepared, RoleName } from "../record.js";
 import { homeOf, type NodeId, type TxnId } from "../transaction.js";
+import { epochOfNewStorage } from "./new-epoch.js";
 import { inStandstill } from "./standstill.js";
 import { type Layout, listed, type Orphan, type Procedure, Refusal, type Remembered, step } from "./steps.js";
 
@@ -84,6 +85,7 @@ function* draft(node: NodeId, replicas: readonly NodeId[]): Procedure<number> {
     epoch = log.records.reduce((most, record) => ("attempt" in record ? Math.max(most, record.attempt) : most), epoch);
     clock = Math.max(clock, log.clock);
   }
+  epoch = yield* epochOfNewStorage(node, epoch);
   yield* step("draftLog", node, { ends: [...ends.values()], horizon, epoch, clock });
   return ends.size;
 }

@@ -43,6 +43,9 @@ export type Orphan = { txn: TxnId; isSettling: boolean; hasDatabases: boolean };
 /** How transactions ended. `horizon`: up to where transactions were forgotten. */
 export type Remembered = { ends: readonly Concluded[]; horizon: Horizon | null };
 
+/** The replica that a machine copies, and the epoch that the copy gets. */
+export type RemoteCopy = { source: NodeId; epoch: number };
+
 export interface Steps {
   now(): Millis;
   /** The time of the day. */
@@ -73,17 +76,19 @@ export interface Steps {
   stopHung(nodes: readonly NodeId[]): void;
   /** Lets a node that `stop` has ended start again, if it was running. */
   release(node: NodeId): void;
-  /** Starts a node that `stop` has ended, on its new storage. A machine first copies the storage of `source`. */
-  restart(node: NodeId, source?: NodeId): void;
-  /** Starts a new member. A machine first copies the storage of `source`. */
-  launch(node: NodeId, source?: NodeId): void;
+  /** Starts a node that `stop` has ended, on its new storage. A machine first copies the storage of the source. */
+  restart(node: NodeId, copy?: RemoteCopy): void;
+  /** Starts a new member. A machine first copies the storage of the source. */
+  launch(node: NodeId, copy?: RemoteCopy): void;
   /** Ends the supervision of a node that is kept down. */
   discard(node: NodeId): void;
 
+  /** The last epochs of this name, as the supervisor, the node's own machine and the members that answer remember them. */
+  epochsOf(node: NodeId): number[];
   /** Copies the first undamaged source into a draft of the node's storage, and returns that source. */
-  copy(node: NodeId, sources: readonly NodeId[]): NodeId;
+  copy(node: NodeId, sources: readonly NodeId[], epoch: number): NodeId;
   /** Adds the source's later writes to the draft. Returns false if the source has discarded some of them. */
-  renew(): boolean;
+  renew(epoch: number): boolean;
   /** Puts the draft in the place of the node's storage. A crash leaves the old storage or the new one. */
   place(node: NodeId, became: Became): void;
   /** Compares the replicas, and returns those that hold the latest commits. */

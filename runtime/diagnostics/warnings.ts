@@ -12,6 +12,7 @@ export type WarningCode =
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
   | "AYES_CLIENT"
+  | "AYES_REBUILD"
   | "AYES_SCHEMA"
   | "AYES_TRACING";
 

@@ -93,6 +93,7 @@ t.test("versions, positions, ids, files and validators outlast each kind of loss
     await t.rejects(opened(data), { message: /--rebuild/ }, `${name} is refused`);
 
     cluster = await opened(data, { rebuild: true });
+    t.match(await cluster.put("other", 1, { id }), { outcome: "aborted", why: { code: "id-reused" } });
     t.match(await pay(cluster, id), { outcome: "committed" });
     t.match(await cluster.get("paid"), { value, version }, `after ${name}, the payment does not run again`);
     await cluster.put("later", round);
@@ -310,12 +311,13 @@ t.test("the operator decides through the new coordinator what only the lost log 
   t.match(await Promise.all(writes), [{ outcome: "unknown" }, { outcome: "unknown" }]);
 
   const folder = temporaryFolder(t);
-  const words = `coordinator --rebuild --participants B=${b.at},C=${c.at} --data a --port 0`;
+  const words = `coordinator --rebuild --quiet --participants B=${b.at},C=${c.at} --data a --port 0`;
   const server = await startAyes(folder, words.split(" "));
   t.teardown(server.kill);
   const ayes = (line: string) =>
     runAyes(folder, line.split(" "), { AYES_URL: server.ready.trim().replace("ready ", "") });
-  t.match(server.log(), /only the lost log of c1 had their outcomes: .*wanted/);
+  t.match(server.log(), /only the lost log of c1 had their outcomes: .*wanted.*`ayes repair c1 force`/);
+  t.match(await ayes("status"), { out: /`ayes repair c1 force`/ });
   t.match(await ayes("crash B"), { err: /chaos/ }, "the flag allows no faults");
   t.match(await ayes("doubt resolve unwanted abort --reason cancelled"), { code: 0 });
   t.match(await ayes("repair c1"), { err: /outcomes: wanted\./ });

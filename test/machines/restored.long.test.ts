@@ -5,6 +5,7 @@ import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
+import { runAyes } from "../cli/ayes.js";
 import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -38,11 +39,11 @@ async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) 
   rmSync(`${folder}/${machine}`, { recursive: true });
   cpSync(`${folder}/snapshot`, `${folder}/${machine}`, { recursive: true });
   await startAll();
-  return { opened, places, stopAll };
+  return { folder, opened, places, stopAll };
 }
 
 t.test("a participant serves no old value, and a repair ends the failure", async (t) => {
-  const { opened, stopAll } = await restored(t, "C", (cluster) => cluster.verify());
+  const { folder, opened, stopAll } = await restored(t, "C", (cluster) => cluster.verify());
   const cluster = await opened();
   t.teardown(() => cluster.close().then(stopAll));
   await t.rejects(cluster.get("balance", { replica: "C", deadlineMs: 2000 }), { code: /unavailable|timeout/ });
@@ -50,17 +51,23 @@ t.test("a participant serves no old value, and a repair ends the failure", async
     /ayes repair C/.test(nodeOf(await cluster.status(), "C").next ?? ""),
   );
   t.match(await cluster.get("balance"), { value: 1000 });
+  const doctor = async (name: string) => (await runAyes(folder, ["doctor", "--data", name])).out;
+  t.match(await doctor("B"), /belongs to participant B .* can be opened/);
+  t.match(await doctor("C"), /belongs to participant C .* gone back in time/);
   await cluster.repair("C");
   t.match(await cluster.get("balance", { replica: "C" }), { value: 1000 });
   t.match(await cluster.put("balance", 1001), { outcome: "committed" });
 });
 
 t.test("a coordinator is refused at each start, until it is rebuilt", async (t) => {
-  const { opened, stopAll } = await restored(t, "A", (cluster) => cluster.verify());
+  const { opened, stopAll } = await restored(t, "A", (cluster) =>
+    cluster.validate("B", { rule: "minimum", keys: "balance", least: 0 }),
+  );
   for (const start of ["first", "second"])
     await t.rejects(opened(), { code: "stale-store", message: /--rebuild/ }, `the ${start} start`);
   const cluster = await opened({ rebuild: true });
   t.teardown(() => cluster.close().then(stopAll));
+  t.match(await cluster.validator("B"), { rule: "minimum" }, "the refused starts have not replaced the validator");
   t.match(await cluster.outcome("deposit"), { outcome: "committed" });
   t.match(await cluster.put("balance", 1001), { outcome: "committed" });
 });

@@ -49,7 +49,12 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     'yield* step("enroll", after);\n    try {',
     "try {",
   ),
-  changed("MEM2, the last writes are not copied", CHANGES, 'if (yield* step("renew"))', "if (true)"),
+  changed(
+    "MEM2, the last writes are not copied",
+    CHANGES,
+    'if (yield* step("renew", yield* epochOfNewStorage(node)))',
+    "if (true)",
+  ),
   {
     name: "operator: MEM3, members change while transactions are open",
     faults: "operator",
@@ -65,6 +70,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
       { file: CHANGES, find: "raised.length === 0", put: "false" },
     ],
   },
+  changed("MEM11, new storage repeats an epoch", "actors/changes/new-epoch.js", "Math.max(", "Math.min("),
   changed("MEM7, two changes run together", "actors/changes/work.js", "changesMembers(other) || ", "false && "),
   changed(
     "MEM8, a new log lacks the outcomes",

@@ -88,10 +88,11 @@ export const stores: Check = {
   name: "stores",
   look: async ({ folder, owner, shape }) => {
     if (isHidden(folder)) return [HIDDEN];
-    const { checkShapeOptions, readShape } = await import(
+    const { checkShapeOptions, PARTICIPANT_FILE, readShape } = await import(
       "../../../runtime/engines/cluster/data-folder/cluster-file.js"
     );
     checkShapeOptions(shape);
+    if (existsSync(join(folder, PARTICIPANT_FILE))) return ofParticipant(folder);
     if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
     else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
     if (owner) return failingNodes(folder);
@@ -103,6 +104,16 @@ export const stores: Check = {
     return broken.length > 0 ? broken : [{ says: `the storage of all ${found.length} nodes can be opened` }];
   },
 };
+
+async function ofParticipant(folder: string): Promise<CheckResult[]> {
+  const { storedSpecOf } = await import("../../../runtime/engines/cluster/machines/enrolment.js");
+  const { tryToOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
+  const { node, problem } = await tryToOpen(storedSpecOf(folder));
+  const owner = `the data folder belongs to participant ${node} of a cluster on several machines`;
+  if (!problem) return [{ says: `${owner}, and its storage can be opened` }];
+  const fix = "start the participant, and follow the advice of `ayes status` at the coordinator";
+  return [{ says: `${owner}: ${problem.message}`, fix }];
+}
 
 async function failingNodes(folder: string): Promise<CheckResult[]> {
   const found = (await readFailures(folder)).map(({ id, reason, next }) => ({ says: `${id}: ${reason}`, fix: next }));

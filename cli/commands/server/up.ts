@@ -9,7 +9,7 @@ import type { Place } from "../../../runtime/server/http/place.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { whyAway } from "../../statements/families/status.js";
 import type { Command } from "../../terminal/command.js";
-import { type OpenOptions, open } from "../../terminal/engine.js";
+import { type OpenOptions, open, printWarning } from "../../terminal/engine.js";
 import { readOptionFile } from "../../terminal/input.js";
 import { configurable } from "../../terminal/option-sources.js";
 import { clusterOptions, count, type OutputFlags, port } from "../../terminal/options.js";
@@ -95,7 +95,12 @@ export async function up(flags: UpFlags): Promise<number> {
   const output = new ServiceLog();
   const log = await logTo(output, flags, quiet ? "silent" : "info");
   output.listen(log);
-  const starting = new Starting(log);
+  const starting = new Starting((entry) => {
+    // Without a log, the ready line alone would hide that every write fails.
+    if (entry.event === "rebuild-waiting" && (flags.logLevel ? flags.logLevel === "silent" : quiet))
+      printWarning(entry.says);
+    log(entry);
+  });
   const { maxConnections: connections, maxConnectionsPerSource: connectionsPerSource, maxStreams: streams } = flags;
   const limits = compact({ connections, connectionsPerSource, streams });
   const onRoomRequest = showRequests ? (text: string) => showRequest(text, flags) : undefined;

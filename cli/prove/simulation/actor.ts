@@ -200,10 +200,9 @@ export class Actor {
     return true;
   }
 
-  /** Gives a node that is down other storage. Its epoch is raised, because the epoch alone would refuse older storage. */
+  /** Gives a node that is down other storage. */
   mount(disk: MemoryDisk, contents: MemoryContents = this.contents): void {
     disk.fault = undefined;
-    while (new MemoryStorage(disk).epoch < this.epoch);
     Object.assign(this, { disk, contents });
   }
 

@@ -106,7 +106,7 @@ export class History {
   }
 
   /** MEM9. The only log that had the aborts of these ids is gone. Such an id runs if its client sends it again. */
-  forgetAborts(txns: Iterable<TxnId> = this.transactions.keys()): void {
+  forgetAborts(txns: Iterable<TxnId>): void {
     for (const txn of txns) {
       const transaction = this.transactions.get(txn);
       if (transaction) transaction.mayRunAgain ||= transaction.told !== "committed";

@@ -8,8 +8,9 @@
 import { isEnd, type LogRecord, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
-import { MemoryContents } from "../../../storage/memory.js";
+import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
 import type { MemoryDisk } from "../../../storage/memory-disk.js";
+import type { RunRecord, Violation } from "./checks/judge.js";
 import type { SimulatedCluster } from "./cluster.js";
 import type { Fault } from "./misfortune.js";
 
@@ -21,6 +22,16 @@ export type RestoreFate = "refused" | "harmless" | "beyond a limit" | "missed";
 
 type Volume = { disk: MemoryDisk; contents: MemoryContents };
 type RestoreFault = Extract<Fault, { kind: "restore" }>;
+
+/** A lost commit changes the data that other transactions see. It does not change their outcomes, or keep them from ending. */
+const AFTER_LOST_COMMIT: readonly Violation["promise"][] = [
+  "strict serializability",
+  "rules of applications",
+  "equal replicas",
+  "contents of files",
+  "changes in order",
+  "restored disks are found",
+];
 
 export class Restore {
   readonly #cluster: SimulatedCluster;
@@ -37,7 +48,8 @@ export class Restore {
   readonly #outcomes = new Map<NodeId, Map<TxnId, Outcome>>();
   /** The nodes that were up when the restored node started, with the outcomes that they had by then. */
   #witnesses: { node: NodeId; epoch: number; outcomes: ReadonlyMap<TxnId, Outcome> }[] = [];
-  #isBeyondLimit = false;
+  /** The transactions whose lost records no check could see, by the limits in `docs/concepts/guarantees.md`. */
+  #unseen: TxnId[] = [];
 
   constructor(cluster: SimulatedCluster, faults: readonly Fault[], miss: (says: string) => void) {
     this.#cluster = cluster;
@@ -106,8 +118,8 @@ export class Restore {
         this.#lost.some(({ kind }) => kind === "precommitted") &&
         replicas.some((replica) => !reachable.some((witness) => witness.node === replica));
       const isOnlyReplica = replicas.length === 1 && replicas.includes(node);
-      this.#isBeyondLimit =
-        isUnnamed || isOnlyReplica || this.#lost.some((record) => "txn" in record && isUnknown(record.txn));
+      const lost = this.#lost.flatMap((record) => ("txn" in record ? [record.txn, ...this.#votesIn(record)] : []));
+      this.#unseen = isUnnamed || isOnlyReplica ? lost : lost.filter(isUnknown);
     }
   }
 
@@ -116,7 +128,7 @@ export class Restore {
     const newer = this.#newer;
     if (node !== this.#node || !newer || this.#phase === "refused") return false;
     // The newer disk lacks what the node has done with the old one, so such a run cannot go on.
-    if (this.#isBeyondLimit) this.#miss(`${node} is refused only after it has acted`);
+    if (this.#unseen.length > 0) this.#miss(`${node} is refused only after it has acted`);
     else {
       this.#phase = "refused";
       this.#mount(node, newer, "its newer disk");
@@ -124,15 +136,24 @@ export class Restore {
     return true;
   }
 
+  /** The violations that no stated limit explains. */
+  unexcused(found: readonly Violation[], { history, evidence }: RunRecord): Violation[] {
+    const isCommitted = (txn: TxnId): boolean =>
+      evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
+    const isCommitLost = this.#unseen.some(isCommitted);
+    const isPositionLost = this.#phase === "acting" && this.#lost.some(({ kind }) => kind === "prepared");
+    return found.filter(({ promise, says }) => {
+      if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
+      // A replica that has lost no commit may still have lost a position that a watch has passed.
+      if (isPositionLost && says.startsWith("follower-")) return false;
+      return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || evidence.differences().includes(says)));
+    });
+  }
+
   /** Undefined if no disk was put back. */
-  fate(violations: readonly { says: string }[]): RestoreFate | undefined {
+  fate(found: readonly Violation[], unexcused: readonly Violation[]): RestoreFate | undefined {
     if (!this.#newer) return undefined;
-    // A replica that has lost no commit may still have lost a position that a watch has passed.
-    const isPositionLost =
-      this.#phase === "acting" &&
-      this.#lost.some(({ kind }) => kind === "prepared") &&
-      violations.every(({ says }) => says.startsWith("follower-"));
-    if (violations.length > 0) return this.#isBeyondLimit || isPositionLost ? "beyond a limit" : "missed";
+    if (found.length > 0) return unexcused.length > 0 ? "missed" : "beyond a limit";
     return this.#phase === "refused" ? "refused" : "harmless";
   }
 
@@ -160,7 +181,10 @@ export class Restore {
   }
 
   #mount(node: NodeId, { disk, contents }: Volume, name: string): void {
-    this.#cluster.actor(node).mount(disk, contents);
+    const actor = this.#cluster.actor(node);
+    actor.mount(disk, contents);
+    // The epoch alone would give an older disk away. This fault tests the witnesses, so the disk passes for one of the last run.
+    while (new MemoryStorage(disk).epoch < actor.epoch);
     this.#cluster.note(`${node} gets ${name}`);
   }
 }

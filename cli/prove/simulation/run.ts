@@ -149,8 +149,8 @@ class Simulation {
     }
     const seen = { history: this.#history, evidence: this.#evidence };
     const found = this.#broken.length > 0 ? this.#cause() : judge(this.#cluster, seen, this.#followers);
-    const restore = this.#restore.fate(found);
-    const violations = restore === "beyond a limit" ? [] : found;
+    const violations = this.#restore.unexcused(found, seen);
+    const restore = this.#restore.fate(found, violations);
     const transactions = [...this.#history.transactions.values()];
     const committed = transactions.filter(({ told }) => told === "committed").length;
     const settledMs = agenda.now - healedAt;

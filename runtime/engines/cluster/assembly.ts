@@ -38,7 +38,6 @@ import { FileService } from "./files/file-service.js";
 import { FolderService } from "./folders/folder-service.js";
 import { TurnService } from "./key-queues/turn-service.js";
 import { mayBeOverruled, OutdatedCoordinator } from "./machines/outdated-coordinator.js";
-import { rebuildLog } from "./machines/rebuild.js";
 import { scheduleScrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { resumeInSync, stopInSync } from "./maintenance/last-in-sync.js";
@@ -56,6 +55,7 @@ import { Barrier } from "./routing/barrier.js";
 import { Reads } from "./routing/reads.js";
 import { Router } from "./routing/router.js";
 import { type Runnable, Runner } from "./runner.js";
+import { withSalvageAdvice } from "./status/diagnosis.js";
 import { drain } from "./status/drain.js";
 import { Monitor } from "./status/monitor.js";
 import { statusOf } from "./status/status.js";
@@ -327,7 +327,7 @@ export class Assembly {
 
   /** Resolves when every node serves, or enough of them that the others can be repaired. */
   async start(): Promise<void> {
-    const { folder, shape, isRebuilt = false, options } = this.#parts;
+    const { folder, shape, isRebuilt = false } = this.#parts;
     if (this.#transport instanceof SocketTransport) await this.#transport.listen();
     finishPlacements(folder, nodesOf(shape));
     this.files.begin();
@@ -341,10 +341,10 @@ export class Assembly {
     } catch (error) {
       this.router.close();
       this.#transport.close();
-      throw this.#outdated.error ?? error;
+      throw this.#outdated.error ?? withSalvageAdvice(error, this.supervisor.children(), shape);
     }
     if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop);
-    if (isRebuilt) await rebuildLog(shape.coordinators.join(), this.repairs, options.log);
+    if (isRebuilt) await this.repairs.rebuild(shape.coordinators.join());
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);
     const isNews = !shape.complete || shape.version !== VERSION;

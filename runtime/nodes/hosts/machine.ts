@@ -34,7 +34,11 @@ export type Enrolment = {
 export type Roster = Pick<Enrolment, "machines" | "generations"> & { replicas: NodeId[] };
 
 /** The calls that a participant answers for its coordinator. `follow` resolves when the roster is on the participant's disk. */
-export type MachineControl = NodeControl & { follow(roster: Roster): Promise<void> };
+export type MachineControl = NodeControl & {
+  follow(roster: Roster): Promise<void>;
+  /** The highest epoch of another node that this participant has seen. Participants up to 0.6.0 fail this call. */
+  epochOf(node: NodeId): number;
+};
 
 /** Frames on the line between a coordinator's machine and a participant, behind the greeting with the enrolment. */
 export type CoordinatorFrame = { control: unknown } | { envelope: Envelope } | Notice;

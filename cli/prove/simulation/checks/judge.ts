@@ -39,7 +39,7 @@ export type PromiseName =
 
 export type Violation = { promise: PromiseName; says: string };
 
-type RunRecord = { history: History; evidence: Evidence };
+export type RunRecord = { history: History; evidence: Evidence };
 
 const EVERYTHING = 1_000_000;
 

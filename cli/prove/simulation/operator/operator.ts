@@ -127,8 +127,8 @@ export class Operator {
     );
   }
 
-  *#run(procedure: Procedure<unknown>, { mishap, isRemote }: Errand): Waiting<void> {
-    const { steps } = new SimulatedSite(this.#around, isRemote);
+  *#run(procedure: Procedure<unknown>, { mishap }: Errand): Waiting<void> {
+    const { steps } = new SimulatedSite(this.#around);
     let changes = 0;
     for (let next = procedure.next(); !next.done; ) {
       const { name, args } = next.value;

@@ -1,9 +1,9 @@
 /** Carries out the steps of `actors/changes/` on a simulated cluster. A step that waits yields the time that it takes. */
 
 import { recordsOf } from "../../../../actors/changes/rebuilt-log.js";
-import { type Members, orderOf, type Sighting, type Steps } from "../../../../actors/changes/steps.js";
+import { type Members, orderOf, type RemoteCopy, type Sighting, type Steps } from "../../../../actors/changes/steps.js";
 import type { Enroll } from "../../../../actors/message.js";
-import type { Concluded, LogRecord } from "../../../../actors/record.js";
+import type { Concluded } from "../../../../actors/record.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
 import { copyForReplica } from "../../../../storage/memory-copy.js";
@@ -43,13 +43,11 @@ const ANSWER_MS = 2000;
 export class SimulatedSite {
   readonly #around: Surroundings;
   readonly #cluster: SimulatedCluster;
-  readonly #isRemote: boolean;
   #draft: { node: NodeId; source?: NodeId; disk: MemoryDisk; adopt(): void } | undefined;
 
-  constructor(around: Surroundings, isRemote: boolean) {
+  constructor(around: Surroundings) {
     this.#around = around;
     this.#cluster = around.cluster;
-    this.#isRemote = isRemote;
   }
 
   get steps(): SimulatedSteps {
@@ -148,10 +146,10 @@ export class SimulatedSite {
         for (const node of nodes) if (cluster.actor(node).isPaused) cluster.keepDown(node);
       },
       release: (node) => this.#release(node),
-      restart: (node, source) => this.#start(node, source),
-      *launch(node, source) {
+      restart: (node, copy) => this.#start(node, copy),
+      *launch(node, copy) {
         cluster.supervise(node);
-        yield* site.#start(node, source);
+        yield* site.#start(node, copy);
       },
       discard: (node) => cluster.discard(node),
     } satisfies Partial<SimulatedSteps>;
@@ -161,9 +159,9 @@ export class SimulatedSite {
     if (!this.#around.folder.lost.has(node)) this.#cluster.release(node);
   }
 
-  *#start(node: NodeId, source: NodeId | undefined): Waiting<void> {
-    if (this.#isRemote && source !== undefined) {
-      yield* this.#copy(node, [source]);
+  *#start(node: NodeId, copy: RemoteCopy | undefined): Waiting<void> {
+    if (copy) {
+      yield* this.#copy(node, [copy.source], copy.epoch);
       this.#place(node);
     }
     yield this.#around.random.skewed(1, 50);
@@ -171,13 +169,13 @@ export class SimulatedSite {
     if (!this.#cluster.actor(node).isUp) throw new StepFailure(`${node} did not start`);
   }
 
-  *#copy(node: NodeId, sources: readonly NodeId[]): Waiting<NodeId> {
+  *#copy(node: NodeId, sources: readonly NodeId[], epoch: number): Waiting<NodeId> {
     const actor = this.#cluster.actorFor(node);
     if (actor.disk.room === 0) throw new StepFailure(`the disk of ${node} is full`);
     for (const source of sources) {
       const draft = yield* this.#ask(source, ({ serves, disk }) => {
         const adopt = this.#around.evidence.copyOf(source, node);
-        return serves ? { node, source, adopt, disk: copyForReplica(disk, actor.epoch) } : undefined;
+        return serves ? { node, source, adopt, disk: copyForReplica(disk, epoch) } : undefined;
       });
       this.#draft = draft;
       yield this.#around.random.skewed(1, 50);
@@ -186,7 +184,6 @@ export class SimulatedSite {
     throw new StepFailure("no source could be copied");
   }
 
-  /** The node that the draft replaces may have started again since the copy, so the draft takes its epoch now. */
   #place(node: NodeId): void {
     const draft = this.#draft;
     if (draft?.node !== node) throw new Error(`there is no draft of ${node}`);
@@ -207,20 +204,33 @@ export class SimulatedSite {
     this.#around.history.forgetAborts(this.#abortsAt(node).filter((txn) => !elsewhere.has(txn)));
   }
 
+  /** MEM9. An id can run again after a rebuild only if no replica has logged its outcome. */
+  #unloggedIds(): TxnId[] {
+    const logged = new Set(
+      this.#around.folder.members.replicas.flatMap((node) => this.#endsAt(node)).map(({ txn }) => txn),
+    );
+    return [...this.#around.history.transactions.keys()].filter((txn) => !logged.has(txn));
+  }
+
   #abortsAt(node: NodeId): TxnId[] {
+    return this.#endsAt(node).flatMap(({ txn, outcome, membership }) =>
+      outcome === "aborted" && membership ? txn : [],
+    );
+  }
+
+  #endsAt(node: NodeId): Concluded[] {
     const records = [...new MemoryStorage(this.#cluster.actor(node).disk.copy()).replay()];
-    const isAbort = (record: LogRecord): record is Concluded =>
-      record.kind === "concluded" && record.outcome === "aborted" && record.membership !== undefined;
-    return records.filter(isAbort).map(({ txn }) => txn);
+    return records.filter((record) => record.kind === "concluded");
   }
 
   #onStorage() {
     const site = this;
     return {
-      copy: (node, sources) => this.#copy(node, sources),
-      *renew() {
+      epochsOf: (node) => [this.#cluster.actorFor(node).epoch],
+      copy: (node, sources, epoch) => this.#copy(node, sources, epoch),
+      *renew(epoch) {
         const { node = "", source = "" } = site.#draft ?? {};
-        yield* site.#copy(node, [source]);
+        yield* site.#copy(node, [source], epoch);
         return true;
       },
       place: (node) => this.#place(node),
@@ -231,13 +241,15 @@ export class SimulatedSite {
           const storage = new MemoryStorage(this.#cluster.actor(replica).disk.copy());
           return { records: [...storage.replay()], clock: storage.reach.clock };
         }),
-      draftLog: (node, { clock, ...known }) => {
+      draftLog: (node, { clock, epoch, ...known }) => {
         const disk = new MemoryDisk();
         const records = recordsOf(node, { ...this.#around.folder.members, membership: "all" }, known);
         new MemoryStorage(disk).commit({ records, writes: [], reach: { clock, begin: 0 } });
+        while (new MemoryStorage(disk).epoch < epoch);
+        const unlogged = this.#unloggedIds();
         const adopt = (): void => {
           this.#cluster.isRebuilt = true;
-          this.#around.history.forgetAborts();
+          this.#around.history.forgetAborts(unlogged);
           this.#around.evidence.coordinatorLogLeaves();
         };
         this.#draft = { node, disk, adopt };

@@ -314,12 +314,18 @@ function checkMachines(folder: string, shape: Shape, options: ShapeOptions): voi
   if ((wanted && !isSame) || (id !== undefined && !coordinators.includes(id))) {
     const coordinator = id === undefined ? "a coordinator" : `coordinator ${id}`;
     const asked = wanted ? `${coordinator} with participants ${wanted.join(", ")}` : coordinator;
-    const own = "give this coordinator a folder of its own with --data";
-    const move = `serve this folder with \`ayes up\`, or ${own} and copy the data with \`ayes export FOLDER | ayes import URL\``;
     throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${asked}`, {
-      next: wanted && !machines ? move : own,
+      next: adviceForOther(shape, options),
     });
   }
+}
+
+function adviceForOther({ machines }: Shape, { participants }: ShapeOptions): string {
+  const own = "give this coordinator a folder of its own with --data";
+  const rebuild = `${own}. If this folder is from before a change of members, start \`ayes coordinator\` with --rebuild instead`;
+  const move = `serve this folder with \`ayes up\`, or ${own} and copy the data with \`ayes export FOLDER | ayes import URL\``;
+  if (!participants) return own;
+  return machines ? rebuild : move;
 }
 
 /** A decision at a register is not known to those who do not ask there, and the other way round. */

@@ -215,10 +215,10 @@ export type Opened = { node: NodeId; problem: AyesError | undefined };
  * of the cluster is damaged or of another version.
  */
 export function storesThatOpen(folder: string): Promise<Opened[]> {
-  return Promise.all(storedSpecsOf(folder).map(attempt));
+  return Promise.all(storedSpecsOf(folder).map(tryToOpen));
 }
 
-async function attempt(spec: NodeSpec): Promise<Opened> {
+export async function tryToOpen(spec: NodeSpec): Promise<Opened> {
   const examiner = new Examiner();
   try {
     await examiner.ready;

@@ -9,6 +9,7 @@ import { isErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Certificates } from "../../../network/certificates.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import { adviceForSalvage } from "../status/advice.js";
 import { generationOf } from "./enrolment.js";
 import { askMachine, type Membership } from "./greetings.js";
 
@@ -16,8 +17,6 @@ import { askMachine, type Membership } from "./greetings.js";
 export type Census = { answers: Membership[]; generations: Record<NodeId, number> };
 
 type Machines = Readonly<Record<NodeId, MachineAddress>>;
-
-const EXPORT = "If it is lost for good, save the data with `ayes export` from another participant";
 
 /** Rejects with an error that names the participant, unless `machines` are exactly the members and all of them answer. */
 export async function takeCensus(
@@ -33,15 +32,28 @@ export async function takeCensus(
   const answers = results.flatMap(({ answer }) => (answer ? [answer as Membership] : []));
   const enrolments = answers.map(({ enrolment }) => enrolment);
   const generations = latestGenerations(enrolments);
+  // A start on an empty folder enrols an empty participant in a new cluster, whose coordinator never gets to lead.
+  const whole = answers.find(
+    ({ enrolment, hasData }) => hasData && enrolment.seen && !isReplaced(enrolment, { generations }),
+  );
+  const salvage = adviceForSalvage((whole ?? answers[0])?.enrolment.spec.self);
   // A participant that was removed need not answer, so a wrong list is reported first.
-  if (enrolments.length > 0) requireMembers(machines, enrolments, { generations });
+  if (enrolments.length > 0) requireMembers(machines, enrolments, { generations }, salvage);
   for (const { node, at, refused, remedy } of results) {
     if (!refused) continue;
     const code = isErrorCode(refused.code) ? refused.code : "unavailable";
-    const next = remedy ?? `a rebuild needs every participant, with this release of Ayes. ${EXPORT}`;
+    const cure =
+      code === "no-store" ? `put the data of ${node} back` : `start participant ${node} with this release of Ayes`;
+    const next =
+      remedy ??
+      `a rebuild needs every participant, so ${cure}, and repeat the rebuild. If its data is lost, ${salvage}`;
     throw new AyesError(code, `cannot ask ${node} at ${at}: ${refused.message}. Nothing was changed`, { node, next });
   }
   return { answers, generations };
+}
+
+function isReplaced(known: Enrolment, latest: Pick<Census, "generations">): boolean {
+  return generationOf(known.spec.self, known) < generationOf(known.spec.self, latest);
 }
 
 function latestGenerations(enrolments: readonly Enrolment[]): Record<NodeId, number> {
@@ -49,17 +61,24 @@ function latestGenerations(enrolments: readonly Enrolment[]): Record<NodeId, num
   return Object.fromEntries(all.sort(([, one], [, other]) => one - other));
 }
 
-function requireMembers(machines: Machines, enrolments: Enrolment[], latest: Pick<Census, "generations">): void {
+function requireMembers(
+  machines: Machines,
+  enrolments: Enrolment[],
+  latest: Pick<Census, "generations">,
+  salvage: string,
+): void {
   const refusal = (node: NodeId, detail: string, next: string): AyesError =>
     new AyesError("wrong-cluster", `${detail}. Nothing was changed`, { node, next });
   const [{ spec: first }] = enrolments as [Enrolment];
   const stranger = enrolments.find(({ spec }) => spec.cluster !== first.cluster)?.spec.self;
   if (stranger !== undefined)
-    throw refusal(stranger, `${stranger} and ${first.self} belong to different clusters`, "check their addresses");
+    throw refusal(
+      stranger,
+      `${stranger} and ${first.self} belong to different clusters`,
+      `check their addresses. If one of them has lost its data, ${salvage}`,
+    );
   const members = membersIn(enrolments, latest);
-  const isReplaced = (known: Enrolment): boolean =>
-    generationOf(known.spec.self, known) < generationOf(known.spec.self, latest);
-  const replaced = enrolments.filter(isReplaced).map(({ spec }) => spec.self);
+  const replaced = enrolments.filter((known) => isReplaced(known, latest)).map(({ spec }) => spec.self);
   const list = Object.entries(members).map(
     ([node, at]) => `${node}=${(!replaced.includes(node) && machines[node]) || at}`,
   );
@@ -69,7 +88,11 @@ function requireMembers(machines: Machines, enrolments: Enrolment[], latest: Pic
       throw refusal(node, `${node} is not a member of the cluster, or was removed`, next);
     if (!Object.hasOwn(machines, node)) throw refusal(node, `the list of participants lacks ${node}`, next);
     if (replaced.includes(node))
-      throw refusal(node, `the data at ${machines[node]} is from before ${node} was replaced`, next);
+      throw refusal(
+        node,
+        `the data at ${machines[node]} is from before ${node} was replaced`,
+        `${next}. If the newer data of ${node} is lost, ${salvage}`,
+      );
   }
 }
 

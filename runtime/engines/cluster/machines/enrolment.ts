@@ -14,7 +14,7 @@ import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
 import { isEnvelope } from "../../../nodes/transport/message-shape.js";
 import { tryOr } from "../../../support/thrown-values.js";
-import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
+import { PARTICIPANT_FILE, readEpochs, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 
 /** Undefined in a new folder. Throws `wrong-cluster` for the folder of a whole cluster, or of another node. */
 export function readEnrolment(folder: string, id: string): Enrolment | undefined {
@@ -73,12 +73,25 @@ export function specOf({ spec }: Enrolment, folder: string, epoch = 0): NodeSpec
   return { ...own, sinceEpoch, folder: join(folder, "nodes", spec.self), sockets: "" };
 }
 
+/** The node in a participant's folder, for a check from outside. */
+export function storedSpecOf(folder: string): NodeSpec {
+  const enrolment = parse(join(folder, PARTICIPANT_FILE));
+  return specOf(enrolment, folder, readEpochs(folder)[enrolment.spec.self]);
+}
+
 /**
  * Refuses a coordinator whose log is an older copy: it would presume aborted what it had committed. Each start raises its
- * epoch, so the newer log had a higher one, or the same one in another process.
+ * epoch, so the newer log had a higher one, or the same one in another process. `reported`: the highest epoch that the
+ * running node knows, which drops the messages of any lower one.
  */
-export function refusalOfStart({ spec, since, seen }: Enrolment, node: NodeId, epoch: number): AyesError | undefined {
-  if (!seen || epoch > seen.epoch || (epoch === seen.epoch && since === seen.since)) return undefined;
+export function refusalOfStart(
+  { spec, since, seen }: Enrolment,
+  node: NodeId,
+  epoch: number,
+  reported: number,
+): AyesError | undefined {
+  const isLatest = !seen || epoch > seen.epoch || (epoch === seen.epoch && since === seen.since);
+  if (isLatest && epoch >= reported) return undefined;
   const detail = `the data folder of coordinator ${node} is an outdated copy: ${spec.self} has seen a later start of ${node}`;
   return new AyesError("stale-store", detail, { node });
 }
@@ -103,15 +116,13 @@ export function refusalOfMembers(told: Enrolment, known: Enrolment): AyesError |
 }
 
 /**
- * Throws if the coordinator has retired this participant's storage. `isVacant`: the participant has no usable storage, so it can
+ * The refusal of storage that the coordinator has retired. `isVacant`: the participant has no usable storage, so it can
  * begin a new generation with a copy.
  */
-export function requireGeneration(told: Enrolment, known: Enrolment, isVacant: boolean): void {
+export function refusalOfStorage(told: Enrolment, known: Enrolment, isVacant: boolean): AyesError | undefined {
   const { self, copyFrom } = told.spec;
-  if (generationOf(self, told) <= generationOf(self, known) || (isVacant && copyFrom !== undefined)) return;
-  throw new AyesError("stale-store", `the data of participant ${self} is from before ${self} was replaced or removed`, {
-    next: "start it with an empty data folder",
-  });
+  if (generationOf(self, told) <= generationOf(self, known) || (isVacant && copyFrom !== undefined)) return undefined;
+  return new AyesError("stale-store", `the data of participant ${self} is from before ${self} was replaced or removed`);
 }
 
 /** Refuses another participant that knows other members than this one. */
@@ -149,9 +160,19 @@ export function withValidator(known: Enrolment, validator: Rule | Validator): En
 }
 
 /** The first message of the protocols shows that the coordinator has passed its own check, and may decide in this epoch. */
-export function withEpochOf(known: Enrolment, coordinator: NodeId, envelope: unknown): Enrolment {
-  const { epoch, source, bodies } = envelope as Envelope;
-  if (source !== coordinator || epoch <= (known.seen?.epoch ?? 0) || !isEnvelope(envelope)) return known;
-  const hasPassed = bodies.some(({ kind }) => !kind.startsWith("vouch"));
-  return hasPassed ? { ...known, seen: { epoch, since: known.since } } : known;
+export function hasPassed(coordinator: NodeId, envelope: unknown): envelope is Envelope {
+  if (Object(envelope).source !== coordinator || !isEnvelope(envelope)) return false;
+  return envelope.bodies.some(({ kind }) => !kind.startsWith("vouch"));
+}
+
+export function withEpoch(known: Enrolment, epoch: number): Enrolment {
+  return epoch > (known.seen?.epoch ?? 0) ? { ...known, seen: { epoch, since: known.since } } : known;
+}
+
+/** What a participant stores of a greeting. The members have been checked by then, but the coordinator's log has not. */
+export function merged(told: Enrolment, known: Enrolment | undefined): Enrolment {
+  // A coordinator orders a copy only while it serves, and the lost disk's validator may be outdated.
+  const { validator } = known && told.spec.copyFrom === undefined ? known.spec : told.spec;
+  const spec = { ...told.spec, validator, create: told.spec.create && known?.spec.create !== false };
+  return { ...told, spec, generations: told.generations ?? known?.generations, seen: known?.seen };
 }

@@ -7,6 +7,7 @@ import type { Certificates } from "../../../network/certificates.js";
 import { type Dialled, dialOrExplain, dialPatiently, type Greeting, type Line } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import { requireCoordinator } from "./enrolment.js";
+import type { OwnNode } from "./own-node.js";
 
 export type Wish = Greeting & {
   /** The coordinator takes control of the node. */
@@ -28,13 +29,22 @@ export type Wish = Greeting & {
   generations?: Enrolment["generations"];
 };
 
-export type Membership = { enrolment: Enrolment; hasCoordinator: boolean };
+/** Participants up to 0.6.0 do not say whether their node `hasData`. */
+export type Membership = { enrolment: Enrolment; hasCoordinator: boolean; hasData?: boolean };
+
+/** `epoch`: the last epoch that the machine remembers of its own node. Participants up to 0.6.0 send none. */
+export type Vacancy = { begins: true; epoch?: number };
 
 /** The answer to `asksMembership`. Another participant does not get it. */
-export function membershipFor(source: NodeId, enrolment: Enrolment | undefined, hasCoordinator: boolean): Membership {
+export function membershipFor(
+  source: NodeId,
+  enrolment: Enrolment | undefined,
+  hasCoordinator: boolean,
+  { hasData }: OwnNode,
+): Membership {
   if (!enrolment) throw new AyesError("no-store", "its data folder is empty");
   requireCoordinator(source, enrolment.spec);
-  return { enrolment, hasCoordinator };
+  return { enrolment, hasCoordinator, hasData };
 }
 
 /** The answer to `begins`. Throws unless the participant has a place for a replica of that cluster. */
@@ -42,9 +52,9 @@ export function vacancyIn(
   cluster: string,
   { id, folder }: { id: NodeId; folder: string },
   known: Enrolment | undefined,
-  hasData: boolean,
-): Pick<Wish, "begins"> {
-  if (!hasData && (known?.spec.cluster ?? cluster) === cluster) return { begins: true };
+  { hasData, lastEpoch }: OwnNode,
+): Vacancy {
+  if (!hasData && (known?.spec.cluster ?? cluster) === cluster) return { begins: true, epoch: lastEpoch };
   throw new AyesError("foreign-store", `participant ${id} already has data in ${folder}`);
 }
 

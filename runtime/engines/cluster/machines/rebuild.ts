@@ -11,13 +11,10 @@ import { ALWAYS } from "../../../../actors/validator.js";
 import { isFile } from "../../../../storage/guard.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
-import type { Repaired } from "../../../api/cluster/repair.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import { AyesError, asAyesError, withoutAdvice } from "../../../api/errors.js";
-import type { Log } from "../../../api/log.js";
 import type { Certificates } from "../../../network/certificates.js";
-import { messageOf } from "../../../support/thrown-values.js";
 import {
   checkRegister,
   checkShape,
@@ -111,20 +108,4 @@ function requireNoSuccessor(id: NodeId, used: Shape, census: Census): void {
   if (follower === undefined || generationOf(id, used) >= generationOf(id, census)) return;
   const detail = `coordinator ${id} was rebuilt on another folder, and ${follower} is connected to it. Nothing was changed`;
   throw new AyesError("stale-store", detail, { node: id, next: "leave this one stopped, or stop the other one first" });
-}
-
-/** If the repair is refused, the cluster opens without its coordinator, because the operator needs it to decide what is in doubt. */
-export async function rebuildLog(
-  node: NodeId,
-  repairs: { repair(node: NodeId, force: boolean): Promise<Repaired> },
-  log: Log | undefined,
-): Promise<void> {
-  try {
-    const { logRecords } = await repairs.repair(node, false);
-    const says = `coordinator ${node} was rebuilt from the participants, with the outcomes of ${logRecords} transactions. A rebuild restores no tokens`;
-    log?.({ level: "info", event: "coordinator-rebuilt", says, node });
-  } catch (error) {
-    const says = `the rebuild is not finished, and writes fail until \`ayes repair ${node}\` has succeeded: ${messageOf(error)}`;
-    log?.({ level: "error", event: "rebuild-waiting", says, node, code: asAyesError(error).code });
-  }
 }

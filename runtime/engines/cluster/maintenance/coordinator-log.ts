@@ -67,11 +67,11 @@ export function draftLog(
   shape: Shape,
   { epoch, clock, ...known }: Parameters<Steps["draftLog"]>[1],
 ): void {
-  const { folder, identity, sinceEpoch } = targetOf(spec);
+  const { folder, identity } = targetOf(spec);
   const draft = new StoreDraft(draftOf(folder));
   try {
     draft.put("log", logOf(spec.self, shape, known));
-    draft.finish(identity, { epoch: Math.max(epoch, sinceEpoch), reach: { clock, begin: 0 }, left: clock, placed: 0 });
+    draft.finish(identity, { epoch, reach: { clock, begin: 0 }, left: clock, placed: 0 });
   } catch (error) {
     draft.abandon();
     throw error;

@@ -6,7 +6,7 @@ import { AyesError } from "../../../api/errors.js";
 import type { Distance } from "../../../nodes/hosts/distance.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
-import { askMachine } from "../machines/greetings.js";
+import { askMachine, type Vacancy } from "../machines/greetings.js";
 
 /** Ends the copy that a machine is making, which fails the change that has asked for it. Returns whether there was one. */
 export function cancelCopy({ spec, state, host }: Child): boolean {
@@ -15,19 +15,19 @@ export function cancelCopy({ spec, state, host }: Child): boolean {
   return true;
 }
 
-/** Rejects unless the participant there answers, and has no data: they could be old. Nothing has changed then. */
+/** Rejects unless the participant there answers, and has no data: they could be old. Resolves with the last epoch that it remembers. */
 export async function requireVacant(
   target: NodeId,
   at: MachineAddress,
   cluster: string,
   distance: Distance,
-): Promise<void> {
+): Promise<number> {
   const { self: source, certificates } = distance;
   endpointOf(at);
   requireProof(at, certificates !== undefined);
   const greeting = { cluster, source, target, begins: true };
-  const { refused, remedy } = await askMachine({ at, greeting, certificates });
-  if (!refused) return;
+  const { answer, refused, remedy } = await askMachine({ at, greeting, certificates });
+  if (!refused) return (answer as Vacancy).epoch ?? 0;
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
   const hasMoved = (distance.machines[target] ?? at) !== at;
   const move = `if ${target} has only changed its address, keep its data folder, and restart the coordinator with ${target}=${at} in --participants. For a new machine, `;

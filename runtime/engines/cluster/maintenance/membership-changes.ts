@@ -139,7 +139,7 @@ export class NodeService implements Nodes {
   async #checkCopy(node: NodeId, at: MachineAddress | undefined, sources: readonly NodeId[]): Promise<void> {
     const { parts, supervisor, repairs } = this.#options;
     await repairs.requireAgreement(node);
-    if (parts.distance) return requireVacant(node, at ?? "", parts.shape.cluster, parts.distance);
+    if (parts.distance) return void (await requireVacant(node, at ?? "", parts.shape.cluster, parts.distance));
     const folder = join(parts.folder, "nodes", node);
     await supervisor.requireEnded(node);
     requireDisk(folder);

@@ -16,6 +16,7 @@ import type { Parts } from "../parts.js";
 import { servingOf } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import { condemn, disputeOf, endDispute, isDisputed, noteComparison, rightIn } from "./disagreement.js";
+import { PendingRebuild } from "./pending-rebuild.js";
 import { repairAway, repairCoordinator, repairHere } from "./repair.js";
 import type { SiteParts } from "./site.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
@@ -31,6 +32,7 @@ export class RepairService {
   readonly #options: RepairServiceOptions & Pick<Parts, "folder" | "shape"> & Pick<Parts["options"], "log">;
   /** What helps replicas that held other data than the rest when all were compared last. */
   readonly #odd = new Map<NodeId, string>();
+  readonly #rebuilds = new Map<NodeId, PendingRebuild>();
 
   constructor(options: RepairServiceOptions) {
     const { folder, shape, options: given } = options.parts;
@@ -42,9 +44,16 @@ export class RepairService {
   }
 
   async repair(node: NodeId, force: boolean): Promise<Repaired> {
-    const repaired = await this.#repair(node, force);
+    const repaired = await (this.#rebuilds.get(node)?.finish(force) ?? this.#repair(node, force));
+    this.#rebuilds.delete(node);
     this.#odd.delete(node);
     return repaired;
+  }
+
+  /** Gives a coordinator that was started with `rebuild` its log, now or as soon as that needs no decision. */
+  async rebuild(node: NodeId): Promise<void> {
+    const pending = new PendingRebuild({ ...this.#options, node, repair: (force) => this.#repair(node, force) });
+    if (!(await pending.begin())) this.#rebuilds.set(node, pending);
   }
 
   #repair(node: NodeId, force: boolean): Promise<Repaired> {

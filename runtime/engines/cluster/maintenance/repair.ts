@@ -22,6 +22,7 @@ import type { Examiner } from "../examiner/examiner.js";
 import type { Restored } from "../files/restorer.js";
 import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf } from "../status/serving-replicas.js";
+import { strandedAt } from "../status/stranded.js";
 import { requireLost } from "./coordinator-log.js";
 import { isDisputed } from "./disagreement.js";
 import { requireVacant } from "./machine-changes.js";
@@ -50,7 +51,7 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape, isRebui
   // Another machine may be away for long, and comes back by itself.
   const failed = lacking.filter(({ spec, state }) => spec.machine === undefined || state !== "down");
   if (failed.length === 0) return shape.complete;
-  const away = new Set(lacking.map(({ spec }) => spec.self));
+  const away = new Set(failed.map(({ spec }) => spec.self));
   const isOwnFault = ({ spec, code }: Child): boolean =>
     !(code && WHOLE_FOLDER.has(code)) || (code === "disk-full" && hasOwnDisk(spec.folder));
   const damaged = failed.every((child) => child.state === "gave-up" && isOwnFault(child));
@@ -61,10 +62,12 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape, isRebui
 
 export async function repairCoordinator(node: NodeId, force: boolean, around: RepairParts): Promise<Repaired> {
   const child = around.supervisor.child(node);
-  await requireLost(child, () => around.examiners.start());
+  const { inDoubt = [] } = (await around.supervisor.ask(node, (control) => control.doubts())) ?? {};
+  const isStranded = (await strandedAt(child, inDoubt, around.supervisor.children())) !== undefined;
+  if (!isStranded) await requireLost(child, () => around.examiners.start());
   requireDisk(child.spec.folder);
   const site = new Site(around, { task: around.task });
-  const logRecords = await site.run((layout) => rebuildLog(node, layout, force));
+  const logRecords = await site.run((layout) => rebuildLog(node, layout, force && !isStranded));
   return { node, keys: 0, logRecords, contents: 0, ...compact({ kept: site.kept }) };
 }
 
@@ -93,7 +96,8 @@ export async function repairAway(node: NodeId, around: RepairParts): Promise<Rep
   const { shape, distance } = parts;
   if (distance && supervisor.host(node) === undefined) {
     const at = distance.machines[node] ?? "";
-    const site = new Site(around, { task, at, soundOf, check: () => requireVacant(node, at, shape.cluster, distance) });
+    const check = async (): Promise<void> => void (await requireVacant(node, at, shape.cluster, distance));
+    const site = new Site(around, { task, at, soundOf, check });
     const source = await site.run((layout) => copyReplica(node, layout, isDisputed(parts.folder)));
     const { keys = 0, logRecords = 0 } = (await supervisor.ask(node, (control) => control.inspect()))?.details ?? {};
     return { node, source, keys, logRecords, ...shownRestored(await files.restorer.restored(node)) };

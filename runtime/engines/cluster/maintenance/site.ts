@@ -9,7 +9,10 @@ import type { Task } from "../../../api/cluster/repair.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Doubts } from "../../../api/in-doubt.js";
+import { ANSWER_MS } from "../../../nodes/control.js";
+import type { MachineControl } from "../../../nodes/hosts/machine.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";
+import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { Commits } from "../commit/commits.js";
 import { assignAddress, wasAlone, writeAddress, writeGeneration, writeMembers } from "../data-folder/cluster-file.js";
@@ -22,6 +25,7 @@ import { type Parts, specsFor } from "../parts.js";
 import type { Barrier } from "../routing/barrier.js";
 import { lackOf } from "../status/serving-replicas.js";
 import { draftLog, orphansOf, readLog } from "./coordinator-log.js";
+import { requireVacant } from "./machine-changes.js";
 import { assignMembers, enroll } from "./members.js";
 import { draftOf, place } from "./placement.js";
 import { StoppedNodes } from "./stopped-nodes.js";
@@ -132,13 +136,13 @@ export class Site {
       stopIfFailing: (node, keeper) => stopped.stopIfFailing(node, keeper),
       stopHung: (nodes) => stopped.stopHung(nodes),
       release: (node) => stopped.release(node),
-      restart: (node, source) => {
+      restart: (node, copy) => {
         const { spec, keeper } = supervisor.child(node);
-        if (spec.machine !== undefined) spec.copyFrom = source;
+        if (copy) [spec.copyFrom, spec.sinceEpoch] = [copy.source, copy.epoch];
         return stopped.restart(node, keeper === "being replaced").finally(afterCopy(node));
       },
-      launch: (node, source) => {
-        const remote = parts.distance && { machine: this.#errand.at, copyFrom: source };
+      launch: (node, copy) => {
+        const remote = copy && { machine: this.#errand.at, copyFrom: copy.source, sinceEpoch: copy.epoch };
         const spec = specsFor(parts, { [node]: epochs.of(node) }).find(({ self }) => self === node) as NodeSpec;
         return supervisor.add({ ...spec, create: false, ...remote }).finally(afterCopy(node));
       },
@@ -147,19 +151,20 @@ export class Site {
   }
 
   #onStorage() {
-    const { supervisor, examiners, epochs, files, parts } = this.#around;
+    const { supervisor, examiners, files, parts } = this.#around;
     const folderOf = (node: NodeId): string => join(parts.folder, "nodes", node);
     const { task, soundOf = (sources) => [...sources] } = this.#errand;
     return {
-      copy: async (node, sources) => {
+      epochsOf: (node) => this.#epochsOf(node),
+      copy: async (node, sources, epoch) => {
         const identity = { cluster: parts.shape.cluster, node };
-        const draft = { folder: draftOf(folderOf(node)), identity, epoch: () => epochs.of(node) };
+        const draft = { folder: draftOf(folderOf(node)), identity, epoch };
         this.#copy = new StoreCopy({ ...draft, task, examiners, supervisor });
         const { source, ...copied } = await this.#copy.copy(sources);
         this.copied = copied;
         return source;
       },
-      renew: () => this.#copy?.renew() ?? false,
+      renew: (epoch) => this.#copy?.renew(epoch) ?? false,
       place: (node, became) => {
         this.kept = place(folderOf(node), became);
       },
@@ -168,12 +173,29 @@ export class Site {
       readLogs: (replicas) =>
         Promise.all(replicas.map((node) => readLog(supervisor.child(node).spec, examinerOf(node, parts, examiners)))),
       draftLog: (node, log) => {
-        const epoch = Math.max(log.epoch, ...supervisor.children().map(({ host }) => host?.seenEpoch ?? 0));
         // POS8. The note of the last raise may have been lost with the log.
         if (parts.distance) writeRaised(parts.folder, Math.max(log.clock, readRaised(parts.folder)));
-        draftLog(supervisor.child(node).spec, parts.shape, { ...log, epoch });
+        draftLog(supervisor.child(node).spec, parts.shape, log);
       },
     } satisfies Partial<Carried>;
+  }
+
+  /** On one machine, every node learns the epochs from the supervisor. Participants also learn them from each other. */
+  async #epochsOf(node: NodeId): Promise<number[]> {
+    const { supervisor, epochs, parts } = this.#around;
+    const { shape, distance } = parts;
+    const { at } = this.#errand;
+    const epochAt = async (child: Child): Promise<number | undefined> =>
+      shape.coordinators.includes(node)
+        ? child.host?.seenEpoch
+        : callIfUp(
+            child,
+            async (own) => (own as typeof own & Pick<MachineControl, "epochOf">).epochOf(node),
+            ANSWER_MS,
+          );
+    const participants = supervisor.children().filter(({ spec }) => spec.machine !== undefined);
+    const own = distance && at !== undefined ? requireVacant(node, at, shape.cluster, distance) : 0;
+    return (await Promise.all([epochs.of(node), own, ...participants.map(epochAt)])).map((epoch) => epoch ?? 0);
   }
 
   #onMembers() {

@@ -13,8 +13,7 @@ export type StoreCopyOptions = {
   /** Where the copy is made. */
   folder: string;
   identity: Identity;
-  /** The last incarnation of the store that the copy replaces, which may still run. */
-  epoch(): number;
+  epoch: number;
   task: Task;
   supervisor: Supervisor;
   examiners: Examiners;
@@ -51,10 +50,10 @@ export class StoreCopy {
   }
 
   /** Copies later writes. False when the source has forgotten some of them. */
-  async renew(): Promise<boolean> {
+  async renew(epoch: number = this.#options.epoch): Promise<boolean> {
     if (!this.#source || !this.#examiner) return false;
     await openServing(this.#source, this.#examiner, this.#options.supervisor);
-    return (await this.#examiner.renew(this.#made, () => undefined)) !== undefined;
+    return (await this.#examiner.renew({ ...this.#made, epoch }, () => undefined)) !== undefined;
   }
 
   close(): void {
@@ -64,7 +63,7 @@ export class StoreCopy {
 
   get #made(): Copy {
     const { folder, identity, epoch } = this.#options;
-    return { folder, identity, epoch: epoch() };
+    return { folder, identity, epoch };
   }
 
   async #copy(source: NodeId): Promise<Copied> {

@@ -7,16 +7,21 @@ export type Helpers = {
   complete: boolean;
   /** Replicas that are held down and may have all data. */
   held?: readonly NodeId[];
+  /** The advice if no replica has all data. */
+  salvage?: string;
 };
 
 /** For a store that may not be read. Nothing says that it is damaged. */
 export const ADVICE_FOR_RIGHTS =
   "make the user that runs Ayes the owner of the node's folder (chown -R), then restart the node";
 
-export function adviceFor(node: NodeId, { complete, held = [] }: Helpers): string {
+export function adviceFor(
+  node: NodeId,
+  { complete, held = [], salvage = adviceForSalvage(undefined) }: Helpers,
+): string {
   if (complete) return `run \`ayes repair ${node}\` to copy the data from a healthy replica`;
   if (held.length > 0) return `run \`ayes restart ${held[0]}\` first, because no running replica has all the data`;
-  return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, run \`ayes restore\` to create a new cluster from the latest backup`;
+  return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, ${salvage}`;
 }
 
 /**
@@ -41,4 +46,28 @@ export function adviceForFiles(node: NodeId): string {
 /** The log of a coordinator exists once, but what it may still be asked stands in those of the replicas, too. */
 export function adviceForCoordinator(node: NodeId): string {
   return `if the coordinator's log is lost, run \`ayes repair ${node}\` to rebuild it from the logs of the replicas`;
+}
+
+/** For a coordinator without a log, if all replicas have prepared a transaction that it has led. */
+export function adviceForOrphans(node: NodeId, hasDatabases: boolean): string {
+  const decide = hasDatabases
+    ? `decide each transaction in doubt as its databases did, with \`ayes doubt resolve ID commit|abort --reason TEXT\`. Then run \`ayes repair ${node}\``
+    : `run \`ayes repair ${node} force\` to commit the transactions in doubt and rebuild the log. To inspect them first, run \`ayes doubt\``;
+  return `if the coordinator's log is lost, ${decide}`;
+}
+
+export function adviceForStranded(node: NodeId, txn: string): { reason: string; next: string } {
+  return {
+    reason: `it is in doubt about transaction ${txn}, whose outcome all replicas have forgotten`,
+    next: `run \`ayes repair ${node}\` to rebuild its log from the logs of the replicas`,
+  };
+}
+
+/** For a cluster that no command brings back. `source` is a replica whose storage can be read, with its folder if that is here. */
+export function adviceForSalvage(source: NodeId | undefined, folder?: string): string {
+  const restore = "run `ayes restore` to create a new cluster";
+  if (source === undefined) return `the cluster cannot be repaired, so ${restore} from the latest backup`;
+  const place = folder === undefined ? ` on its machine, where DATA is its data folder` : "";
+  const save = `\`ayes backup ${folder ?? `DATA/nodes/${source}`} ${source}.ayes\`${place}`;
+  return `the cluster cannot be repaired. Save the data of ${source} with ${save}. Then ${restore} from that file, or from a later backup`;
 }

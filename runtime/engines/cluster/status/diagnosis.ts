@@ -4,13 +4,15 @@ import { COPIES } from "../../../../actors/disk-space.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import { DAMAGES, LOST_DATA } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { compact } from "../../../support/defined-properties.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { brokenLinkOf } from "../data-folder/own-disk.js";
-import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
+import { isDecision } from "../decisions/decision-log.js";
+import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator, adviceForOrphans, adviceForSalvage } from "./advice.js";
 import { isServing, vouchText, waitText } from "./serving-replicas.js";
 
 /** All nodes with their reports. A node that is down or has not answered has none. */
@@ -81,19 +83,57 @@ function adviceForDown(child: Child, seen: Seen): string | undefined {
   return isAway ? removalOr("check the network and the participant on its machine", child, seen) : undefined;
 }
 
-function adviceForGivenUp(child: Child, restart: string, seen: Seen): string {
+function adviceForGivenUp(child: Child, restart: string, seen: Seen): string | undefined {
   const { spec, code } = child;
   if (code === "not-writable") return removalOr(ADVICE_FOR_RIGHTS, child, seen);
   if (code === "disk-full") return removalOr(`${freeSpace(child)} and ${restart}`, child, seen);
-  if (isIrreplaceable(spec.self, seen.shape)) return child.remedy ?? adviceForCoordinator(spec.self);
+  if (isIrreplaceable(spec.self, seen.shape)) return child.remedy ?? adviceForLostLog(spec.self, seen);
   const complete = servingOthers(child, seen).length > 0;
-  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen) });
+  // A participant that is only unreachable may have all the data, and its own advice comes first.
+  const mayReturn = (other: Child): boolean =>
+    other.spec.machine !== undefined && !["gave-up", "held"].includes(other.state);
+  if (!complete && seen.children.some(mayReturn)) return undefined;
+  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen), salvage: salvageOf(seen) });
   // A repair writes to the same disk, so it is the first advice only if the data is at fault.
   if (!DAMAGES.has(code))
     return complete ? removalOr(`fix the cause and ${restart}, or ${advice}`, child, seen) : advice;
   const isMisplaced =
     complete && code !== "damaged-store" && code !== "stale-store" && LOST_DATA.some((lost) => lost === code);
   return isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice;
+}
+
+/** MEM8. A new log needs all replicas, so the advice for a failing participant comes first. */
+function adviceForLostLog(node: string, { children, reports, shape }: Seen): string | undefined {
+  const ofReplicas = reports.filter((_, index) => shape.replicas.includes(children[index]?.spec.self ?? ""));
+  if (shape.machines && !ofReplicas.every(isServing)) return undefined;
+  const [first = [], ...others] = ofReplicas.map((report) =>
+    report?.inDoubt.filter(({ waitingFor }) => waitingFor.includes(node)),
+  );
+  const orphans = first.filter(({ txn }) => others.every((open) => open?.some((other) => other.txn === txn)));
+  if (orphans.length === 0) return adviceForCoordinator(node);
+  return adviceForOrphans(
+    node,
+    orphans.some(({ writes }) => writes.some(isDecision)),
+  );
+}
+
+/** Outdated storage is whole, so its data can still be saved. */
+function salvageOf({ children, shape }: Omit<Seen, "reports">): string {
+  const { spec } =
+    children.find((child) => child.code === "stale-store" && shape.replicas.includes(child.spec.self)) ?? {};
+  return adviceForSalvage(spec?.self, spec?.machine === undefined ? spec?.folder : undefined);
+}
+
+/** Gives the error of a start the right advice if every replica has lost data, because a repair then has nothing to copy. */
+export function withSalvageAdvice(error: unknown, children: readonly Child[], shape: Shape): unknown {
+  const isLost = ({ spec, code }: Child): boolean => DAMAGES.has(code) === shape.replicas.includes(spec.self);
+  const hasWayOut = shape.machines !== undefined || children.some(({ code }) => code === "stale-store");
+  if (!(error instanceof AyesError && shape.complete && hasWayOut && children.every(isLost))) return error;
+  const { code, detail, node = "" } = error.why;
+  return new AyesError(code, detail, {
+    node,
+    next: adviceFor(node, { complete: false, salvage: salvageOf({ children, shape }) }),
+  });
 }
 
 /** Offers a removal only if another replica has all data. */

@@ -10,8 +10,10 @@ import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import { roleOf } from "../data-folder/cluster-file.js";
+import { adviceForStranded } from "./advice.js";
 import { diagnose, type Seen } from "./diagnosis.js";
 import { type Inspected, inspectQuickly } from "./quick-reports.js";
+import { strandedAt } from "./stranded.js";
 
 type Wait = NonNullable<InDoubtStatus["waits"]>[string];
 
@@ -29,8 +31,13 @@ export async function statusOf(
     ),
   );
   const reports = inspected.map((one) => one?.report);
+  const canAsk = !isQuick && reports.every(Boolean);
+  const stranded = await Promise.all(
+    children.map((child, index) => canAsk && strandedAt(child, reports[index]?.inDoubt ?? [], children)),
+  );
   const nodes = children.map((child, index) => ({
     ...nodeStatus(child, inspected[index], { children, reports, shape }),
+    ...(stranded[index] && adviceForStranded(child.spec.self, stranded[index])),
     ...(paused[index] && {
       state: "silent" as const,
       reason: "it is paused (SIGSTOP)",

@@ -1,6 +1,7 @@
 /** The simulator with restored disks, and with an operator who changes the members while disks fill up. */
 
 import { planOf } from "../../../../cli/prove/simulation/plan.js";
+import { Restore } from "../../../../cli/prove/simulation/restore.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
 import { rounds } from "../../../sample.js";
 import { t } from "../../../tap.js";
@@ -55,4 +56,16 @@ t.test("POS9: a crash between the floor and the raise keeps the positions in ord
 
 t.test("EXP7: a read that has waited for a catch-up shows no expired key next to a later write", async (t) => {
   t.same(simulate(planOf(304063, "3pc", { membership: "up-set", operator: true })).violations, []);
+});
+
+t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
+  const plan = planOf(27, "2pc", { restore: true });
+  t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a commit unseen");
+  const planted = { promise: "truth to clients", says: "other was reported as aborted, but it took effect" } as const;
+  const { unexcused } = Restore.prototype;
+  t.teardown(() => Object.assign(Restore.prototype, { unexcused }));
+  Restore.prototype.unexcused = function (found, seen) {
+    return unexcused.call(this, [...found, planted], seen);
+  };
+  t.match(simulate(plan), { restore: "missed", violations: [planted] });
 });
