@@ -141,6 +141,7 @@ const entries = new Set([
   "test/runtime/jobs/worker-program.ts",
   "test/crash/matrix/write-matrix.ts",
   "test/documents/write.ts",
+  "test/machines/advice/run.ts",
   "test/machines/run.ts",
   "test/mutants/hunt.ts",
   "test/mutants/run.ts",
