@@ -19,3 +19,12 @@ export function copyForReplica(source: MemoryDisk, epoch: number): MemoryDisk {
   disk.replace(disk.rows().map((row) => ({ ...row, content: contentOf(row) })));
   return disk;
 }
+
+/** The next start on this disk has the epoch after `epoch`. */
+export function setEpoch(disk: MemoryDisk, epoch: number): void {
+  disk.replace(
+    disk
+      .rows()
+      .map((row) => (row.place === PROGRESS ? { ...row, content: { ...(row.content as Progress), epoch } } : row)),
+  );
+}

@@ -9,6 +9,7 @@ import { isEnd, type LogRecord, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
+import { setEpoch } from "../../../storage/memory-copy.js";
 import type { MemoryDisk } from "../../../storage/memory-disk.js";
 import type { RunRecord, Violation } from "./checks/judge.js";
 import type { SimulatedCluster } from "./cluster.js";
@@ -184,7 +185,7 @@ export class Restore {
     const actor = this.#cluster.actor(node);
     actor.mount(disk, contents);
     // The epoch alone would give an older disk away. This fault tests the witnesses, so the disk passes for one of the last run.
-    while (new MemoryStorage(disk).epoch < actor.epoch);
+    setEpoch(disk, Math.max(new MemoryStorage(disk).epoch, actor.epoch));
     this.#cluster.note(`${node} gets ${name}`);
   }
 }

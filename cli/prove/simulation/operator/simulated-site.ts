@@ -6,7 +6,7 @@ import type { Enroll } from "../../../../actors/message.js";
 import type { Concluded } from "../../../../actors/record.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
-import { copyForReplica } from "../../../../storage/memory-copy.js";
+import { copyForReplica, setEpoch } from "../../../../storage/memory-copy.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { Actor } from "../actor.js";
 import type { Evidence } from "../checks/evidence.js";
@@ -245,7 +245,7 @@ export class SimulatedSite {
         const disk = new MemoryDisk();
         const records = recordsOf(node, { ...this.#around.folder.members, membership: "all" }, known);
         new MemoryStorage(disk).commit({ records, writes: [], reach: { clock, begin: 0 } });
-        while (new MemoryStorage(disk).epoch < epoch);
+        setEpoch(disk, epoch);
         const unlogged = this.#unloggedIds();
         const adopt = (): void => {
           this.#cluster.isRebuilt = true;

@@ -58,7 +58,7 @@ export class CoordinatorLink {
     const outdated = known && refusalOfMembers(told, known);
     const retired = known && refusalOfStorage(told, known, !node.hasData);
     if (outdated) line.refuse(outdated, "members");
-    else if (retired) void Promise.allSettled([node.condemn(retired.message)]).then(() => line.refuse(retired));
+    else if (retired) line.refuse(retired);
     else return this.#accept(line, source, told);
     return () => undefined;
   }

@@ -6,13 +6,13 @@ import { AyesError } from "../../../api/errors.js";
 import type { Certificates } from "../../../network/certificates.js";
 import { type Dialled, dialOrExplain, dialPatiently, type Greeting, type Line } from "../../../network/connection.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
-import { requireCoordinator } from "./enrolment.js";
+import { refusalOfStorage, requireCoordinator } from "./enrolment.js";
 import type { OwnNode } from "./own-node.js";
 
 export type Wish = Greeting & {
   /** The coordinator takes control of the node. */
   enrolment?: Enrolment;
-  /** The coordinator asks whether this participant has no data yet. */
+  /** The coordinator asks whether this participant has no data yet. For a repair, it also sends the `generations`. */
   begins?: true;
   /** The coordinator wants the contents of files. */
   contents?: true;
@@ -48,13 +48,17 @@ export function membershipFor(
 }
 
 /** The answer to `begins`. Throws unless the participant has a place for a replica of that cluster. */
-export function vacancyIn(
-  cluster: string,
+export async function vacancyIn(
+  { cluster, source, generations }: Wish,
   { id, folder }: { id: NodeId; folder: string },
   known: Enrolment | undefined,
-  { hasData, lastEpoch }: OwnNode,
-): Vacancy {
-  if (!hasData && (known?.spec.cluster ?? cluster) === cluster) return { begins: true, epoch: lastEpoch };
+  node: OwnNode,
+): Promise<Vacancy> {
+  const isOwnCoordinator = known?.spec.cluster === cluster && known.spec.coordinators.includes(source);
+  // Retired storage can never vote again, so it must not stand in the way of a repair.
+  const retired = isOwnCoordinator && refusalOfStorage({ ...known, generations }, known, false);
+  if (retired) await node.condemn(retired.message);
+  if (!node.hasData && (known?.spec.cluster ?? cluster) === cluster) return { begins: true, epoch: node.lastEpoch };
   throw new AyesError("foreign-store", `participant ${id} already has data in ${folder}`);
 }
 

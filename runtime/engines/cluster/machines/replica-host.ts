@@ -158,7 +158,7 @@ export class Post {
     const { enrolment, begins, asksMembership, contents, examine, copyAfter } = greeting;
     if (enrolment) return this.#link.serve(line, source, enrolment);
     const known = this.#enrolment;
-    if (begins) return this.#answer(line, () => vacancyIn(cluster, this.#options, known, this.#node));
+    if (begins) return this.#answer(line, () => vacancyIn(greeting, this.#options, known, this.#node));
     if (asksMembership)
       return this.#answer(line, () => membershipFor(source, known, this.#link.line !== undefined, this.#node));
     if (known?.spec.cluster !== cluster || ((contents || examine) && !known.spec.coordinators.includes(source))) {
@@ -172,7 +172,9 @@ export class Post {
 
   /** Answers a greeting that is a question, once the node has started or failed to. */
   #answer(line: Line, answer: () => unknown): Hear {
-    void this.#node.started.then(() => line.send(answer())).catch((error: unknown) => line.refuse(asAyesError(error)));
+    void this.#node.started
+      .then(async () => line.send(await answer()))
+      .catch((error: unknown) => line.refuse(asAyesError(error)));
     return () => undefined;
   }
 

@@ -21,11 +21,12 @@ export async function requireVacant(
   at: MachineAddress,
   cluster: string,
   distance: Distance,
+  isRepair = false,
 ): Promise<number> {
   const { self: source, certificates } = distance;
   endpointOf(at);
   requireProof(at, certificates !== undefined);
-  const greeting = { cluster, source, target, begins: true };
+  const greeting = { cluster, source, target, begins: true, ...(isRepair && { generations: distance.generations }) };
   const { answer, refused, remedy } = await askMachine({ at, greeting, certificates });
   if (!refused) return (answer as Vacancy).epoch ?? 0;
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;

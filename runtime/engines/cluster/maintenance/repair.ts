@@ -96,7 +96,7 @@ export async function repairAway(node: NodeId, around: RepairParts): Promise<Rep
   const { shape, distance } = parts;
   if (distance && supervisor.host(node) === undefined) {
     const at = distance.machines[node] ?? "";
-    const check = async (): Promise<void> => void (await requireVacant(node, at, shape.cluster, distance));
+    const check = async (): Promise<void> => void (await requireVacant(node, at, shape.cluster, distance, true));
     const site = new Site(around, { task, at, soundOf, check });
     const source = await site.run((layout) => copyReplica(node, layout, isDisputed(parts.folder)));
     const { keys = 0, logRecords = 0 } = (await supervisor.ask(node, (control) => control.inspect()))?.details ?? {};
