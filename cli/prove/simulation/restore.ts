@@ -143,8 +143,13 @@ export class Restore {
       evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
     const isCommitLost = this.#unseen.some(isCommitted);
     const isPositionLost = this.#phase === "acting" && this.#lost.some(({ kind }) => kind === "prepared");
+    // VOUCH3. No replica knows whether a coordinator has decided a transaction whose client counts the votes.
+    const settled = this.#lost.flatMap((record) =>
+      record.kind === "decided" && record.attempt === 0 ? record.txn : [],
+    );
+    const exposed = this.#phase === "acting" ? [...this.#unseen, ...settled] : [];
     return found.filter(({ promise, says }) => {
-      if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
+      if (says.split(/[^\w.-]+/).some((word) => exposed.includes(word))) return false;
       // A replica that has lost no commit may still have lost a position that a watch has passed.
       if (isPositionLost && says.startsWith("follower-")) return false;
       return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || evidence.differences().includes(says)));

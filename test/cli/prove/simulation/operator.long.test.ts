@@ -60,7 +60,7 @@ t.test("EXP7: a read that has waited for a catch-up shows no expired key next to
 
 t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
   const plan = planOf(27, "2pc", { restore: true });
-  t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a commit unseen");
+  t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a decision unseen");
   const planted = { promise: "truth to clients", says: "other was reported as aborted, but it took effect" } as const;
   const { unexcused } = Restore.prototype;
   t.teardown(() => Object.assign(Restore.prototype, { unexcused }));
