@@ -4,6 +4,7 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { ALWAYS, type Validator } from "../../../../actors/validator.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
+import { handled } from "../../../async/handled-promises.js";
 import type { Line } from "../../../network/connection.js";
 import { exposeControl, type NodeControl } from "../../../nodes/control.js";
 import { type Enrolment, olderRun, type Roster } from "../../../nodes/hosts/machine.js";
@@ -127,7 +128,8 @@ export class CoordinatorLink {
     const { state, epoch = sinceEpoch } = node.child ?? {};
     if (state !== "up" || epoch >= sinceEpoch) return this.#enrollNode();
     const reason = olderRun(id, epoch, sinceEpoch);
-    await node.condemn(reason);
+    // The end of the node closes this connection, so the refusal does not wait for it.
+    void handled(node.condemn(reason));
     throw new AyesError("stale-store", reason);
   }
 

@@ -2,6 +2,7 @@
 
 import type { Life } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
+import { poll } from "../../../async/polling.js";
 import type { RemoteControl } from "../../../nodes/control.js";
 import type { Report } from "../../../nodes/hosts/host.js";
 import type { Enrolment } from "../../../nodes/hosts/machine.js";
@@ -11,6 +12,8 @@ import { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { Epochs } from "../data-folder/epochs.js";
 import { specOf } from "./enrolment.js";
 import { type OwnReads, READER } from "./local-reads.js";
+
+const ENDED_WITHIN_MS = 5000;
 
 type OwnNodeOptions = {
   id: string;
@@ -76,6 +79,8 @@ export class OwnNode {
   async condemn(reason: string): Promise<void> {
     await this.started;
     if (this.child) await callIfUp(this.child, (control) => control.condemn(reason));
+    // The node answers before its thread has ended.
+    await poll(() => !this.hasData, Boolean, ENDED_WITHIN_MS);
   }
 
   async ask<T>(question: (node: RemoteControl) => Promise<T>): Promise<T> {
