@@ -116,8 +116,9 @@ export function dialectOf(facts: Facts): Dialect {
 }
 
 function insertChunk(table: string, key: Key, bytes: Uint8Array): Statement {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
   return q`insert into ${trusted(table)} (encoded, name, version, bytes)
-    values (decode(${parameter(hexOf(key))}, 'hex'), '', '', decode(${parameter(hexOf(bytes))}, 'hex')) on conflict do nothing`;
+    values (decode(${parameter(hexOf(key))}, 'hex'), '', '', decode(${parameter(text)}, 'base64')) on conflict do nothing`;
 }
 
 function unescapeForeign(text: string, facts: Facts): string {
