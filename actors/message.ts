@@ -42,11 +42,8 @@ export type Envelope = {
 
 // A client asks a coordinator.
 
-/** Run this transaction. Answered by `outcome`. */
-export type Begin = {
-  kind: "begin";
-  /** The client's number for this question, which the answer repeats. */
-  request: number;
+/** The part of a `begin` that its coordinator passes on in each `prepare`. */
+type Proposal = {
   txn: TxnId;
   protocol: ProtocolName;
   operations: Operation[];
@@ -55,6 +52,15 @@ export type Begin = {
   deadlineMs: Millis;
   /** EXP3. The keys that have expired at this date are absent for the transaction. */
   date?: Millis;
+  /** VOTE11. The client has reported the outcomes of these transactions, but their decisions travel on other links. */
+  after?: TxnId[];
+};
+
+/** Run this transaction. Answered by `outcome`. */
+export type Begin = Proposal & {
+  kind: "begin";
+  /** The client's number for this question, which the answer repeats. */
+  request: number;
   /** The nodes that vote. Only from a node to itself, when it changes the members. */
   electorate?: NodeId[];
   /** ONE1. If there is only one replica, it may decide. */
@@ -172,18 +178,10 @@ export type Page = {
 
 // Both protocols. `attempt` tells which incarnation of which coordinator asked; 0 stands for a client (VOTE1).
 
-export type Prepare = {
+export type Prepare = Proposal & {
   kind: "prepare";
-  protocol: ProtocolName;
-  txn: TxnId;
   attempt: number;
   participants: NodeId[];
-  operations: Operation[];
-  checks: Check[];
-  /** How long the coordinator waits for the vote. */
-  deadlineMs: Millis;
-  /** EXP3. The date of the `begin`. */
-  date?: Millis;
   /** The view under which it runs. Only with membership `up-set`. */
   view?: TxnId;
   /** All that take part, the coordinator too. Only in three-phase commit: those that fail from now on have failed since. */

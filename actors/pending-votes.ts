@@ -1,14 +1,15 @@
 /**
  * Votes that have to wait: for a verdict from outside of the node, or for the end of a transaction that holds one of the
- * keys: of an expiry (EXP1), which never waits itself, or for a short time of one that is led another way (VOTE5). So
- * there is no deadlock.
+ * keys: of an expiry (EXP1) or of a decided transaction (VOTE11), which never wait themselves, or for a short time of one that is
+ * led another way (VOTE5). So there is no deadlock.
  */
 
+import type { LockTable } from "./locks.js";
 import type { Inquire, Prepare, VerdictReport } from "./message.js";
 import type { Env, Outgoing, Output } from "./protocol.js";
 import type { Address, Millis, NodeId, TxnId, Why } from "./transaction.js";
 import { ALWAYS, isAsked, type Rule, succeed, type Validator, type Verdict } from "./validator.js";
-import { castBallot } from "./vote.js";
+import { castBallot, footprintOf } from "./vote.js";
 
 /** A `prepare` to vote on at once, and the rule for that vote. */
 export type DueVote = { coordinator: NodeId; prepare: Prepare; ruling: Validator | Verdict; hasWaited?: true };
@@ -27,6 +28,8 @@ export type DeferredVote = {
 
 /** How long a vote waits for a transaction that is led another way. Its decision is under way as a rule. */
 const WINNER_MS = 20;
+/** How long a vote waits for a decision that was already reported. A sender that has crashed may never have sent it. */
+const DECISION_MS = 2000;
 /** Votes that may wait. With more, a vote that needs a verdict is a no. */
 const CAPACITY = 10_000;
 const UNASKED: Verdict = {
@@ -86,6 +89,15 @@ export class PendingVotes {
   /** VOTE5. Lets a vote wait a little until this transaction has ended. */
   deferFor(winner: TxnId, due: DueVote, now: Millis): void {
     this.#held.set(due.prepare.txn, { ...due, winner, until: now + WINNER_MS });
+  }
+
+  /** VOTE11. Lets a vote that would meet a lock wait for a transaction of its `after`. Returns false if it need not wait. */
+  deferForReported(due: DueVote, locks: LockTable, now: Millis): boolean {
+    const [winner, ...after] = due.prepare.after?.filter((txn) => locks.holds(txn)) ?? NOTHING;
+    if (winner === undefined || locks.holds(due.prepare.txn) || !locks.conflict(footprintOf(due.prepare))) return false;
+    const until = now + Math.min(DECISION_MS, due.prepare.deadlineMs / 2);
+    this.#held.set(due.prepare.txn, { ...due, prepare: { ...due.prepare, after }, winner, until });
+    return true;
   }
 
   /** Whether a vote waits for the end of this transaction. */

@@ -307,9 +307,11 @@ export class Transactions {
       this.#pending.defer(due, turn.now);
       return SILENCE;
     }
+    if (body.after && this.#pending.deferForReported(due, this.locks, turn.now)) return SILENCE;
     turn.ruling = ruling;
     const output = this.#participating.step(body.txn, { kind: "message", source, body }, turn);
-    const winner = due.hasWaited ? undefined : this.#winnerOfOtherKind(body, output);
+    // In three-phase commit, a no vote has already changed the state, so its record must not be dropped.
+    const winner = due.hasWaited || output.records.length > 0 ? undefined : this.#winnerOfOtherKind(body, output);
     if (winner !== undefined) {
       this.#pending.deferFor(winner, due, turn.now);
       return SILENCE;

@@ -109,6 +109,9 @@ export function onVote(state: ProcessState, voter: NodeId, ballot: VoteReport, e
   if (!duty.missing.includes(voter)) return still(state);
   // A participant that has voted on its own attempt rules out every other one; one without data has no say.
   if (ballot.known !== undefined && state.phase === "working") return withdraw(state, { state: ballot.known });
+  // The first request with this id may have committed, so an abort record here would give the id a second outcome.
+  if (ballot.why?.code === "id-reused" && state.phase === "working")
+    return withdraw(state, { state: "undecided" }, ballot.why);
   if (ballot.vote === "yes") {
     // POS2.
     return tally({ ...state, position: Math.max(state.position, ballot.position ?? 0) }, voter, env);
@@ -230,14 +233,14 @@ function votersOf({ duty, group, coordinator }: ProcessState): NodeId[] {
 }
 
 function prepareOf(state: ProcessState, begin: Begin, { view }: Env): Prepare {
-  const { checks, deadlineMs, electorate, date } = begin;
+  const { checks, deadlineMs, electorate, date, after } = begin;
   const { txn, attempt, at } = state;
   const operations = stamped(begin.operations, at);
   const participants = [...state.participants];
   const processes = [...state.incarnations];
   const protocol = "3pc";
   const under = view !== undefined && electorate === undefined ? { view } : {};
-  const asked = { operations, checks, deadlineMs, ...(date !== undefined && { date }) };
+  const asked = { operations, checks, deadlineMs, ...(date !== undefined && { date }), ...(after && { after }) };
   return { kind: "prepare", protocol, txn, attempt, participants, ...asked, ...under, processes };
 }
 

@@ -23,7 +23,7 @@ export type Count = {
 };
 
 /** A transaction whose votes a client counts. */
-export type Counted = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs" | "date"> & {
+export type Counted = Pick<Begin, "txn" | "operations" | "checks" | "deadlineMs" | "date" | "after"> & {
   /** STORE1. The store that decides, if the promises of all are not the commit. */
   decider?: string;
   /** JOINT1. */
@@ -51,7 +51,7 @@ export function standingOf(whole: TransactionStatus, parts: number, place: numbe
 
 /** The request for a vote. */
 export function prepareOf(
-  { txn, operations, checks, deadlineMs, date }: Counted,
+  { txn, operations, checks, deadlineMs, date, after }: Counted,
   participants: readonly NodeId[],
   attempt: number,
   now: Millis,
@@ -67,6 +67,7 @@ export function prepareOf(
     deadlineMs,
   };
   if (date !== undefined) prepare.date = date;
+  if (after) prepare.after = after;
   return prepare;
 }
 

@@ -147,6 +147,7 @@ const KINDS: Kinds = {
     onePhase: isMark,
     fresh: isMark,
     firstPhase: isMark,
+    after: optional(texts),
     date: optional(isNumber),
   },
   ask: { request: isCount, txn: isText, protocol: isProtocol, settle: isFlag, gaveUp: isWhy },
@@ -193,6 +194,7 @@ const KINDS: Kinds = {
     settler: optional(isText),
     fingerprint: optional(isNumber),
     parts: optional(parts),
+    after: optional(texts),
     date: optional(isNumber),
   },
   vote: {

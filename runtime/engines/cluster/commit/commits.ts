@@ -7,6 +7,7 @@ import type { HotKeys } from "../../hot-keys.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Router, RouterListener } from "../routing/router.js";
 import { Dispatcher } from "./dispatcher.js";
+import { ReportedOutcomes } from "./reported-outcomes.js";
 import type { ClusterFacts } from "./variant.js";
 import { VoteCounter } from "./vote-counter.js";
 import type { Client } from "./write.js";
@@ -34,7 +35,8 @@ export class Commits implements RouterListener {
         void askCoordinator(router, { txn, settle: true, gaveUp }, withinMs).then(then),
       onVoted: (txn, beganAt, endedAt) => spans.add([{ txn, phase: "vote", beganAt, endedAt }], "client"),
     });
-    this.dispatcher = new Dispatcher({ router, counter: this.counter, claims, hotKeys }, clusterFacts);
+    const reported = new ReportedOutcomes();
+    this.dispatcher = new Dispatcher({ router, counter: this.counter, claims, hotKeys, reported }, clusterFacts);
     router.listen(this);
   }
 

@@ -4,6 +4,7 @@
  */
 
 import type { Result } from "../../../api/operations.js";
+import { COUNTER } from "./reported-outcomes.js";
 import { commitTextbook } from "./textbook.js";
 import { type Client, countedOf, refusalAt, resultFor, type Write } from "./write.js";
 
@@ -14,9 +15,10 @@ export async function commitCounted(client: Client, write: Write): Promise<Resul
   if (refusal) return refusal;
 
   // 1. Ask every replica to prepare, count the votes, and send the outcome to the replicas.
-  const end = await client.counter.count(countedOf(write), coordinator);
+  const end = await client.counter.count(client.reported.mark(COUNTER, countedOf(write)), coordinator);
 
   // 2. No replica logs a transaction that writes nothing. The coordinator runs it again, so that its id has an outcome.
   if (end === "read") return commitTextbook(client, write);
+  client.reported.note(COUNTER, write.txn, end);
   return resultFor(client, write, coordinator, end);
 }

@@ -3,11 +3,12 @@
 import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import type { Result } from "../../../api/operations.js";
 import { notBegun } from "../../../encoding/results.js";
+import { COUNTER } from "./reported-outcomes.js";
 import { commitTextbook } from "./textbook.js";
 import { type Client, countedOf, resultFor, type Write } from "./write.js";
 
 export async function commitWithDecidingDatabase(client: Client, write: Write): Promise<Result> {
-  const { router, counter, claims } = client;
+  const { router, counter, claims, reported } = client;
   // The database commits only after every replica has prepared, so a missing replica is a certain abort.
   const down = router.members.replicas.find((node) => !router.isUp(node) || router.isFull(node));
   if (down !== undefined) {
@@ -17,10 +18,12 @@ export async function commitWithDecidingDatabase(client: Client, write: Write): 
 
   // 1. Ask every replica to prepare.
   const coordinator = router.coordinators.homeOf(write.txn);
-  const request = countedOf(write);
+  const request = reported.mark(COUNTER, countedOf(write));
   const votes = await counter.count(request, coordinator);
   if (votes === "read") return commitTextbook(client, write);
 
   // 2. Let the application commit in its database, and wait until it reports the outcome.
-  return resultFor(client, write, coordinator, await claims.decide(request, votes));
+  const end = await claims.decide(request, votes);
+  reported.note(COUNTER, write.txn, end);
+  return resultFor(client, write, coordinator, end);
 }

@@ -10,6 +10,7 @@ import { Bounded } from "../../../support/bounded-map.js";
 import type { Commits, Ending } from "../key-queues/additions.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Dispatcher } from "./dispatcher.js";
+import { COUNTER } from "./reported-outcomes.js";
 import type { End } from "./vote-counter.js";
 import { type Client, countedOf, resultFor, type Write } from "./write.js";
 
@@ -50,12 +51,13 @@ export class JointCommits implements Commits<Write> {
   }
 
   async together(writes: readonly Write[]): Promise<readonly Ending[]> {
-    const { router, counter } = this.#client;
+    const { router, counter, reported } = this.#client;
     const txn = newId();
     const batch = jointOf(txn, writes, Math.min(...writes.map(({ deadline }) => deadline.deadlineMs)));
     batch.date = router.expiryClock.now();
-    const end = await counter.count(batch, router.coordinators.homeOf(txn));
+    const end = await counter.count(reported.mark(COUNTER, batch), router.coordinators.homeOf(txn));
     if (end === "read") return writes.map(() => undefined);
+    reported.note(COUNTER, txn, end);
     if (!end || end.refused) for (const part of writes) this.#unsettled.set(part.txn, txn);
     return writes.map((write, place) =>
       this.#endingOf(write, end && { ...end, standing: standingOf(end.standing, writes.length, place) }),

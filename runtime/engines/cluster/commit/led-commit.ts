@@ -22,7 +22,7 @@ export class LedCommit {
     this.#write = write;
     this.#leader = leader;
     this.exchange = client.router.exchange(begin.deadlineMs);
-    this.exchange.send(leader, begin);
+    this.exchange.send(leader, client.reported.mark(leader, begin));
   }
 
   /** Waits until the commit has a result, which ends the exchange, or until the caller must send something. */
@@ -54,6 +54,7 @@ export class LedCommit {
 
   #end(report: OutcomeReport | undefined): Result {
     this.exchange.end();
+    this.#client.reported.note(this.#leader, this.#write.txn, report);
     return resultFor(this.#client, this.#write, this.#leader, report);
   }
 }

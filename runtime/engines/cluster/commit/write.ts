@@ -9,6 +9,7 @@ import { notBegun, positionOf, resultOf } from "../../../encoding/results.js";
 import type { HotKeys } from "../../hot-keys.js";
 import type { Router } from "../routing/router.js";
 import type { StoreClaims } from "./last-resource-decisions.js";
+import type { ReportedOutcomes } from "./reported-outcomes.js";
 import type { TransactionFacts } from "./variant.js";
 import type { End, VoteCounter } from "./vote-counter.js";
 
@@ -23,7 +24,13 @@ export type Write = Pick<Begin, "txn" | "operations" | "checks" | "date"> &
   };
 
 /** What the variants work with. */
-export type Client = { router: Router; counter: VoteCounter; claims: Pick<StoreClaims, "decide">; hotKeys: HotKeys };
+export type Client = {
+  router: Router;
+  counter: VoteCounter;
+  claims: Pick<StoreClaims, "decide">;
+  hotKeys: HotKeys;
+  reported: ReportedOutcomes;
+};
 
 /** The request that asks a node to lead a write. `actors/message.ts` describes its fields. */
 export function beginOf(write: Write): Omit<Begin, "request"> {
