@@ -4,6 +4,7 @@ import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { TurnOutput } from "../../actors/protocol.js";
 import type { ChangesFound } from "../../actors/transaction.js";
+import { positionIn } from "../../actors/two-phase/by-votes.js";
 import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/vote-count.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 import { t } from "../tap.js";
@@ -40,6 +41,17 @@ t.test("a replica that may have forgotten the outcome looks among its changes", 
   t.match(answer({ changes: [], upTo: 9 }, 3), { kind: "decide", outcome: "aborted" });
   t.match(answer({ begin: 7 }, 3), { vote: "no", why: { code: "expired" } }, "they do not reach back so far");
   t.match(answer({ changes, upTo: 9 }), { vote: "no", why: { code: "expired" } }, "there is no promise to begin from");
+});
+
+t.test("the search for a forgotten commit reads every page of the changes", async (t) => {
+  const changes = ({ since }: { since: number }) => ({
+    changes: since < 9 ? [{ position: since + 1, txn: ordered(since + 1), writes: [] }] : [],
+    upTo: since + 1,
+  });
+  t.same(
+    [3, 9, 10].map((id) => positionIn({ changes }, ordered(id), 3)),
+    [3, 9, 0],
+  );
 });
 
 t.test("several that commit as one are found by the id of the whole, too", async (t) => {
