@@ -41,10 +41,7 @@ export function leftOutLines(files: readonly string[]): string[] {
   const counts = new Map<string, number>();
   for (const file of files) counts.set(folderOf(file), (counts.get(folderOf(file)) ?? 0) + 1);
   const folders = [...counts].sort(([, one], [, other]) => other - one);
-  return [
-    `left out: ${folders.map(([folder, count]) => `${count} in ${folder}`).join(", ")}`,
-    `This was the short suite. \`npm run test:all\` also runs those ${files.length} files.`,
-  ];
+  return [`left out: ${folders.map(([folder, count]) => `${count} in ${folder}`).join(", ")}`];
 }
 
 /** Returns no lines if the system did not report processor times. */

@@ -27,6 +27,8 @@ const OPTIONS = {
   changed: FLAG,
   "every-case": FLAG,
   stalls: FLAG,
+  "late-commits": FLAG,
+  costs: FLAG,
   serial: FLAG,
   list: FLAG,
   turn: { type: "string", default: "0" },
@@ -34,7 +36,7 @@ const OPTIONS = {
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--serial] [--turn N] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--late-commits] [--costs] [--serial] [--turn N] [--list]";
 
 type Chosen = { file: string; reason?: string };
 /** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
@@ -44,6 +46,8 @@ export type Selection = {
   /** The files that a plain `npm test` leaves to `npm run test:all`. It is empty for every other selection. */
   leftOut: string[];
   hasStalls: boolean;
+  hasLateCommits: boolean;
+  showsCosts: boolean;
   takesAll: boolean;
   onlyLists: boolean;
   isSerial: boolean;
@@ -76,7 +80,9 @@ export function selectionOf(args: string[]): Selection {
   if (empty.length > 0) throw new Error(`No test file to run in ${empty.join(", ")}.`);
   const files = (named.length > 0 ? [...new Set(named.flatMap(filesOf))] : allFiles().filter(isWanted)).sort();
   const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
-  const chosen = shardOf(ordered, values.shard);
+  // These files would build the bundles, which a run for coverage must not use.
+  const isMeasurable = ({ file }: Chosen): boolean => !/(^|\/)test\/(package|runner)\//.test(file);
+  const chosen = shardOf(process.env.NODE_V8_COVERAGE ? ordered.filter(isMeasurable) : ordered, values.shard);
   const isPlain = named.length === 0 && !(values.all || values.long || values.examples || values.changed);
   const leftOut = isPlain ? allFiles().filter((file) => !isWanted(file)) : [];
   return {
@@ -84,6 +90,8 @@ export function selectionOf(args: string[]): Selection {
     revision,
     leftOut,
     hasStalls: values.stalls,
+    hasLateCommits: values["late-commits"],
+    showsCosts: values.costs,
     takesAll: values["every-case"],
     onlyLists: values.list,
     isSerial: values.serial,

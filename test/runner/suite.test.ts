@@ -113,7 +113,7 @@ t.test("--turn changes only the seed of failover/ and combinations/", async (t) 
   t.match(runSuite(ROOT, ["--turn", "3"]), { status: 2, stderr: /must be 0, 1 or 2/ });
 });
 
-t.test("a run ends with its processor time by folder and its most expensive files", { skip: NO_TIMES }, async (t) => {
+t.test("--costs adds the processor time by folder and the most expensive files", { skip: NO_TIMES }, async (t) => {
   const idle = `appendFileSync("runs", "pid " + process.pid + "\\n"); ${PASSES}`;
   // The runner cannot separate the times of files that end together, so the busy file waits until the idle process is reaped.
   const busy = `import { existsSync } from "node:fs";
@@ -122,7 +122,7 @@ t.test("a run ends with its processor time by folder and its most expensive file
     const idlePid = () => /^pid (.+)$/m.exec(readFileSync("runs", "utf8"))?.[1] ?? "self";
     while (existsSync("/proc/" + idlePid()) && process.uptime() < 60) await new Promise((resolve) => setTimeout(resolve, 20));
     ${PASSES}`;
-  const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy });
+  const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy }, {}, ["--costs"]);
   t.match(stdout, /^# processor time by folder: .*\n# +[\d.]+ s +\d+ % +test\/busy\n# +[\d.]+ s +\d+ % +test\/idle\n/m);
   const [, seconds] =
     /most expensive files.*\n# +([\d.]+) s .* test\/busy\/b\.mjs\n# .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];
@@ -167,7 +167,6 @@ t.test("npm test runs the listed files, and the other selections have all the re
   t.same([...short, ...listed("--long"), ...listed("--examples")].sort(), listed("--all").sort());
   t.same(leftOutLines(["test/cli/a.test.ts", "test/crash/b.test.ts", "test/crash/sagas/c.test.ts"]), [
     "left out: 2 in test/crash, 1 in test/cli",
-    "This was the short suite. `npm run test:all` also runs those 3 files.",
   ]);
 });
 
@@ -180,6 +179,28 @@ t.test("--stalls blocks the test's thread, and a thread that starts without its 
   const { status, stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls"]);
   t.equal(status, 0);
   for (const thread of [0, 1]) t.match(stdout, contains(`# thread ${thread} stalls for `));
+});
+
+t.test("--late-commits delays a commit at replicas in threads and in processes", async (t) => {
+  const code = `import { NO_RESENDS, open, settled } from "${new URL("../fixture.js", import.meta.url)}";
+    for (const hosts of ["threads", "processes"]) {
+      const cluster = await open({ temporary: true, replicas: 2, hosts, settings: NO_RESENDS });
+      for (const key of ["a", "b", "c"]) {
+        const began = performance.now();
+        await cluster.put(key, 1);
+        await settled(cluster);
+        t.ok(performance.now() - began > 290, hosts);
+      }
+      await cluster.close();
+    }`;
+  const { stdout } = runFiles(t, { "a.mjs": code, "b.mjs": PASSES }, {}, ["--late-commits"]);
+  t.match(stdout, /\n\n# \{ total: 7, pass: 7 \}\n(#.*\n){3}$/, "the summary has four lines");
+});
+
+t.test("tap's own command runs a TypeScript file", async (t) => {
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TAP")));
+  const ran = spawnSync("npx tap test/actors/file.test.ts", { cwd: ROOT, env, shell: true, encoding: "utf8" });
+  t.match(ran, { status: 0, stdout: /^ok 1 - test\/actors\/file\.test\.ts .*total: (\d\d+), pass: \1 /ms });
 });
 
 t.test("each file is in exactly one shard", async (t) => {

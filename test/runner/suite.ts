@@ -1,17 +1,18 @@
 /**
- * Runs test files and reports them as TAP. The closing lines repeat the failures, give the processor time, and name the flaky
- * files, the skipped tests and what the short suite has left out. `selection.ts` selects the files.
+ * Runs test files and reports them as TAP. The closing lines repeat the failures, and name the flaky files and the skipped tests.
+ * `selection.ts` selects the files.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
  */
 
 import { execSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import nodeModule from "node:module";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { MADE_OF } from "../../runtime/support/entry-files.js";
 import { bundledTest, bundleTests } from "./bundle.js";
 import { type Cost, costLines, leftOutLines, outgrownLines } from "./costs.js";
 import { isExample, runExample } from "./examples.js";
@@ -64,7 +65,8 @@ async function run(file: string): Promise<Ended> {
 }
 
 const beganAt = performance.now();
-const { chosen, revision, leftOut, hasStalls, takesAll, onlyLists, isSerial, turn } = select();
+const { chosen, revision, leftOut, hasStalls, hasLateCommits, showsCosts, takesAll, onlyLists, isSerial, turn } =
+  select();
 const files = chosen.map(({ file }) => file);
 const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})\n` : `${file}\n`));
 if (onlyLists) {
@@ -75,9 +77,12 @@ if (takesAll) process.env[TAKE_ALL] = "1";
 process.env.AYES_TEST_SEED = String(seed);
 // Each test file starts with the flags of this process.
 if (hasStalls) process.execArgv.push("--import", new URL("./stalls.js", import.meta.url).href);
+if (hasLateCommits) process.execArgv.push(`--require=${join(SOURCES, "runner", "late-commits.cjs")}`);
 if (files.some((file) => NEEDS_PAGES.test(file)) || !existsSync(PAGES))
   execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
-const usesBundle = files.length >= BUNDLED_FROM;
+// Bundles have no source maps. Without this stamp, nodes start from the compiled modules until the next build.
+if (process.env.NODE_V8_COVERAGE) rmSync(join(FOLDER, "..", "bundled", MADE_OF));
+const usesBundle = files.length >= BUNDLED_FROM && !process.env.NODE_V8_COVERAGE;
 if (usesBundle) await bundleTests();
 const totals: Totals = { total: 0, pass: 0, fail: 0, skip: 0, todo: 0 };
 const failed: Ended[] = [];
@@ -182,19 +187,22 @@ for (const first of failedOnce) {
 }
 for (const first of flaky) explain("FLAKY", first);
 for (const ended of failed) explain("FAILED", ended);
-if (files.length > 1) for (const line of costLines([...runs, ...failedOnce])) process.stdout.write(`# ${line}\n`);
-for (const line of outgrownLines(runs)) process.stdout.write(`# ${line}\n`);
+if (showsCosts) {
+  const atLast = processorTimes();
+  const idle = Math.round((100 * (atLast.idle - atFirst.idle)) / (atLast.all - atFirst.all));
+  const lines = [...costLines([...runs, ...failedOnce]), ...outgrownLines(runs), ...leftOutLines(leftOut)];
+  for (const line of [...lines, `the processors were idle for ${idle} % of the time`])
+    process.stdout.write(`# ${line}\n`);
+}
 const counted = Object.entries(totals).filter(([kind, number]) => number > 0 || kind === "total" || kind === "pass");
 process.stdout.write(`# { ${counted.map(([kind, number]) => `${kind}: ${number}`).join(", ")} }\n`);
-const atLast = processorTimes();
-const idle = (atLast.idle - atFirst.idle) / (atLast.all - atFirst.all);
-process.stdout.write(
-  `# the processors of this machine had nothing to do for ${Math.round(100 * idle)} % of the time\n`,
-);
 process.stdout.write(`# time=${Math.round(performance.now() - beganAt)}ms\n`);
 process.stdout.write(`# AYES_TEST_SEED=${seed}\n`);
 if (turn > 0) process.stdout.write(`# failover/ and combinations/ had the seed ${seed + turn}\n`);
 if (flaky.length > 0) process.stdout.write(`# ${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}\n`);
-process.stdout.write(`# ${totals.skip} skipped${skipped.length > 0 ? `: ${skipped.join("; ")}` : ""}\n`);
-for (const line of leftOutLines(leftOut)) process.stdout.write(`# ${line}\n`);
+// Without database servers, the names of the short suite's skipped tests would fill the screen.
+const namesSkipped = skipped.length > 0 && (leftOut.length === 0 || showsCosts);
+process.stdout.write(`# ${totals.skip} skipped${namesSkipped ? `: ${skipped.join("; ")}` : ""}\n`);
+if (leftOut.length > 0)
+  process.stdout.write(`# This was the short suite. \`npm run test:all\` also runs ${leftOut.length} other files.\n`);
 process.exitCode = failed.length > 0 ? 1 : 0;
