@@ -69,14 +69,28 @@ export function settled(cluster: Observed): Promise<void> {
 }
 
 /** Puts a value, and crashes the coordinator after its decision. The caller then stops waiting, so the put needs no short deadline. */
-export async function leftInDoubt(cluster: product.Cluster, key: string, value: number): Promise<product.Result> {
+export async function leftInDoubt(cluster: product.Cluster, key: product.Key, value: number): Promise<product.Result> {
   await cluster.crash("c1", { at: "after-decision", restart: false });
+  return givenUpWhen(
+    () => isHeld(cluster, "c1"),
+    (options) => cluster.put(key, value, options),
+  );
+}
+
+/** Lets a call wait until it has reached a step, and then cancels it. A short deadline could expire before that step. */
+export async function givenUpWhen<T>(
+  hasReached: () => boolean | Promise<boolean>,
+  call: (options: { deadlineMs: number; signal: AbortSignal }) => Promise<T>,
+): Promise<T> {
   const cancel = new AbortController();
-  const putting = cluster.put(key, value, { ...GENEROUS, signal: cancel.signal });
-  const isHeld = ({ id, state }: product.NodeStatus): boolean => id === "c1" && state === "held";
-  await until("the coordinator has crashed", async () => (await cluster.status()).nodes.some(isHeld));
-  cancel.abort();
-  return putting;
+  const reached = until("the call has reached its step", hasReached).finally(() => cancel.abort());
+  const [result] = await Promise.all([call({ ...GENEROUS, signal: cancel.signal }), reached]);
+  return result;
+}
+
+/** Whether the node has crashed and stays down. */
+export async function isHeld(cluster: Observed, node: string): Promise<boolean> {
+  return (await cluster.status()).nodes.some(({ id, state }) => id === node && state === "held");
 }
 
 function hasAllAnswers({ nodes }: product.Status): boolean {

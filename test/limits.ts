@@ -2,6 +2,10 @@
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { PATIENCE_MS } from "../cli/terminal/polling.js";
+import * as polling from "../runtime/async/polling.js";
+
+/** Like `poll`, but returns the last result at its limit. It is only for an event that a correct product need not produce. */
+export const pauseFor = polling.poll;
 
 /** The body of such a loop does real work, so the loop gets as much time as a call of the fixture. */
 const LOOP_LIMIT_MS = 2 * PATIENCE_MS;

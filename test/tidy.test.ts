@@ -99,6 +99,7 @@ const WITHOUT_FIXTURE = [
   /^import \{[^}]*\b(?:open|connect|join)\b[^}]*\} from "[./]+\/runtime\/client\.js"/gm,
   /^import \{[^}]*\bserve\b[^}]*\} from "[./]+\/runtime\/server\/http\/server\.js"/gm,
   /^ *const \{[^}]*\b(?:open|connect|join)\b[^}]*\} = await import\("[./]+\/runtime\/client\.js"\)/gm,
+  /^import \{ poll\b.* from "[./]+\/runtime\/async\/polling\.js"/gm,
   /\bconst PATIENT\w*|\bfunction until\b/g,
 ];
 /** A loop on one line that only pauses. */
@@ -153,7 +154,7 @@ const entries = new Set([
 
 t.test("the top level holds what it should and no more", async (t) => {
   const visible = readdirSync(ROOT).filter((name) => !name.startsWith(".") && !name.endsWith(".tgz"));
-  const known = new Set([...TOP_LEVEL, "node_modules", "dist", "ayes-data"]);
+  const known = new Set([...TOP_LEVEL, "node_modules", "dist", "coverage", "ayes-data"]);
   t.same(
     visible.filter((name) => !known.has(name)),
     [],

@@ -4,9 +4,9 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
+import { poll } from "../../runtime/async/polling.js";
 import type { PlayedTrace } from "../diagram/causality.js";
 import { diagramOf } from "../diagram/diagram.js";
-import { poll } from "../terminal/polling.js";
 import type { Claim, Lab, LabStep, Stage } from "./lab.js";
 
 /** A step that was taken. */

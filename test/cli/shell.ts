@@ -1,6 +1,7 @@
 /** The program as a shell starts it, and a server of it. */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import type { Test } from "../tap.js";
 import { CLOSED_URL, MAIN } from "./ayes.js";
@@ -16,9 +17,7 @@ export class Shell {
   /** What it starts ends with the test. */
   constructor(t: Test, folder: string) {
     this.#folder = folder;
-    t.teardown(() => {
-      for (const child of this.#children) child.kill("SIGKILL");
-    });
+    t.teardown(() => Promise.all([...this.#children].map((child) => child.kill("SIGKILL") && once(child, "exit"))));
   }
 
   /** Starts a program without waiting for it. */

@@ -15,7 +15,7 @@ const AGAIN_AND_AGAIN = ["c1", "n1"].map(
     strike: async (cluster) => {
       for (let kill = 0; kill < 2; kill += 1) {
         const before = await cluster.status();
-        killHard(before, victim);
+        await killHard(before, victim);
         await until(`${victim} is back`, async () => {
           const { state, pid } = nodeOf(await cluster.status(), victim);
           return state === "up" && pid !== nodeOf(before, victim).pid;
@@ -29,7 +29,7 @@ const AT_ONCE: Blow = {
   name: "all nodes at once",
   victims: EVERYBODY,
   strike: async (_, before) => {
-    for (const node of EVERYBODY) killHard(before, node);
+    await Promise.all(EVERYBODY.map((node) => killHard(before, node)));
   },
 };
 

@@ -4,7 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { poll, until } from "../../cli/terminal/polling.js";
+import { until } from "../../cli/terminal/polling.js";
+import { pauseFor } from "../limits.js";
 import { sample } from "../sample.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { type Test, t } from "../tap.js";
@@ -120,7 +121,7 @@ function placeAndHold(shop: Shop, order: Order, step: Step, released: Promise<vo
     const isVisible = async () =>
       (await step.database.query(`select 1 from sold where attempt = '${attempt}'`)).length > 0;
     const mustBeVisible = step.moment === "after" && step.isDecided;
-    if (!mustBeVisible || (await poll(isVisible, Boolean, ROUND_MS))) held.heldAttempt = attempt;
+    if (!mustBeVisible || (await pauseFor(isVisible, Boolean, ROUND_MS))) held.heldAttempt = attempt;
     await released;
   };
   step.database.address.breakAt({ ...step, marker: Shop.markerOf(order), action: hold });

@@ -1,6 +1,6 @@
 /** An application over two databases. Each attempt of an order writes its name to a row in both databases, to a key and to a job. */
 
-import { poll } from "../../cli/terminal/polling.js";
+import { poll, until } from "../../cli/terminal/polling.js";
 import type { Group, Participant } from "../../runtime/client.js";
 import { defaultDeadlines } from "../fixture.js";
 import type { Client, Database } from "./replicated.js";
@@ -80,13 +80,11 @@ export class Shop {
 
   /** Waits for recovery, and resolves with the transactions that are still prepared or in doubt after that. */
   async unresolved(): Promise<unknown[]> {
-    let left: unknown[] = [];
-    await eventually(async () => {
+    const list = async () => {
       const prepared = await Promise.all(NAMES.map((name) => this.#databases[name].preparedTransactions()));
-      left = [...prepared.flat(), ...(await this.#ayes.doubt.list())];
-      return left.length === 0;
-    });
-    return left;
+      return [...prepared.flat(), ...(await this.#ayes.doubt.list())];
+    };
+    return poll(list, (left) => left.length === 0, DEADLINE_MS);
   }
 
   /** The attempts that each store holds. It runs the jobs, so it can be called only once. */
@@ -100,8 +98,10 @@ export class Shop {
     const worker = this.#ayes.work<string>("mails", (job) =>
       job.transaction((t) => t.put(`mailed/${job.id}/${job.attempt}`, job.data)),
     );
-    await eventually(
+    await until(
+      "every key has its job and its change",
       async () => (await valuesOf("mailed/")).length >= keys.length && this.#watched.length >= keys.length,
+      DEADLINE_MS,
     );
     await worker.close();
     const jobs = await valuesOf("mailed/");
@@ -121,9 +121,4 @@ export class Shop {
       this.#watched.push(String(error));
     }
   }
-}
-
-/** Gives up without an error, because the assertion that follows says more than a timeout does. */
-async function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
-  await poll(condition, Boolean, DEADLINE_MS);
 }

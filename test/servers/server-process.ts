@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { killProcesses } from "../crash/kill-hard.js";
 import { archiveOf } from "./archives.js";
 
 export type ServerParts = {
@@ -102,8 +103,7 @@ export class ServerProcess {
   async killAll(): Promise<void> {
     // A stopped server neither starts nor reaps children, so the list stays valid.
     this.pause();
-    for (const id of this.processes.slice(1)) process.kill(id, "SIGKILL");
-    await this.kill();
+    await Promise.all([killProcesses(this.processes.slice(1)), this.kill()]);
   }
 
   /** The server's processes. */

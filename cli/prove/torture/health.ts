@@ -4,7 +4,8 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import { PATIENCE_MS, poll } from "../../terminal/polling.js";
+import { poll } from "../../../runtime/async/polling.js";
+import { PATIENCE_MS } from "../../terminal/polling.js";
 
 const IN_DOUBT_MS = 3000;
 const CANARY_MS = 1000;

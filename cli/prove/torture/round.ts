@@ -3,7 +3,8 @@
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { poll, until } from "../../terminal/polling.js";
+import { poll } from "../../../runtime/async/polling.js";
+import { PATIENCE_MS, until } from "../../terminal/polling.js";
 import { checkHistory } from "../history/check.js";
 import { HistoryRecorder } from "../history/history.js";
 import { readHistory } from "../history/read.js";
@@ -155,7 +156,7 @@ async function calm({ world }: Arena): Promise<string[]> {
 
 async function stop({ data, world }: Arena): Promise<string[]> {
   const disorder = await world.server.stop();
-  await poll(() => strayProcesses(data).length === 0, Boolean);
+  await poll(() => strayProcesses(data).length === 0, Boolean, PATIENCE_MS);
   const processes = strayProcesses(data).map((pid) => `process ${pid} still has the data folder open`);
   const files = strayFiles(data).map((name) => `${name} is left in the data folder`);
   return [...(disorder === undefined ? [] : [disorder]), ...processes, ...files];

@@ -1,7 +1,7 @@
 /** Injects a fault into a cluster, and ends it. The cluster recovers by itself. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { poll } from "../../terminal/polling.js";
+import { poll } from "../../../runtime/async/polling.js";
 import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
 import { attempted, changeMembers } from "./members.js";

@@ -4,8 +4,8 @@ import { isOwnKey } from "../../../actors/data/key-order.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
+import { poll } from "../../../runtime/async/polling.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
-import { poll } from "../../terminal/polling.js";
 import type { End } from "./clerk.js";
 import { list, rowText, type StoreContents } from "./stores.js";
 

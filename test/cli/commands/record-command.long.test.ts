@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
 import { silentUrl } from "../../contract/ports.js";
+import { killProcesses } from "../../crash/kill-hard.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
@@ -16,14 +17,7 @@ const file = (name: string) => join(folder, name);
 /** Ends the server without asking, and waits for its end. */
 async function kill(): Promise<void> {
   const { pid } = JSON.parse(readFileSync(join(folder, "served", "lock"), "utf8")) as { pid: number };
-  process.kill(pid, "SIGKILL");
-  await until("it is gone", () => {
-    try {
-      return process.kill(pid, 0) && false;
-    } catch {
-      return true;
-    }
-  });
+  await killProcesses([pid]);
 }
 
 async function putAndAwaitRecord(shell: Shell, key: string, value: string, recording: string): Promise<void> {

@@ -12,6 +12,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { Cluster } from "../../../runtime/client.js";
 import { connect, NO_RESENDS, open, serve, settled } from "../../fixture.js";
+import { withGrowingDeadline } from "../../limits.js";
 import { contains, t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, trace: true, replicas: 2, settings: NO_RESENDS });
@@ -86,11 +87,14 @@ t.test("a client that only asks for the outcome has not given up", async (t) => 
 t.test("after a timeout, the abort is on its way to a stalled replica before that replica votes", async (t) => {
   await using stalling = await open({ temporary: true, trace: true, replicas: 2, hosts: "processes" });
   const pid = (await stalling.status()).nodes.find(({ id }) => id === "n2")?.pid as number;
-  process.kill(pid, "SIGSTOP");
-  const put = stalling.put("a", 1, { deadlineMs: 1000, retry: false });
-  const { txn, outcome } = await put.finally(() => process.kill(pid, "SIGCONT"));
-  if (outcome !== "aborted")
-    return void t.equal(outcome, "unknown", "the coordinator was too slow, so the client sent no abort");
+  // If the coordinator is too slow, the outcome is unknown and the client sends no abort.
+  const { txn, outcome } = await withGrowingDeadline(1000, async (deadlineMs) => {
+    await settled(stalling);
+    process.kill(pid, "SIGSTOP");
+    const put = await stalling.put("a", 1, { deadlineMs, retry: false }).finally(() => process.kill(pid, "SIGCONT"));
+    return put.outcome === "unknown" ? undefined : put;
+  });
+  t.equal(outcome, "aborted");
   const { arrows } = await finished(txn, 3, stalling);
   const abort = arrows.find(({ target, body }) => target === "n2" && body.kind === "decide");
   const vote = arrows.find(({ source, body }) => source === "n2" && body.kind === "vote");

@@ -50,7 +50,8 @@ t.test("SQL begins and ends a transaction", async (t) => {
   for (const word of ["commit", "rollback"])
     t.same(parse(`${word} WORK; ${word} transaction`), parse(`${word}; ${word}`));
   t.match(parse("start transaction 2pc put a 1"), [{ kind: "tx", options: { id: "transaction" } }]);
-  for (const line of ["START TRANSACTION READ ONLY", "ROLLBACK WORK TO a"]) t.throws(() => parse(line), Error, line);
+  for (const line of ["START TRANSACTION READ ONLY", "ROLLBACK WORK TO a"])
+    t.throws(() => parse(line), { message: /before "READ"|unexpected "TO"/ }, line);
 });
 
 t.test("a habit gets the name of our statement", async (t) => {

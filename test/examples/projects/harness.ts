@@ -47,7 +47,7 @@ export function usePostgres(): (...statements: string[]) => Promise<Database> {
       url,
       env: { DATABASE_URL: url },
       query: (text) => queryOnce(url, text),
-      disconnectClients: () => queryOnce(url, `select pg_terminate_backend(pid) ${others}`),
+      disconnectClients: () => queryOnce(url, `select pg_terminate_backend(pid, 60000) ${others}`),
       allowConnections: (isAllowed) =>
         queryOnce(urlOf(server.options), `alter database ${database} allow_connections ${isAllowed}`),
     };

@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../cli/terminal/polling.js";
 import { AyesError, type Cluster, type Result, type ThrowingCluster } from "../../../runtime/client.js";
-import { connect, open, serve } from "../../fixture.js";
+import { connect, givenUpWhen, isHeld, open, serve } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
 setFlagsFromString("--expose-gc");
@@ -27,7 +27,11 @@ async function thrown(work: Promise<unknown>): Promise<AyesError> {
 }
 
 /** What holds for a cluster that was opened with `throw`, and for a connection. */
-async function throws(t: Test, client: ThrowingCluster, nodes: Pick<Cluster, "crash" | "restart">): Promise<void> {
+async function throws(
+  t: Test,
+  client: ThrowingCluster,
+  nodes: Pick<Cluster, "crash" | "restart" | "status">,
+): Promise<void> {
   const { txn, position }: { txn: string; position?: string } = await client.put("a", 1);
   t.match([txn, position], [String, String]);
   t.same(Object.keys(await client.transact([{ op: "add", key: "a", delta: 1 }])), ["txn", "position"]);
@@ -62,7 +66,8 @@ async function throws(t: Test, client: ThrowingCluster, nodes: Pick<Cluster, "cr
   for (const call of calls) t.match(await thrown(call), { kind: "unavailable", definite: true });
   await nodes.restart("n2");
   await nodes.crash("c1", { at: "after-decision", restart: false });
-  const unknown = await thrown(client.put("a", 3, { id: "lost", deadlineMs: 50 }));
+  const put = (options: object) => thrown(client.put("a", 3, { id: "lost", ...options }));
+  const unknown = await givenUpWhen(() => isHeld(nodes, "c1"), put);
   t.match(unknown, {
     kind: "unknown",
     definite: false,

@@ -119,7 +119,11 @@ async function checkLevel(t: Test, app: Store, connect: Connect, begin: readonly
   const racing = uploads.keep(key, { transaction: rival }).catch((error: unknown) => error);
   await sleep(50);
   await transaction.query("commit");
-  t.match(await racing, Error, "a second keep fails, although its snapshot has the jobs");
+  t.match(
+    await racing,
+    { message: /could not serialize access|provisional|Record has changed/ },
+    "a second keep fails, although its snapshot has the jobs",
+  );
   await rival.query("rollback");
   const late = await scene.write();
   await t.rejects(uploads.keep(late, { transaction }), { code: "invalid", message: /not an open transaction/ });

@@ -1,7 +1,7 @@
 /** A process of the application, as the driver sees it. */
 
 import { type ChildProcess, fork } from "node:child_process";
-import { poll } from "../../../cli/terminal/polling.js";
+import { pauseFor } from "../../limits.js";
 import { LATE_OPTIMIZATION } from "../../servers/node-flags.js";
 import type { Commands, Message, Reply } from "../application/main.js";
 import type { HistoryFile } from "../history-file.js";
@@ -69,7 +69,7 @@ export class Instance {
 
   /** Waits a short time for a handler of a shared queue to be running, so that a fault meets a lease that others can take over. */
   async awaitHandler(): Promise<void> {
-    await poll(() => this.#unfinished().length > 0, Boolean, HANDLER_WAIT_MS);
+    await pauseFor(() => this.#unfinished().length > 0, Boolean, HANDLER_WAIT_MS);
   }
 
   /** Waits a short time for another process to start a job whose handler is still running here. */
@@ -77,7 +77,7 @@ export class Instance {
     const held = this.#unfinished();
     const isSuccessor = (event: Event): boolean =>
       event.type === "started" && held.some(({ token, attempt }) => event.token === token && event.attempt > attempt);
-    if (held.length > 0) await poll(() => this.#history.read().some(isSuccessor), Boolean, TAKEOVER_WAIT_MS);
+    if (held.length > 0) await pauseFor(() => this.#history.read().some(isSuccessor), Boolean, TAKEOVER_WAIT_MS);
   }
 
   #unfinished(): Start[] {

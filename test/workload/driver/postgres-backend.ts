@@ -68,7 +68,7 @@ export class PostgresBackend implements Backend {
     const client = await this.#connect("main");
     const { rows } = await client.query("select pg_backend_pid() as pid");
     client.query(`begin; lock table ${SCHEMA}.ayes_jobs`).catch(() => undefined);
-    return () => this.#admin.query("select pg_terminate_backend($1)", [rows[0].pid]);
+    return () => this.#admin.query("select pg_terminate_backend($1, 60000)", [rows[0].pid]);
   }
 
   async requireStandby(): Promise<Heal> {

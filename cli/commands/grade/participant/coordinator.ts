@@ -7,9 +7,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { poll } from "../../../../runtime/async/polling.js";
 import { messageOf, tryOr } from "../../../../runtime/support/thrown-values.js";
 import { signal } from "../../../prove/torture/nodes.js";
-import { poll, until } from "../../../terminal/polling.js";
+import { until } from "../../../terminal/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";
 import type { Outcome, Script, Step } from "./script.js";
 

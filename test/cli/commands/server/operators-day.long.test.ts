@@ -69,7 +69,7 @@ t.test("every answer is right, and the log tells what was done, and nothing else
   renameSync(log, join(folder, "ayes.log.1"));
   server.kill("SIGHUP");
   await until("there is a log again", () => existsSync(log));
-  killHard(await operator.status(), "n2");
+  await killHard(await operator.status(), "n2");
   await works("after a node was killed");
 
   const { pid = 0 } = nodeOf(await operator.status(), "n3");

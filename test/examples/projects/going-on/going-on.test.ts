@@ -53,7 +53,7 @@ async function ask(at: Library<never>["at"], text: string): Promise<unknown[]> {
 /** Cuts all connections of the library: those that look on belong to another one, or are this one. */
 async function cut(at: Library<never>["at"]): Promise<void> {
   if (at === "postgres") {
-    await outside.query(`select pg_terminate_backend(pid) from pg_stat_activity
+    await outside.query(`select pg_terminate_backend(pid, 60000) from pg_stat_activity
       where datname = 'postgres' and pid <> pg_backend_pid() and backend_type = 'client backend'`);
   }
   if (at !== "mariadb") return;

@@ -250,7 +250,7 @@ describe.skipIf(NO_POSTGRES)("PostgreSQL", { timeout: TIMEOUT_MS }, () => {
       const listeners = async () => (await admin.query(`select ${others} and query like 'listen %'`)).rowCount;
       if (name.includes("postgres.js")) await expect.poll(listeners, POLLING).toBe(1);
       expect(await mails.result(await mails.send(0, { id: "before" }))).toBe("before");
-      await admin.query(`select pg_terminate_backend(pid) ${others}`);
+      await admin.query(`select pg_terminate_backend(pid, 60000) ${others}`);
       const sender = await appOn(await ON_POSTGRES.pg(options, 2));
       expect(await sender.mails.result(await sender.mails.send(0, { id: "after" }))).toBe("after");
     });

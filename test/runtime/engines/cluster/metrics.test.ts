@@ -88,6 +88,7 @@ t.test("metrics", async (t) => {
   });
 
   await t.test("outlive a node: what the program counts goes on, what a node counts begins again", async (t) => {
+    await settled(cluster);
     const before = await seen();
     await cluster.crash("n1");
     await until("n1 is up again", async () => sumOf(await seen(), "ayes_node_state", 'node="n1"', 'state="up"') === 1);

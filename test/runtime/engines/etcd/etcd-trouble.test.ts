@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { poll, until } from "../../../../cli/terminal/polling.js";
 import type { EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
-import { connect } from "../../../fixture.js";
+import { connect, givenUpWhen } from "../../../fixture.js";
 import { withGrowingDeadline } from "../../../limits.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
@@ -84,7 +84,11 @@ t.test("an id that is sent again after a lost answer", { skip: NO_ETCD }, async 
   const order = { op: "add", key: "sum", delta: 1 } as const;
   const checks = [{ key: "sum", is: "absent" } as const];
   proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "cut", isLate: true } : undefined);
-  t.match(await shop.transact([order], { id: "order 1", checks, deadlineMs: 2000 }), { outcome: "unknown" });
+  const lost = await givenUpWhen(
+    async () => (await other.get("sum")).value === 1,
+    (options) => shop.transact([order], { id: "order 1", checks, ...options }),
+  );
+  t.match(lost, { outcome: "unknown" });
   proxy.fault = () => undefined;
   for (const store of [shop, other]) {
     const again = await store.transact([order], { id: "order 1", checks });

@@ -1,7 +1,7 @@
 /** Answers that are lost on their way back: nothing is done twice, whatever the caller does then. */
 
 import { PassThrough } from "node:stream";
-import { poll, until } from "../../../../cli/terminal/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import type { Transaction } from "../../../../runtime/api/transactions.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -11,7 +11,7 @@ import type { Engine } from "../../../../runtime/engines/engine.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { connect, GENEROUS, serve } from "../../../fixture.js";
-import { withGrowingDeadline } from "../../../limits.js";
+import { pauseFor, withGrowingDeadline } from "../../../limits.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy } from "./link-session.js";
@@ -70,7 +70,7 @@ t.test("an outcome that cannot be asked for stays unknown", async (t) => {
     const halfTime = performance.now() + deadlineMs / 2;
     proxy.dropsResponses = true;
     const running = link.transaction((t) => t.put(key, "no"), { deadlineMs });
-    const { value } = await poll(
+    const { value } = await pauseFor(
       () => cluster.get(key),
       ({ value }) => value !== undefined,
       deadlineMs / 2,

@@ -36,7 +36,7 @@ t.test("pg", { skip: NO_POSTGRES }, async (t) => {
     (await busy.query("select pid from pg_stat_activity where datname is not null and pid <> pg_backend_pid()")).rows;
   t.same(await others(), [{ pid: Number(pid) }], "listening needs no other connection");
 
-  await busy.query(`select pg_terminate_backend(${pid})`);
+  await busy.query(`select pg_terminate_backend(${pid}, 60000)`);
   await until("the listener has ended", () => listening?.isOver === true);
   t.same(heard, ["mails, a.b", undefined]);
   t.not(await valueIn(first, backend), pid, "a lost connection is replaced");

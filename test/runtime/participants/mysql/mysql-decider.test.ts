@@ -101,7 +101,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     await branch.handle.query("insert into orders values (4)");
     const { threadId } = branch.handle;
     await pool.query(`kill ${threadId}`);
-    await t.rejects(branch.commit(["stock"]), Error);
+    await t.rejects(branch.commit(["stock"]), { message: /connection|socket|EPIPE|ECONNRESET/i });
     t.equal(await decider.verdict(txn), "aborted");
     t.same(await orders(), [1]);
   });

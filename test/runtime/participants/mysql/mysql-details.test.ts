@@ -164,7 +164,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const promise = first.promise();
     await until("it has promised", async () => (await listed()) === 1);
     cutPromise();
-    await t.rejects(promise, Error);
+    await t.rejects(promise, { message: /Connection lost|ECONNRESET/ });
     t.equal(await listed(), 0);
     const [before] = await ask("select n from stock where id = 1");
     const second = await begin({}, mysql(far));

@@ -205,7 +205,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     for (const _ of ["once", "again"]) postgres(pool);
     t.equal(pool.listenerCount("error"), 1);
     await pool.query("select 1");
-    await outside.query("select pg_terminate_backend(pid) from pg_stat_activity where pid <> pg_backend_pid()");
+    await outside.query("select pg_terminate_backend(pid, 60000) from pg_stat_activity where pid <> pg_backend_pid()");
     await until("the pool has noticed", () => pool.totalCount === 0);
     t.equal((await pool.query("select 1 as one")).rows[0].one, 1);
   });
@@ -275,7 +275,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await branch.handle.query("insert into orders values ('lost')");
     const { rows } = await branch.handle.query<{ pid: number }>("select pg_backend_pid() as pid");
     await branch.promise();
-    await outside.query("select pg_terminate_backend($1)", [rows[0]?.pid]);
+    await outside.query("select pg_terminate_backend($1, 60000)", [rows[0]?.pid]);
     await until("it is known to be lost", async () => (await store.promised(SCOPE))[0]?.isHeld === false);
     t.match(await store.promised(SCOPE), [{ ...id, locks: ["orders"] }]);
     await branch.end("committed");
@@ -289,7 +289,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { rows } = await branch.handle.query<{ pid: number }>("select pg_backend_pid() as pid");
     const pid = rows[0]?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
-    const promising = t.rejects(branch.promise(), Error);
+    const promising = t.rejects(branch.promise(), { message: /Client was closed|Connection terminated/ });
     await branch.end("unknown");
     process.kill(pid, "SIGCONT");
     await promising;

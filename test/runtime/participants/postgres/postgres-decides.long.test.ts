@@ -173,7 +173,9 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("after a lost connection the table is asked", async (t) => {
     const { txn, branch } = await begin();
-    await pool.query("select pg_terminate_backend(pid) from pg_stat_activity where state like 'idle in transaction%'");
+    await pool.query(
+      "select pg_terminate_backend(pid, 60000) from pg_stat_activity where state like 'idle in transaction%'",
+    );
     await t.rejects(branch.commit(["stock"]), {
       code: "abandoned",
       message: /the connection was lost before the commit/,

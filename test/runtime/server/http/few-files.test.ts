@@ -41,7 +41,7 @@ t.test(
     for (const socket of idle) socket.on("error", () => undefined);
     t.teardown(() => idle.map((socket) => socket.destroy()));
     await Promise.all(idle.map((socket) => once(socket, "connect").catch(() => undefined)));
-    killHard(await operator.status(), "n2");
+    await killHard(await operator.status(), "n2");
     await until("it is down", async () => (await operator.status()).nodes.some(({ restarts }) => restarts > 0));
     await until("it is back", async () => (await operator.status()).nodes.every(({ state }) => state === "up"));
     t.match(await operator.put("a", 1), { outcome: "committed" });

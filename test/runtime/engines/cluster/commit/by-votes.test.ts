@@ -48,6 +48,7 @@ t.test("a conflict is told with its reason, and frees the keys at once", async (
     results.filter(({ outcome }) => (outcome === "committed") === won),
   );
   t.ok(winners?.length);
+  t.ok(losers?.length);
   for (const loser of losers ?? []) {
     t.match(loser, { outcome: "aborted", why: { code: "conflict", key: "same" } });
     t.match(await cluster.outcome(loser.txn), { outcome: "aborted", why: { code: "conflict" } });
@@ -66,11 +67,17 @@ t.test("ids that are sent again after a node died do not run twice", async (t) =
     await cluster.crash(victim);
     const told = await Promise.all(asked);
     await allUp(cluster);
+    // A put that ran twice would leave the same value, so every key gets another one in between.
+    await until("nothing is in doubt", async () => (await cluster.doubt.list()).length === 0);
+    const values = await Promise.all(told.map((_, index) => cluster.get(`${round}/${index}`)));
+    const overwrites = values.map(({ key }) => ({ op: "put" as const, key, value: "later" }));
+    t.match(await cluster.transact(overwrites), { outcome: "committed" });
     const again = await Promise.all(told.map(({ txn }, index) => put(index, txn)));
     await until("nothing is in doubt", async () => (await cluster.doubt.list()).length === 0);
-    const values = await Promise.all(again.map((_, index) => cluster.get(`${round}/${index}`)));
+    const after = await Promise.all(again.map((_, index) => cluster.get(`${round}/${index}`)));
     for (const [index, { outcome }] of again.entries()) {
-      const is = values[index]?.value === round ? "committed" : "aborted";
+      const runs = [values, after].filter((read) => read[index]?.value === round).length;
+      const is = ["aborted", "committed", "applied twice"][runs];
       ends.push(`told ${told[index]?.outcome}, then ${outcome}, and is ${is}`);
     }
   }

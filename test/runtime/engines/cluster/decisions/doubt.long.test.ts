@@ -5,14 +5,14 @@ import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { exitCode, type Reply } from "../../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
-import { poll, until } from "../../../../../cli/terminal/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { defaultDeadlines, serve } from "../../../../fixture.js";
-import { withGrowingDeadline } from "../../../../limits.js";
+import { pauseFor, withGrowingDeadline } from "../../../../limits.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 import { unplug } from "../maintenance/damaged-cluster.js";
@@ -186,7 +186,7 @@ t.test("while its coordinator is up it is nobody else's to decide", async (t) =>
     await cluster.cut("c1", "n1");
     const [id, endAt] = [`t7-${deadlineMs}`, performance.now() + deadlineMs];
     const put = cluster.put("a", 1, { id, deadlineMs });
-    await poll(
+    await pauseFor(
       () => doubt.list(),
       (open) => open.length === 1,
       deadlineMs,

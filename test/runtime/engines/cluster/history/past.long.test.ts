@@ -7,7 +7,7 @@ import { until } from "../../../../../cli/terminal/polling.js";
 import type { Operation } from "../../../../../runtime/api/operations.js";
 import { historyOfFolder, traceOfFolder } from "../../../../../runtime/engines/cluster/history/folder-history.js";
 import type { History, PastValue } from "../../../../../runtime/engines/cluster/history/types.js";
-import { defaultDeadlines, settled } from "../../../../fixture.js";
+import { defaultDeadlines, leftInDoubt, settled } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-past-"));
@@ -176,11 +176,7 @@ t.test("a crash in the middle of transactions, a replica that is behind, damage,
   await settled(cluster);
   await cluster.crash("n3", { at: "before-ack", txn: "last", restart: false });
   const last = await cluster.put("last", 3, { id: "last" });
-  await cluster.crash("c1", { at: "after-decision", restart: false });
-  const blocked = await cluster.transact([{ op: "put", key: ["a", 1], value: 4 }], { deadlineMs: 300 });
-  await until("it is down", async () =>
-    (await cluster.status()).nodes.some(({ id, state }) => id === "c1" && state === "held"),
-  );
+  const blocked = await leftInDoubt(cluster, ["a", 1], 4);
   await cluster.close();
   t.match(blocked.outcome, /unknown|aborted/);
   const history = await historyOfFolder(data);

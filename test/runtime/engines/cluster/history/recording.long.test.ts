@@ -25,7 +25,7 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   await work(cluster, "one");
   for (const at of ["after-decision", "before-commit"] as const) {
     await cluster.crash("c1", { at });
-    t.match(await cluster.put("hurt", at, { deadlineMs: 500 }), { outcome: String }, "however it ends");
+    t.match(await cluster.put("hurt", at), { outcome: /^(committed|aborted)$/ });
     await until("it is back", async () => (await cluster.status()).nodes.every(({ state }) => state === "up"));
   }
   const load = Promise.all(Array.from({ length: 50 }, (_, number) => cluster.put(`under/${number}`, number)));
