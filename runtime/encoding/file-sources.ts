@@ -9,6 +9,9 @@ import { Source } from "./source.js";
 
 export type Sent = Uint8Array | StagedContent;
 
+/** The transfers of a SQL database or etcd also tell the size of the largest file. */
+export type LimitedTraffic = FileTraffic & { readonly maxBytes?: number | undefined };
+
 type StageOptions = Pick<UploadOptions, "inline"> & {
   [Name in "digest" | "size" | "onProgress"]?: WriteFileOptions[Name] | undefined;
 };
@@ -36,7 +39,7 @@ export function stage(traffic: FileTraffic, given: FileSource, options: StageOpt
 }
 
 async function upload(
-  traffic: FileTraffic,
+  traffic: LimitedTraffic,
   source: Source,
   chunks: AsyncIterable<Uint8Array>,
   { size, digest, inline, onProgress }: StageOptions,
@@ -45,7 +48,10 @@ async function upload(
   // The cluster drops an idle upload, so a source that stalls for longer could never be stored.
   const idle = setTimeout(() => source.stop(stalled()), UPLOAD_IDLE_MS).unref();
   try {
-    id = await traffic.beginUpload(compact({ size, inline })).catch(uploadFailed);
+    // The engine refuses a declared size before it stores any chunk.
+    const isTooLarge = traffic.maxBytes !== undefined && source.bytesInMemory > traffic.maxBytes;
+    const declared = size ?? (isTooLarge ? source.bytesInMemory : undefined);
+    id = await traffic.beginUpload(compact({ size: declared, inline })).catch(uploadFailed);
     let sent = 0;
     for await (const chunk of chunks) {
       await traffic.upload(id, chunk).catch(uploadFailed);

@@ -67,6 +67,14 @@ export class Source implements AsyncIterable<Uint8Array> {
     return this.#content !== undefined;
   }
 
+  /** The size of a string or of buffers. It is 0 for a stream. */
+  get bytesInMemory(): number {
+    const content = this.#content ?? "";
+    return typeof content === "string"
+      ? Buffer.byteLength(content)
+      : content.reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** `waiting`: a read is pending. `stopped`: the reader has given up. `failed`: the stream itself has failed. */
   get state(): State | "waiting" {
     return this.#state === "reading" && this.#interrupt ? "waiting" : this.#state;

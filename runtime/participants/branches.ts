@@ -106,6 +106,16 @@ export class Branches {
     return this.#failure;
   }
 
+  /** Keeps the attempt from committing. The first reason counts. */
+  fail(why: Why | undefined): void {
+    this.#failure ??= why;
+  }
+
+  /** Resolves when a pending `join` of this participant has succeeded or failed. */
+  async afterJoin(name: string): Promise<void> {
+    await this.#joined.get(name)?.begun.catch(() => undefined);
+  }
+
   /** The branch in the database that holds the keys, if the function has joined it. */
   keyBranchIn(name: string): KeyBranch | undefined {
     const branch = this.#begun.get(name);

@@ -1,6 +1,6 @@
 /** Counts the time that a transaction function has left. Transfers of files stop the clock. */
 
-import type { FileTraffic } from "../api/files.js";
+import type { LimitedTraffic } from "../encoding/file-sources.js";
 import type { Moving } from "../participants/folder/staging.js";
 
 /** The least that a transfer has to move in each such time to count as one, as for bodies over HTTP. */
@@ -94,8 +94,9 @@ export class FunctionDeadline {
   };
 
   /** The same file traffic, during which the clock stops. */
-  sparing(traffic: FileTraffic): FileTraffic {
+  sparing(traffic: LimitedTraffic): LimitedTraffic {
     return {
+      maxBytes: traffic.maxBytes,
       beginUpload: async (options) => {
         const id = await traffic.beginUpload(options);
         this.#begin(id);

@@ -2,13 +2,14 @@
 
 import { pathIn } from "../../../actors/data/file.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { FileTraffic } from "../../api/files.js";
 import type { Log } from "../../api/log.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { Outages } from "../../diagnostics/outages.js";
+import type { LimitedTraffic } from "../../encoding/file-sources.js";
 import type { Branches } from "../../participants/branches.js";
 import { checkWithoutProtocol, type Engine, type FunctionFiles } from "../engine.js";
+import { flawOf } from "../retries.js";
 import type { FileBackend } from "./backend.js";
 import { StoredContent } from "./chunks.js";
 import { Collector } from "./collector.js";
@@ -25,7 +26,7 @@ type EngineStaging = DirectStaging | SpooledStaging;
 type Transfers = { uploads: Uploads<EngineStaging>; open: OpenFiles };
 
 export class EngineFiles {
-  readonly traffic: FileTraffic;
+  readonly traffic: LimitedTraffic;
   readonly #engine: Engine;
   readonly #parts: StagingParts;
   #started: Transfers | undefined;
@@ -36,6 +37,7 @@ export class EngineFiles {
     this.#engine = engine;
     this.#parts = { backend, collector: options.isReadOnly ? undefined : new Collector(backend, health) };
     this.traffic = {
+      maxBytes: backend.limit.bytes,
       beginUpload: async (options) => this.#transfers.uploads.beginUpload(options),
       upload: async (id, bytes) => this.#transfers.uploads.upload(id, bytes),
       endUpload: async (id, options) => this.#transfers.uploads.endUpload(id, options),
@@ -63,8 +65,16 @@ export class EngineFiles {
       },
       async store(ids, count) {
         const branches = current();
-        for (const staging of ids.map((id) => uploads.stagingOf(id)))
-          if (staging instanceof SpooledStaging) await staging.store(branches, count);
+        // A commit names one upload for each digest. A second upload in its branch would have neither a mark nor a header.
+        const stored = new Map<string, Placement | undefined>();
+        for (const id of ids) {
+          const staging = uploads.stagingOf(id);
+          if (!(staging instanceof SpooledStaging)) continue;
+          const { digest } = uploads.contentOf(id);
+          if (stored.has(digest)) staging.placement = stored.get(digest);
+          else await staging.store(branches, count);
+          stored.set(digest, staging.placement);
+        }
       },
     };
   }
@@ -80,6 +90,8 @@ export class EngineFiles {
     try {
       checked = checkWithoutProtocol(this.#engine, operations, options, (id) => {
         const content = this.#transfers.uploads.contentOf(id);
+        // Chunks in the branch have no header, so only the marks of this commit let the collector find them.
+        if (staged.get(content.digest)?.isInBranch) return content;
         const placement = this.#transfers.uploads.stagingOf(id)?.placement;
         if (placement) staged.set(content.digest, { ...placement, size: content.size, placement });
         else if (content.chunks !== undefined) throw new AyesError("no-content");
@@ -124,10 +136,19 @@ export class EngineFiles {
   #origin(current?: () => Branches | undefined): FileOrigin {
     // A download reads ahead, and the connection of a function takes one statement at a time.
     const reads = new Semaphore(current ? 1 : Number.POSITIVE_INFINITY);
+    const read = <Answer>(work: (branches: Branches | undefined) => Promise<Answer>): Promise<Answer> =>
+      reads.run(() => {
+        const branches = current?.();
+        return work(branches).catch((error: unknown) => {
+          // The function is retried after a transient failure, as it is after a failed read of a key.
+          branches?.fail(flawOf(error));
+          throw error;
+        });
+      });
     const get = (key: string): Promise<string | Uint8Array | undefined> =>
-      reads.run(async () => (await this.#parts.backend.reader(current?.())([key], [])).values[0]?.value);
+      read(async (branches) => (await this.#parts.backend.reader(branches)([key], [])).values[0]?.value);
     return {
-      snapshot: (query, options) => reads.run(() => this.#engine.snapshot(query, options, current?.())),
+      snapshot: (query, options) => read((branches) => this.#engine.snapshot(query, options, branches)),
       open: async ({ path, row }) => new StoredContent(path, row, get),
     };
   }

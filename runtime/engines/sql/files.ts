@@ -5,6 +5,7 @@
 
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { LIMITS } from "../../api/limits.js";
+import { refusalOf } from "../../participants/branch-errors.js";
 import type { Ask, KeyTables } from "../../participants/database/adapter.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import { type FileBackend, REQUEST_MS } from "../files/backend.js";
@@ -27,7 +28,12 @@ export function sqlFiles(keys: SqlKeys, homes: KeyHomes): FileBackend {
     },
     async putChunkIn(branches) {
       const ask = await keys.askIn(branches);
-      return (key, bytes) => putChunk(homes.expected.tables, key, bytes, ask);
+      const { tables, member } = homes.expected;
+      return (key, bytes) =>
+        putChunk(tables, key, bytes, ask).catch((error: unknown) => {
+          branches.fail(refusalOf(error, member.label, branches.coordinator.explain(member.name, error)));
+          throw error;
+        });
     },
   };
 }

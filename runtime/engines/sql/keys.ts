@@ -37,7 +37,7 @@ import { entriesIn } from "./export.js";
 import { FirstUse } from "./first-use.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
-import { type Found, KeyReader, mayShare, type Question } from "./reads.js";
+import { type Found, KeyReader, mayShare, type Question, readsFiles } from "./reads.js";
 import { type KeyPart, KeyWriter } from "./writes.js";
 
 const WAITING_JOBS = hiddenKey(["waiting"]);
@@ -83,6 +83,8 @@ export class SqlKeys {
     const homes = this.#homes;
     if (branches?.isOpen && !homes.found)
       await this.#firstUse.keys.beforeRead(branches, !homes.expected.tables.isSingle);
+    // A pending join may take the pool's last connection. Keys do not wait for it, because released programs send the first statement.
+    if (branches?.isOpen && readsFiles(question)) await branches.afterJoin(homes.expected.member.name);
     const branch = branches?.isOpen ? branches.keyBranchIn(homes.expected.member.name) : undefined;
     const read = async ({ reader, member }: Home) => {
       const ask = branch && ((texts: readonly Statement[]) => branch.ask(texts));
@@ -110,6 +112,8 @@ export class SqlKeys {
     const { name } = this.#homes.expected.member;
     const begun = await branches.beginMissing(name);
     if ("code" in begun) throw new AyesError(begun.code, begun.detail);
+    // Code that the function has not awaited could otherwise roll these statements back to a savepoint.
+    branches.keyBranchIn(name)?.seal();
     return async (statements) => {
       // After a timeout or a cancellation, the connection may already serve another transaction.
       const branch = branches.isOpen && branches.keyBranchIn(name);

@@ -10,6 +10,7 @@ import { SharedRuns } from "../../async/shared-runs.js";
 import type { Ask, Dialect, KeyTables, Row } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
+import { belongsToFiles } from "../files/layout.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
 
@@ -35,6 +36,10 @@ const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
 /** Whether this read can share its statement with others. */
 export function mayShare({ keys, ranges, checks }: Question): boolean {
   return keys.length <= FEW && ranges.length + checks.length === 0;
+}
+
+export function readsFiles({ keys, ranges }: Question): boolean {
+  return keys.some(belongsToFiles) || ranges.some(({ range }) => belongsToFiles(range.start ?? ""));
 }
 
 export class KeyReader {

@@ -19,7 +19,14 @@ for (const kind of [...sampledKinds("MariaDB"), "SQLite", "etcd"] as const) {
       const tooLarge = { code: "too-large", why: { next: /uploads/ } };
       const limit = kind === "etcd" ? 4 * MIB : 1024 * MIB;
       await t.rejects(app.files.write("large", [bytes], { size: limit + 1 }), tooLarge);
-      if (kind === "etcd") await t.rejects(app.files.write("large", [bytes, bytes, bytes, bytes]), tooLarge);
+      const buffers = Array.from({ length: limit / MIB }, () => bytes);
+      const early = { ...tooLarge, message: /the file has \d+ bytes/ };
+      await t.rejects(app.files.write("large", buffers), early);
+      await t.rejects(
+        app.transaction((tx) => tx.files.write("large", buffers)),
+        early,
+      );
+      if (kind === "etcd") await t.rejects(app.files.write("large", buffers.values()), tooLarge);
       function* failing(): Generator<Buffer> {
         yield* [bytes, bytes];
         throw new Error("the disk has failed");

@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { join as joinPath } from "node:path";
 import { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Operation, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { holds, MIB } from "../../../contract/files.js";
 import { connect, join } from "../../../fixture.js";
@@ -60,6 +61,61 @@ for (const kind of sampledKinds("MariaDB")) {
       t.same(await shop.query("select id from orders"), [{ id: 1 }]);
       t.equal((await shop.query(`select version ${CHUNKS}`)).length, 7);
     });
+
+    await t.test("files with equal bytes leave no chunk that the collector cannot find", async (t) => {
+      const staged = await app.files.stage(MEDIUM);
+      const before = (await shop.query(`select version ${CHUNKS}`)).length;
+      await app.transaction(async (tx) => {
+        await tx.join("shop");
+        for (const path of ["equal/1", "equal/2"]) await tx.files.write(path, Readable.from([MEDIUM]));
+        await tx.files.write("equal/3", staged);
+      });
+      t.equal((await shop.query(`select version ${CHUNKS}`)).length, before + 1);
+      const keys = (await shop.query("select encoded from ayes_keys")).map(({ encoded }) => String(encoded).split("/"));
+      const known = new Set(keys.flatMap(([kind, upload]) => (kind?.startsWith("\0content") ? [upload] : [])));
+      const orphans = keys.filter(([kind, upload]) => kind === "\0chunk" && !known.has(upload));
+      t.same(orphans, []);
+      for (const number of [1, 2, 3]) t.ok(await holds(other, `equal/${number}`, MEDIUM));
+    });
+
+    await t.test("a rollback to a savepoint after the function has returned tears no file", async (t) => {
+      await app.files.write("late", MEDIUM);
+      const writing = app.transaction(async (tx) => {
+        const db = await tx.join("shop");
+        await db.query("savepoint early");
+        await tx.files.write("late", LARGE);
+        sleep(1)
+          .then(() => db.query("rollback to savepoint early"))
+          .catch(() => undefined);
+      });
+      const result = await writing.catch(() => undefined);
+      t.ok(await holds(other, "late", result?.outcome === "committed" ? LARGE : MEDIUM));
+    });
+
+    await t.test("a function reads files while it joins the only connection", async (t) => {
+      const read = await app.transaction((tx) =>
+        Promise.all([tx.files.read("retried").then((file) => file.bytes()), tx.join("shop")]),
+      );
+      const listed = await app.transaction((tx) => Promise.all([tx.files.list(), tx.join("shop")]));
+      t.same([read.outcome, listed.outcome], ["committed", "committed"]);
+    });
+
+    if (kind === "PostgreSQL")
+      await t.test("a transfer fails like a read or a write of keys", async (t) => {
+        let attempts = 0;
+        const retried = await app.transaction(async (tx) => {
+          const [{ pid }] = Object(await (await tx.join("shop")).query("select pg_backend_pid() as pid")).rows;
+          const file = await tx.files.read("retried");
+          if (++attempts === 1) await shop.query(`select pg_terminate_backend(${pid})`);
+          return MEDIUM.equals(await file.bytes());
+        });
+        t.match(retried, { ...COMMITTED, value: true, attempts: 2 });
+        const refused = await app.transaction(async (tx) => {
+          await (await tx.join("shop")).query("select missing").catch(() => undefined);
+          await tx.files.write("refused", MEDIUM);
+        });
+        t.match(refused, { outcome: "aborted", why: { code: "store-refused", detail: /database "shop"/ } });
+      });
 
     await t.test("a snapshot does not hide a file that is in the way", async (t) => {
       const result = await other.transaction(async (tx) => {
