@@ -76,6 +76,8 @@ t.test("a coordinator with an outdated list of members serves nothing, until it 
   const { opened, places, stopAll } = await restored(t, "A", (cluster) => cluster.nodes.remove("C"));
   for (const start of ["first", "second"])
     await t.rejects(opened(), { code: "stale-store", message: /--rebuild/ }, `the ${start} start`);
+  // The refusals do not wait for the participants' nodes, and a rebuild gives a starting node only five seconds.
+  await until("B has started", async () => (await fetch(`http://${places.B}/readyz`)).ok);
   await t.rejects(opened({ rebuild: true }), { code: "wrong-cluster", message: /C is not a member/ });
   const cluster = await opened({ rebuild: true, participants: { B: places.B ?? "" } });
   t.teardown(() => cluster.close().then(stopAll));
