@@ -70,7 +70,11 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
       { file: CHANGES, find: "raised.length === 0", put: "false" },
     ],
   },
-  changed("MEM11, new storage repeats an epoch", "actors/changes/new-epoch.js", "Math.max(", "Math.min("),
+  {
+    name: "operator: MEM11, new storage repeats an epoch",
+    test: "test/cli/prove/simulation/operator.long.test.js",
+    patches: [{ file: "actors/changes/new-epoch.js", find: "Math.max(", put: "Math.min(" }],
+  },
   changed("MEM7, two changes run together", "actors/changes/work.js", "changesMembers(other) || ", "false && "),
   changed(
     "MEM8, a new log lacks the outcomes",

@@ -189,6 +189,8 @@ export class SimulatedSite {
     if (draft?.node !== node) throw new Error(`there is no draft of ${node}`);
     const actor = this.#cluster.actor(node);
     if (actor.isUp) throw new Error(`the storage of ${node} is replaced while it runs`);
+    if (new MemoryStorage(draft.disk.copy()).epoch <= actor.epoch)
+      throw new Error(`MEM11: the new storage of ${node} does not start above epoch ${actor.epoch}`);
     this.#forgetAbortsOf(node);
     actor.mount(draft.disk);
     draft.adopt();
