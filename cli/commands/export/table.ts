@@ -1,5 +1,6 @@
 /** `ayes export --csv`: values as rows of a table, which spreadsheets open and `ayes import --key` reads. */
 
+import { isOwnKey } from "../../../actors/data/key-order.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
@@ -62,6 +63,8 @@ class Table {
   #note(line: { key?: Key; value?: unknown; bytes?: string }): KeyedFields | undefined {
     const { key, value = line.bytes } = line;
     if (key === undefined || !checkKey(key).startsWith(this.#begin)) return undefined;
+    // The empty prefix also matches the keys of jobs, which no scan shows.
+    if (typeof key === "string" && isOwnKey(key)) return undefined;
     const isPlain = typeof value !== "object" || value === null || Array.isArray(value);
     if (isPlain) this.#plain += 1;
     const fields = isPlain ? { [VALUE]: value } : (value as Fields);

@@ -252,6 +252,15 @@ t.test("no cell is a formula, whichever separator a spreadsheet splits at", asyn
   }
 });
 
+t.test("a table of all keys has no jobs", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+  await app.put("tea", 1);
+  await app.send("mails", { to: "ann" });
+  const table = await tableOf(withoutContents(readBackup(app.backup())), "");
+  t.equal(table.size, 1);
+  await table.close();
+});
+
 t.test("a table larger than the heap is exported", async (t) => {
   const data = temporaryFolder(t);
   const app = await open({ data, replicas: 1, aborts: "throw" });
