@@ -11,7 +11,8 @@ export const COUNTER: Address = "";
 /** By then a replica has the decision, or has asked for it. */
 const KEEP_MS = 1000;
 
-type Latest = { committed?: TxnId; aborted?: TxnId; at: number };
+/** `highest` is the commit with the highest `position`. The last report may only repeat the outcome of an old idempotency key. */
+type Latest = { committed?: TxnId; aborted?: TxnId; highest?: TxnId; position: number; at: number };
 
 export class ReportedOutcomes {
   readonly #byLeader = new Map<Address, Latest>();
@@ -19,18 +20,21 @@ export class ReportedOutcomes {
   note(leader: Address, txn: TxnId, end: End): void {
     const state = end?.standing.state;
     if (state !== "committed" && state !== "aborted") return;
-    const latest = this.#byLeader.get(leader) ?? { at: 0 };
+    const latest = this.#byLeader.get(leader) ?? { position: 0, at: 0 };
     latest[state] = txn;
+    const position = (end?.standing.state === "committed" && end.standing.position) || 0;
+    if (position > latest.position) [latest.highest, latest.position] = [txn, position];
     latest.at = performance.now();
     this.#byLeader.set(leader, latest);
   }
 
   /** Adds to a request for this leader the transactions whose decisions travel on other links. */
   mark<Request extends { after?: TxnId[] }>(leader: Address, request: Request): Request {
-    for (const [other, { committed, aborted, at }] of this.#byLeader) {
+    for (const [other, { committed, aborted, highest, at }] of this.#byLeader) {
       if (other === leader) continue;
+      const named = [committed, aborted, highest === committed ? undefined : highest];
       if (performance.now() - at > KEEP_MS) this.#byLeader.delete(other);
-      else request.after = [...(request.after ?? []), committed, aborted].filter((txn) => txn !== undefined);
+      else request.after = [...(request.after ?? []), ...named].filter((txn) => txn !== undefined);
     }
     return request;
   }

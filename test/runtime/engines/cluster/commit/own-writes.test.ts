@@ -36,3 +36,12 @@ for (const protocol of ["2pc", "3pc"] as const) {
     });
   }
 }
+
+t.test("the repeated outcome of an old id does not hide the last commit", async (t) => {
+  await cluster.delay("c1", "n1", 100);
+  const old = { id: idAt("c1") };
+  await cluster.put("old", 1, old);
+  await cluster.put("new", 1, { id: idAt("c1") });
+  t.match(await cluster.put("old", 1, old), { outcome: "committed" });
+  t.match(await cluster.put("new", 2, { id: idAt("c2") }), { outcome: "committed" });
+});
