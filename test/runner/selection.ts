@@ -60,6 +60,8 @@ export function selectionOf(args: string[]): Selection {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
   if (!/^[0-2]$/.test(values.turn)) throw new Error(`--turn is "${values.turn}", but it must be 0, 1 or 2.`);
+  if (values["late-commits"] && process.env.NODE_V8_COVERAGE)
+    throw new Error("--late-commits needs the bundles, which a run for coverage does not use.");
   const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
   const named = values.changed ? [] : positionals;
   const unknown = named.filter((file) => !existsSync(file));

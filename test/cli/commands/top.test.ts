@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { topHeader, topLine, topText } from "../../../cli/commands/top.js";
 import { between, type Sample } from "../../../cli/statements/rates.js";
 import { silentUrl } from "../../contract/ports.js";
-import { answeredStatus, leftInDoubt, open, serve } from "../../fixture.js";
+import { answeredStatus, open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
@@ -22,7 +22,9 @@ t.test("rates, latencies, aborts by reason, costs and who is in doubt, from two 
   t.match(await cluster.put("k0", 1, { checks: [{ key: "k0", is: "absent" }] }), { outcome: "aborted" });
   await cluster.validate("n2", { rule: "no-next" });
   t.match(await cluster.put("k0", 2), { outcome: "aborted" });
-  t.match(await leftInDoubt(cluster, "k1", 2), { outcome: "unknown" });
+  await cluster.crash("c1", { at: "after-decision", restart: false });
+  // The status counts a write as unknown only at its deadline, and not when its caller cancels it.
+  t.match(await cluster.put("k1", 2, { deadlineMs: 5000 }), { outcome: "unknown" });
   const after = await look(3000);
   const second = between(before, after);
   t.match(second, { committed: 5, aborted: { "check-failed": 0.5, vetoed: 0.5 }, unknown: 0.5, inDoubt: 1 });

@@ -1,6 +1,6 @@
 /** A program whose cluster loses its folder, and with it all nodes. It awaits one call after the other, and tells how each ends. */
 
-import { rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { defaultDeadlines } from "../../../fixture.js";
 
 const [data = "", hosts] = process.argv.slice(2);
@@ -13,7 +13,9 @@ const cluster = await defaultDeadlines.open({
   hosts: hosts === "processes" ? hosts : "threads",
   aborts: "throw",
 });
-rmSync(data, { recursive: true });
+// A node could otherwise create a file in a folder that is being removed.
+renameSync(data, `${data}-lost`);
+rmSync(`${data}-lost`, { recursive: true });
 const calls = {
   // The first one may have reached nodes that are gone in the middle of it.
   put: () => cluster.put("a", 1, { deadlineMs }),
