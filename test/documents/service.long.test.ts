@@ -81,7 +81,7 @@ t.test("a service of another user, and its backup of every night", unless, async
   const typed = commandsIn(operations).map(({ command }) => command);
   const files = typed.filter((command) => /^(ayes cert|cp certs|cat > ayes.conf)/.test(command));
   t.equal(asRoot(files.join("\n")), "0 ");
-  t.equal(asRoot(marked(operations, "service")), "0 ", "the service is there");
+  t.match(asRoot(marked(operations, "service")), /^0 warning: \S+ has no cluster yet\..*\n$/, "the service is there");
 
   const unit = "etc/systemd/system/ayes.service";
   const [program = "", ...words] = fieldOf(unit, "ExecStart=").split(" ");

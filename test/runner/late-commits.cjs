@@ -14,7 +14,7 @@ const DELAY_MS = 300;
 const BUNDLES = join(__dirname, "..", "..", "dist", "bundled");
 const SELF = JSON.stringify(__filename);
 
-exports.delayDecisions = (arrivals, { self, replicas }) => {
+exports.delayDecisions = (arrivals, { self, replicas }, gate) => {
   if (!replicas.includes(self)) return arrivals;
   const held = new Map();
   const release = (source) => {
@@ -25,7 +25,8 @@ exports.delayDecisions = (arrivals, { self, replicas }) => {
     receive(envelope) {
       const { source, bodies } = envelope;
       release(source);
-      if (bodies.length === 0 || bodies.some(({ kind }) => kind !== "decide")) return arrivals.receive(envelope);
+      // While a person steps, that person decides when a message arrives.
+      if (gate.closed || bodies.length === 0 || bodies.some(({ kind }) => kind !== "decide")) return arrivals.receive(envelope);
       held.set(source, envelope);
       setTimeout(() => held.get(source) === envelope && release(source), DELAY_MS);
     },
@@ -40,7 +41,7 @@ exports.delayDecisions = (arrivals, { self, replicas }) => {
 const load = Module._extensions[".js"];
 Module._extensions[".js"] = (module, filename) => {
   const compile = module._compile.bind(module);
-  const delayed = (arrivals) => `require(${SELF}).delayDecisions(${arrivals}, spec)`;
+  const delayed = (arrivals) => `require(${SELF}).delayDecisions(${arrivals}, spec, this.#gate)`;
   if (filename.startsWith(BUNDLES))
     module._compile = (code, ...rest) => compile(code.replace("new Arrivals(this.#loop)", delayed), ...rest);
   load(module, filename);

@@ -198,6 +198,9 @@ t.test("of two writers of one file the first one proceeds, the other is told whi
   t.match(second, { status: 409, body: { why: { code: "conflict", file: "contended", winner: "first" } } });
   // Who is asked about a transaction holds no lock for it meanwhile. What n1 hears of the second one it hears before this.
   t.match(await put("another", "third"), { status: 200 });
+  await until("n1 has released the lock of the second write", async () =>
+    (await http.cluster.locks()).every(({ txn }) => txn === "first"),
+  );
   held.resolve(true);
   t.match(await first, { status: 200, body: { why: undefined } });
   await http.cluster.validate("n1", { rule: "always" });
