@@ -17,10 +17,14 @@ export function pathOf(name: string): string {
   return `${FOLDER}${name}.txt`;
 }
 
-/** Reads what was committed last: a vote under way has locked the file, and nobody should wait for its end to log in. */
-export async function readOwnFile({ files }: Files, name: string): Promise<OwnFile> {
+/** By default it does not wait for a lock: a vote under way has locked the file, and nobody should wait for its end to log in. */
+export async function readOwnFile(
+  { files }: Files,
+  name: string,
+  read: "committed" | "linearizable" = "committed",
+): Promise<OwnFile> {
   try {
-    const reading = await files.read(pathOf(name), { read: "committed" });
+    const reading = await files.read(pathOf(name), { read });
     if (reading.size <= BYTES_MOST) return { bytes: await reading.bytes(), version: reading.version };
     await reading.close();
     throw new AyesError("too-large", `${pathOf(name)} is larger than 1 MiB`, {
@@ -37,7 +41,8 @@ type Append = { operation: Operation; check: Check; text: string; release(): Pro
 
 /** Adds a line to a file as it is now. Another change of it makes the transaction abort. */
 export async function appendTo(cluster: Files, name: string, line: string): Promise<Append> {
-  const { bytes, version } = await readOwnFile(cluster, name);
+  // A replica may not have applied the previous round yet, and the version before it would fail the check.
+  const { bytes, version } = await readOwnFile(cluster, name, "linearizable");
   const path = pathOf(name);
   const whole = Buffer.concat([bytes, Buffer.from(`${line}\n`)]);
   const staged = whole.length <= LIMITS.inlineBytes ? undefined : await cluster.files.stage(whole);
