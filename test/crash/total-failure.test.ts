@@ -7,8 +7,7 @@ import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { readStores, type StoreContents } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { givenUpWhen, isHeld, open } from "../fixture.js";
-import { pauseFor } from "../limits.js";
+import { open } from "../fixture.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -54,15 +53,11 @@ async function failAll(cluster: Cluster, txn: string, hits: Record<string, numbe
   for (const [node, hit] of Object.entries(hits)) {
     await cluster.crash(node, { at: "before-commit", txn, hit, restart: false });
   }
-  await givenUpWhen(
-    () => isHeld(cluster, "c1"),
-    (options) => cluster.put("a", txn, { id: txn, ...options }),
+  const told = cluster.put("a", txn, { id: txn, deadlineMs: 200 }).then(
+    ({ outcome }) => outcome,
+    () => undefined,
   );
-  await pauseFor(
-    () => upOf(cluster),
-    (up) => up.length === 0,
-    2000,
-  );
+  await Promise.race([told, until("all are down", async () => (await upOf(cluster)).length === 0)]);
   // Whoever was not hit, since it did in one turn what it might have done in two.
   for (const node of await upOf(cluster)) await cluster.crash(node, { restart: false }).catch(() => undefined);
 }

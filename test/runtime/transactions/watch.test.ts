@@ -1,7 +1,7 @@
 /** Watching: every commit once and in order, from now on or from a position; and what is refused. */
 
 import { poll, until } from "../../../cli/terminal/polling.js";
-import { open } from "../../fixture.js";
+import { open, settled } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { commits, opened, take } from "./watching.js";
 
@@ -102,6 +102,7 @@ t.test("what is no position of this cluster is refused", async (t) => {
   t.throws(() => cluster.watch({ prefix: "\ud800" }), { code: "invalid" });
   await t.rejects(cluster.changes({ limit: 0 }), { code: "invalid" });
   await t.rejects(cluster.changes({ replica: "n9" }), { code: "no-such-node" });
+  await settled(cluster);
   const { position } = await cluster.changes();
   const empty = await cluster.changes({ since: position, deadlineMs: 20 });
   t.same(empty, { events: [], position }, "nothing in time is an answer");

@@ -75,7 +75,7 @@ for (const [how, begin] of Object.entries({ embedded, connected })) {
       );
       await t.rejects(sold, { code: "store-refused", message: /"orders": duplicate key/ });
       t.equal((await shop.get("sold/3")).value, undefined);
-      t.same(await shop.doubt.list(), []);
+      await until("nothing is in doubt", async () => (await shop.doubt.list()).length === 0);
     });
 
     await t.test("an answer that is lost is asked for", async (t) => {

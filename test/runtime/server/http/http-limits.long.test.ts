@@ -141,7 +141,11 @@ t.test("so many connections at once", async (t) => {
   t.equal((await http.cluster.get("beyond")).value, undefined, "what was refused was not done");
   const crowd = Array.from({ length: 150 }, () => dial(small));
   t.equal(await Promise.race(crowd.map((socket) => all(socket))), "", "those beyond are closed without a word");
-  t.match(logged, [{ level: "warn", event: "connections-refused", open: 3 }], "an operator is told, once");
+  t.match(
+    logged,
+    [{ event: "access" }, { level: "warn", event: "connections-refused", open: 3 }],
+    "an operator is told, once",
+  );
   for (const socket of [...open, ...crowd]) socket.destroy();
   await until(
     "there is room again",

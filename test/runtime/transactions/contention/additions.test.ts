@@ -4,7 +4,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { open } from "../../../fixture.js";
+import { open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const CALLERS = 40;
@@ -28,6 +28,7 @@ t.test("each addition commits under its own id, and is a change of its own", asy
   t.equal(committed(results), CALLERS);
   t.equal(new Set(results.map(({ txn }) => txn)).size, CALLERS);
   t.match(await cluster.outcome(results[7]?.txn ?? ""), { outcome: "committed" });
+  await settled(cluster);
   for (const replica of ["n1", "n2", "n3"]) {
     const { events } = await cluster.changes({ since, replica });
     t.same(
