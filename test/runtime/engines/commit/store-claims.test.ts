@@ -3,7 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { StoreClaims } from "../../../../runtime/engines/cluster/commit/last-resource-decisions.js";
-import { open } from "../../../fixture.js";
+import { open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const DECIDER = "orders/0123456789abcdef";
@@ -37,6 +37,7 @@ t.test("the replicas hold a transaction until the store has decided it", async (
   await cluster.doubt.resolve(second, "abort", { reason: "the database is lost" });
   t.match(await waiting, { outcome: "aborted", txn: second });
   t.match(await cluster.get("a"), { version: first });
+  await settled(cluster);
   t.same(await cluster.doubt.list(), []);
 });
 
