@@ -31,6 +31,7 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "pipelined requests that wait",
   ],
   "test/runtime/server/http/http-input.test.ts": ["body"],
+  "test/runtime/server/http/http-files-curl.test.ts": ["file as"],
   "test/runtime/server/http/costly-json.test.ts": ["JSON in a body"],
   "test/runtime/server/http/memory.test.ts": ["memory for requests and unread responses"],
   "test/runtime/server/http/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
@@ -81,7 +82,7 @@ t.test("the size limits", async (t) => {
     `operations | ${grouped(LIMITS.operations)} on keys; only the transaction's size limits those on files`,
     `size | ${inUnits(LIMITS.transactionBytes)}; each operation after the first ${grouped(LIMITS.lightOperations)}`,
     `a snapshot | ${grouped(LIMITS.readKeys)} keys and ${LIMITS.readScans} scans`,
-    `a file | ${inUnits(LIMITS.fileBytes)}; up to ${inUnits(LIMITS.inlineBytes)} without [staging]`,
+    `a file | ${inUnits(LIMITS.fileBytes)} in a cluster, 1 GiB in a SQL database, 4 MiB in etcd; up to ${inUnits(LIMITS.inlineBytes)} without [staging]`,
     `path | ${grouped(LIMITS.pathBytes)} bytes`,
   ]) {
     t.ok(page.includes(row), row);

@@ -60,8 +60,6 @@ export function selectionOf(args: string[]): Selection {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
   if (!/^[0-2]$/.test(values.turn)) throw new Error(`--turn is "${values.turn}", but it must be 0, 1 or 2.`);
-  if (values["late-commits"] && process.env.NODE_V8_COVERAGE)
-    throw new Error("--late-commits needs the bundles, which a run for coverage does not use.");
   const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
   const named = values.changed ? [] : positionals;
   const unknown = named.filter((file) => !existsSync(file));
@@ -82,9 +80,7 @@ export function selectionOf(args: string[]): Selection {
   if (empty.length > 0) throw new Error(`No test file to run in ${empty.join(", ")}.`);
   const files = (named.length > 0 ? [...new Set(named.flatMap(filesOf))] : allFiles().filter(isWanted)).sort();
   const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
-  // These files would build the bundles, which a run for coverage must not use.
-  const isMeasurable = ({ file }: Chosen): boolean => !/(^|\/)test\/(package|runner)\//.test(file);
-  const chosen = shardOf(process.env.NODE_V8_COVERAGE ? ordered.filter(isMeasurable) : ordered, values.shard);
+  const chosen = shardOf(forCoverage(ordered, values["late-commits"]), values.shard);
   const isPlain = named.length === 0 && !(values.all || values.long || values.examples || values.changed);
   const leftOut = isPlain ? allFiles().filter((file) => !isWanted(file)) : [];
   return {
@@ -99,6 +95,13 @@ export function selectionOf(args: string[]): Selection {
     isSerial: values.serial,
     turn: Number(values.turn),
   };
+}
+
+/** A run for coverage must not use the bundles, so it leaves out the files that would build them. */
+function forCoverage(files: Chosen[], hasLateCommits: boolean): Chosen[] {
+  if (!process.env.NODE_V8_COVERAGE) return files;
+  if (hasLateCommits) throw new Error("--late-commits needs the bundles, which a run for coverage does not use.");
+  return files.filter(({ file }) => !/(^|\/)test\/(package|runner)\//.test(file));
 }
 
 function allFiles(): string[] {

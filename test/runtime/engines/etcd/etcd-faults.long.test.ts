@@ -60,8 +60,11 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
   await shop.put("led", "on");
   t.match((await watch.next()).value, { changes: [{ value: "on" }] }, "a watch goes on over a compaction");
   await watch.return();
-  await t.rejects(shop.watch({ since: first }).next(), { code: "watch-too-old" });
-  const oldest = shop.watch({ since: "begin", prefix: "led" });
+  // The first client still has the events in memory that it has just read.
+  const later = await defaultDeadlines.connect(server.url());
+  t.teardown(() => later.close());
+  await t.rejects(later.watch({ since: first }).next(), { code: "watch-too-old" });
+  const oldest = later.watch({ since: "begin", prefix: "led" });
   t.match((await oldest.next()).value, { changes: [{ value: "on" }] });
   await oldest.return();
 });
