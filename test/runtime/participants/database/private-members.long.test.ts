@@ -44,7 +44,7 @@ const PUBLIC =
   createEntityManager createQueryRunner dataSource destroy emit end escapeIdentifier exec fields getConnection idleCount inTransaction
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
   off on once onConnect pipeline prependListener promise queryRunner raw refreshMaterializedView release releaseConnection reserve rollback rows
-  addHook afterCommit afterRollback commitDistributed each escapeId fileControl getDialect getQueryInterface prepare subscribers
+  addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
