@@ -14,6 +14,9 @@ import { requireFit } from "./limits.js";
 import { type Moment, type Moments, unchangedAt } from "./reads.js";
 import { valueText } from "./values.js";
 
+/** The first tries of a request get two seconds each. A busy etcd can need longer for a chunk, so the later, longer tries must fit in. */
+const CHUNK_MS = 60_000;
+
 export function etcdFiles(
   { etcd, moments }: { etcd: EtcdClient; moments: Moments },
   commits: { run(checked: FileTransaction): Promise<Result> },
@@ -27,7 +30,7 @@ export function etcdFiles(
       commits.run({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
     // In base64, a chunk has 1.4 MB, and etcd accepts 1.5 MiB by default.
     async putChunk(key, bytes) {
-      await etcd.transact({ do: [{ put: entryOf(key), value: valueText("", bytes) }] }, how);
+      await etcd.transact({ do: [{ put: entryOf(key), value: valueText("", bytes) }] }, { ...how, withinMs: CHUNK_MS });
     },
     async deleteChunks({ start = "", end = "" }) {
       await etcd.transact({ do: [{ remove: entryOf(start), end: entryOf(end) }] }, how);
