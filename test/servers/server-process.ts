@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { killProcesses } from "../crash/kill-hard.js";
 import { archiveOf } from "./archives.js";
+import { killProcesses } from "./kill-processes.js";
 
 export type ServerParts = {
   program: string;

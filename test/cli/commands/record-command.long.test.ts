@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
 import { silentUrl } from "../../contract/ports.js";
-import { killProcesses } from "../../crash/kill-hard.js";
+import { killProcesses } from "../../servers/kill-processes.js";
 import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
