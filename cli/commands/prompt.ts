@@ -29,6 +29,7 @@ export async function prompt(
 ): Promise<number> {
   const printer = new Printer(viewOf(process.stdout, flags, ""));
   const session = new Session(link, fileReader(undefined), new Bodies(), (question) => repl.ask(question));
+  session.showsReplays = notices !== undefined;
   const replayed = notices?.subscribe((text) => repl.notify(text)) ?? [];
   for (const line of [...replayed, ...greeting]) printer.say(line);
   const repl: Repl = new Repl({

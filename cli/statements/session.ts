@@ -45,6 +45,8 @@ export class Session {
   interrupted: AbortSignal | undefined;
   /** Whether a person reads the answers. Only then do statements look up what would explain them. */
   isAtTerminal = false;
+  /** Whether the prompt prints what a restarted node finds in its log. Only the process that hosts the cluster can. */
+  showsReplays = false;
   readonly #link: Link;
   readonly #bodies: Bodies;
   #open: OpenTransaction | undefined;

@@ -188,7 +188,11 @@ t.test("up, and every client command against it", async (t) => {
   t.match(await run(["restart", "n1"]), { code: 0, out: "n1 is up\n" });
   t.match(await run(["put", "a", "2"]), { code: 0 });
   t.match(await run(["validator", "n1", "minimum", "accounts/*", "0"]), { code: 0, out: "n1: minimum accounts/* 0\n" });
-  t.match(await run(["put", "accounts/a", "-1"]), { code: 1, out: /vetoed/, err: /the value would be -1 .*at n1/ });
+  t.match(await run(["put", "accounts/a", "-1"]), {
+    code: 1,
+    out: /vetoed/,
+    err: /n1 voted no: .*the value would be -1/,
+  });
   t.match(JSON.parse((await run(["validator", "n1", "always", "--json"])).out), { validator: { rule: "always" } });
   t.match(await run(["constraint", "add", "accounts/", "--min", "-1"]), { code: 0, out: /^committed / });
   t.match(await run(["put", "accounts/ann", "-2"]), { code: 1, err: /min -1 on accounts\/: the value would be -2/ });

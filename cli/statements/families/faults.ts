@@ -116,7 +116,9 @@ export const FAULTS = {
       // A replica of an up-set may run for long before it serves.
       const how =
         status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
-      return { kind: "done", text: `${node} ${how}`, facts: { node, restarted: true } };
+      const isUntold = session.isAtTerminal && !session.showsReplays && status?.epoch !== before?.epoch;
+      const replay = isUntold ? ". It has replayed its log" : "";
+      return { kind: "done", text: `${node} ${how}${replay}`, facts: { node, restarted: true } };
     },
     pause: async ({ node, on }, session) => {
       const cluster = await session.cluster();

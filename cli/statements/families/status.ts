@@ -13,13 +13,15 @@ import { wrapped } from "../../terminal/width.js";
 import type { Family } from "../statement-family.js";
 import { forcedText } from "./doubt.js";
 import { type EngineReport, reportOn, reportText } from "./engine-status.js";
+import { type Obstacles, obstaclesIn, writesText } from "./write-obstacles.js";
 
 export type StatusStatement =
   /** Without a node, all nodes. */
   { kind: "status"; node?: string } | { kind: "locks" };
 
 export type StatusReply =
-  | { kind: "status"; status: Status }
+  /** `obstacles` are those of the whole cluster, even if `status` has only one of its nodes. */
+  | { kind: "status"; status: Status; obstacles?: Obstacles }
   | { kind: "engine"; report: EngineReport }
   | { kind: "locks"; locks: LockStatus[] };
 
@@ -45,13 +47,21 @@ export const STATUS = {
       if (isStoreUrl(url) && node !== undefined)
         throw new Problem("only a cluster has nodes. Use `status` without a name");
       if (isStoreUrl(url)) return { kind: "engine", report: await reportOn(url, session.cluster()) };
-      const status = await (await session.cluster()).status();
-      return { kind: "status", status: node === undefined ? status : ofNode(status, node) };
+      const cluster = await session.cluster();
+      const status = await cluster.status();
+      // A node that hangs would delay the answer a second time.
+      const mayStep = session.isAtTerminal && status.chaos && status.nodes.every(({ state }) => state === "up");
+      const held = mayStep ? await cluster.held().catch(() => undefined) : undefined;
+      const obstacles = obstaclesIn(status, held?.stepping);
+      return { kind: "status", status: node === undefined ? status : ofNode(status, node), obstacles };
     },
     locks: async (_, session) => ({ kind: "locks", locks: await (await session.cluster()).locks() }),
   },
   outputs: {
-    status: { text: (view, { status }) => ({ result: statusText(view, status) }), json: ({ status }) => [status] },
+    status: {
+      text: (view, { status, obstacles }) => ({ result: statusText(view, status, obstacles) }),
+      json: ({ status }) => [status],
+    },
     engine: {
       text: (view, { report }) => ({ result: reportText(view, report) }),
       json: ({ report }) => [report],
@@ -78,8 +88,8 @@ const COLOURS: Partial<Record<NodeState, "green" | "yellow">> = {
 };
 const DOUBT_HEADER = ["in doubt", "age", "keys", "waiting for", "phases"];
 
-/** A line about the cluster, a table of nodes, and one of transactions in doubt if there are any. */
-function statusText(view: View, status: Status): string {
+/** Two lines about the cluster, a table of nodes, and one of transactions in doubt if there are any. */
+function statusText(view: View, status: Status, obstacles: Obstacles | undefined): string {
   // A column only where there is something to say. It is the last one, for the sake of scripts.
   const ruled = status.nodes.some(({ validator }) => validator !== undefined);
   const nodes = table(
@@ -96,7 +106,7 @@ function statusText(view: View, status: Status): string {
   // In a pipe the failures come last, so that the tables keep their rows and columns for scripts.
   const failing = view.terminal ? [] : status.nodes.filter(({ next }) => next !== undefined);
   if (failing.length > 0) parts.push("", ...failing.map((node) => harmless(`${node.id}: ${whyAway(node)}`)));
-  return view.terminal ? [headline(view, status), "", ...parts].join("\n") : parts.join("\n");
+  return view.terminal ? [headline(view, status, obstacles), "", ...parts].join("\n") : parts.join("\n");
 }
 
 /** A table of transactions in doubt. Without any it is empty on a pipe. */
@@ -105,14 +115,14 @@ export function doubtText(view: View, doubts: readonly InDoubtStatus[]): string 
   return view.terminal ? "no transaction in doubt" : "";
 }
 
-/** The cluster in one line: name, hosts, protocol, data folder, URL. */
-export function headline(view: View, status: Status): string {
+/** Says whether writes work, and then describes the cluster: id, hosts, protocol, data folder, URL. */
+export function headline(view: View, status: Status, obstacles: Obstacles = obstaclesIn(status)): string {
   const { nodes, protocol, membership, register, leader, data, url, chaos } = status;
   const hosts = nodes.some(({ host }) => host === "machine") ? "machines" : status.hosts;
   const voters = membership === "all" ? "all replicas vote" : "in-sync replicas (up-set) vote";
   const special = [register && "external decision log (register)", leader && `leader ${leader}`];
   const facts = [hosts, protocol, voters, ...special, data, url, chaos && "chaos"].filter(Boolean);
-  return wrapped(`${paint(view, "bold", status.cluster)}  ${facts.join("  ")}`, view.columns);
+  return wrapped(`${writesText(view, obstacles)}\ncluster ${status.cluster}  ${facts.join("  ")}`, view.columns);
 }
 
 function nodeRow(view: View, node: NodeStatus): string[] {

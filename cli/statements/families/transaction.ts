@@ -1,8 +1,8 @@
 /** `begin`, `commit`, `rollback`, `tx`, `race` and `outcome`: transactions of several operations, and their outcome. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
-import { LOOK_UP } from "../../../runtime/api/error-codes.js";
-import { AyesError, causeOf, explain, type Why } from "../../../runtime/api/errors.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -233,13 +233,28 @@ function raceText(view: View, { answers, hasAddition }: Extract<TransactionReply
   return { remark: `  no conflict: ${why}` };
 }
 
-/** The cause, whether anything was written, and the advice, in the words of the error that the API throws. */
-function reasonText({ outcome, txn }: Ending | OutcomeAnswer, why: Why): string {
-  if (outcome !== "aborted" && outcome !== "unknown") return explain(why);
-  if (why.code === "declined") return explain(why);
-  // The standard advice for a timeout also covers reads. This request is known to be a transaction.
-  const advised = outcome === "unknown" ? { next: LOOK_UP, ...why } : why;
-  return AyesError.ofResult({ outcome, why: advised, ...(txn !== undefined && { txn }) }).message;
+/** Says the cause, whether anything was written, and what to do. It leaves out what the line above it has said. */
+function reasonText(view: View, { outcome, txn }: Ending | OutcomeAnswer, why: Why): string {
+  const { code, node, winner, detail, next } = why;
+  if (outcome === "unknown") {
+    const cause = code === "timeout" && node && !detail ? `${node} sent no decision in time` : causeOf(why);
+    const lookUp = `before you retry, run: ${view.prefix}outcome ${txn}`;
+    return sentences(cause, "the transaction may have committed", next, lookUp);
+  }
+  if (outcome !== "aborted" || code === "declined") return explain(why);
+  const subject = JSON.stringify(why.key ?? why.file);
+  if (code === "conflict" && subject && winner && !detail)
+    return `${subject} was locked by transaction ${winner}. Nothing was written. Try again.`;
+  if (code === "vetoed" && node && detail) return vetoText(why, subject);
+  return AyesError.ofResult({ outcome, why, ...(txn !== undefined && { txn }) }).message;
+}
+
+function vetoText(why: Why, subject: string | undefined): string {
+  const reason = why.detail === "no-next" ? "it was told to do so once" : why.detail;
+  const cause = `${why.node} voted no: ${subject ? `its validator refused ${subject} (${reason})` : reason}`;
+  // The usual advice is to change the data or the validator, which the cause implies.
+  const advice = nextAfter(why) === ERRORS.vetoed.next ? undefined : nextAfter(why);
+  return `${sentences(cause, "nothing was written", advice)}.`;
 }
 
 function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
@@ -272,10 +287,8 @@ function endingText(
     repeated && `this id had already ${outcome}, so nothing ran now. To run it again, use a new id`,
     ...(repeated?.armed ?? []).map((id) => `${id} is still set to crash. To cancel, run: ${view.prefix}restart ${id}`),
     changedBy === undefined
-      ? why && reasonText(answer, why)
+      ? why && reasonText(view, answer, why)
       : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again to retry.`,
-    isOpen(answer) && `check the outcome with: ${view.prefix}outcome ${txn}`,
-    why?.winner !== undefined && `check the other transaction with: ${view.prefix}outcome ${why.winner}`,
     ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),
     ...(account && view.terminal ? accountLines(account, answer as Ending) : []),
   ].flatMap((line) => (line ? [`  ${line}`] : []));

@@ -11,7 +11,7 @@ import { Problem } from "../../../cli/terminal/problem.js";
 import { harmless, type View, viewOf } from "../../../cli/terminal/view.js";
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
-import { AyesError } from "../../../runtime/api/errors.js";
+import { AyesError, UNANSWERED, type Why } from "../../../runtime/api/errors.js";
 import type { ReadResult } from "../../../runtime/api/reads.js";
 import { contains, t } from "../../tap.js";
 
@@ -42,9 +42,9 @@ const UNKNOWN: Reply = { kind: "result", result: { outcome: "unknown", txn: "T3"
 t.test("a pipe gets fixed fields and raw values; people's words go to stderr", async (t) => {
   t.same(show(PIPE, COMMITTED), { out: "committed T1\n", err: "" });
   t.equal(show(PIPE, CONFLICT).out, "aborted T2 conflict\n");
-  t.match(show(PIPE, CONFLICT).err, /held by transaction T1.*\n {2}check the other transaction with: ayes outcome T1/);
+  t.equal(show(PIPE, CONFLICT).err, '  "a" was locked by transaction T1. Nothing was written. Try again.\n');
   t.equal(show(PIPE, UNKNOWN).out, "unknown T3 timeout\n");
-  t.match(show(PIPE, UNKNOWN).err, /check the outcome with: ayes outcome T3/);
+  t.match(show(PIPE, UNKNOWN).err, /Before you retry, run: ayes outcome T3\n$/);
   t.same(show(PIPE, read("hello")), { out: "hello\n", err: "" });
   t.same(show(PIPE, read({ x: [1, "y"] })), { out: '{"x":[1,"y"]}\n', err: "" });
   t.same(show(PIPE, read(undefined)), { out: "", err: 'not found: "a"\n' });
@@ -64,7 +64,29 @@ t.test("a terminal gets values as JSON, hints, and times when asked for", async 
   t.match(show(TERMINAL, { kind: "keys", keys, more: false }), { out: '["a",5,true]\n"[\\"a\\"]"\n' });
   t.match(show(PIPE, { kind: "keys", keys, more: false }), { out: '["a",5,true]\n"[\\"a\\"]"\n' });
   t.match(show(TERMINAL, { kind: "keys", keys: ["a", "b c"], more: true }), { out: 'a\n"b c"\n', err: /more/ });
-  t.match(show(TERMINAL, UNKNOWN).err, /check the outcome with: outcome T3/);
+  t.match(show(TERMINAL, UNKNOWN).err, /Before you retry, run: outcome T3\n$/);
+});
+
+t.test("an unknown outcome and a veto say each thing once", async (t) => {
+  const remark = (outcome: "aborted" | "unknown", why: Why) =>
+    show(TERMINAL, { kind: "result", result: { outcome, txn: "T3", why } }).err.trim();
+  const lookUp = "The transaction may have committed. Before you retry, run: outcome T3";
+  t.equal(remark("unknown", { code: "timeout", node: "c1" }), `c1 sent no decision in time. ${lookUp}`);
+  t.equal(
+    remark("unknown", { code: "cancelled", detail: "Ctrl-C ended the wait" }),
+    `Ctrl-C ended the wait. ${lookUp}`,
+  );
+  const veto = (about: Partial<Why>) => remark("aborted", { code: "vetoed", node: "n2", ...about });
+  t.equal(veto({ detail: "no-next" }), "n2 voted no: it was told to do so once. Nothing was written.");
+  t.equal(veto({ detail: "Too late." }), "n2 voted no: Too late. Nothing was written.");
+  t.equal(
+    veto({ key: "a", detail: "create-only: the key exists" }),
+    'n2 voted no: its validator refused "a" (create-only: the key exists). Nothing was written.',
+  );
+  t.match(
+    veto({ detail: `the person at n2 ${UNANSWERED}` }),
+    /in time\. Nothing was written\. Try again with a longer/,
+  );
 });
 
 t.test("JSON: one object a line, the same names as over HTTP", async (t) => {

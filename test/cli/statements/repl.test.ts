@@ -294,7 +294,7 @@ t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { sk
   person.type("validator n2 person; tx --id lunch --deadline 600000 put lunch pizza; put after 1\r");
   await person.see(/still waiting: a person must vote for n2, at another prompt: vote n2 lunch commit\. Ctrl-C/);
   person.type("\u0003");
-  await person.see(/unknown {2}lunch {2}cancelled.*Ctrl-C ended the wait.*with: outcome lunch.*skipped.*ayes> /s);
+  await person.see(/unknown {2}lunch {2}cancelled.*Ctrl-C ended the wait.*run: outcome lunch.*skipped.*ayes> /s);
   person.type("outcome lunch\r");
   await person.see(/undecided {2}lunch.*See what it waits for with: status.*ayes> /s);
   person.type("get lunch --replica n1 --deadline 600000\r");
