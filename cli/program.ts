@@ -88,7 +88,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   "Back up and load": "backup restore export import",
   "Vote and resolve": "validator ballots vote doubt",
   "Inject faults": "crash restart pause resume cut mend delay step",
-  "Learn and teach": "lab demo room grade compat",
+  "Learn and teach": "tour demo room grade compat",
   "Test and measure": "simulate explore torture check compare-protocols bench",
   Shell: "completion help",
 };

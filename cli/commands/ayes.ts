@@ -62,7 +62,7 @@ async function openAndPrompt(flags: AyesFlags): Promise<number> {
     if (isScript) return await runScript(link, flags);
     served = await serveSomewhere(cluster, flags.port, flags.chaos === true);
     return await prompt(
-      embedded(withAddress(cluster, served.served.url)),
+      embedded(withAddress(cluster, served.served.url), served.served.url),
       flags,
       await banner(cluster, served),
       notices,

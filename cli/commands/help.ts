@@ -7,17 +7,15 @@ import { EXIT } from "../terminal/exit.js";
 import { wrapped } from "../terminal/width.js";
 import { promptOnlyText, promptStatement, refuseUnknown } from "./unknown-command.js";
 
-const EXAMPLES = [
-  ["$ ayes", "open ./ayes-data with a prompt and the dashboard"],
-  ["$ ayes up", "run the cluster as a server"],
-  ["$ ayes put tea 5", "write a key to the running cluster"],
-  ["$ ayes tour", "list the guided tours of the commit protocols"],
-] as const;
+/** The commands that a new user needs first. With their headings, they fit a terminal of 80 by 24. */
+const COMMON: Readonly<Record<string, string>> = {
+  "Run a cluster:": "up repl status backup",
+  "Work with keys, files and jobs:": "put get scan del tx cp jobs",
+  "See the commit protocols at work:": "tour trace crash restart",
+};
 
-const MORE = [
-  ["ayes help COMMAND", "options and examples of one command"],
-  ["ayes help --all", "what each command does, and the options of plain `ayes`"],
-] as const;
+const ALONE = "Without a command, `ayes` opens ./ayes-data with a prompt and the dashboard.";
+const MORE = "`ayes help --all` lists all commands, and `ayes help COMMAND` explains one.";
 
 const WITHOUT_COMMAND =
   "Without a command, `ayes` opens the cluster in ./ayes-data, or creates it, and starts a prompt and the dashboard. " +
@@ -57,10 +55,11 @@ function showCommand(program: Command, words: readonly string[]): void {
 }
 
 function overview(program: Command): string {
-  const groups = groupsOf(program).map(
-    ([heading, commands]) => [heading.replace(/:$/, ""), commands.map((one) => one.name()).join(" ")] as const,
-  );
-  return page([head(program), `Examples\n${rowsText(EXAMPLES)}`, `Commands\n${rowsText(groups)}`, rowsText(MORE, "")]);
+  const groups = Object.entries(COMMON).map(([heading, names]) => {
+    const commands = names.split(" ").flatMap((name) => program.commands.filter((one) => one.name() === name));
+    return groupText(heading, commands, "restart".length);
+  });
+  return page([`${head(program)}\n${ALONE}`, groups.join("\n"), MORE]);
 }
 
 function fullHelp(program: Command): string {

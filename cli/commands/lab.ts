@@ -1,4 +1,4 @@
-/** `ayes lab`: lists the guided tours, or runs one of them. */
+/** `ayes tour`: lists the guided tours, or runs one of them. */
 
 import { didYouMean } from "../../runtime/encoding/text/nearest.js";
 import { diagramOf } from "../diagram/diagram.js";
@@ -19,9 +19,9 @@ type LabFlags = OutputFlags & { hosts?: "threads" | "processes" };
 const COLUMNS = 120;
 
 export function addLab(program: Command): void {
-  output(program.command("lab"))
-    .alias("tour")
-    .summary("take a guided tour of the commit protocols (also: tour)")
+  output(program.command("tour"))
+    .alias("lab")
+    .summary("take a guided tour of the commit protocols")
     .description(
       "The tours show which failures block a transaction, which do not, and why. Each tour runs on a temporary " +
         "cluster, explains each step, shows the messages between the nodes, and checks its own claims. " +
@@ -29,7 +29,7 @@ export function addLab(program: Command): void {
     )
     .argument("[name]", "the tour to run. Omit it to list the tours")
     .choice("--hosts <kind>", "run each node in a thread or in its own process", ["threads", "processes"])
-    .examples("ayes lab", "ayes lab blocking", "ayes lab total-failure --hosts processes")
+    .examples("ayes tour", "ayes tour blocking", "ayes tour total-failure --hosts processes")
     .exitCodes("0 all checks passed   1 a check failed   2 no such tour")
     .runs(lab);
 }
@@ -55,7 +55,8 @@ function list(labs: readonly Lab[], view: View): number {
     ? facts.map((fact) => JSON.stringify(fact)).join("\n")
     : table(
         view,
-        ["lab", "what it shows"],
+        // Scripts know the column by the name that it has in JSON.
+        [view.terminal ? "tour" : "lab", "what it shows"],
         facts.map((fact) => [fact.lab, fact.title]),
       );
   process.stdout.write(`${text}\n`);

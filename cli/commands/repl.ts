@@ -9,12 +9,12 @@ import { plural } from "../../runtime/support/text.js";
 import type { Link } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
 import { isInteractive } from "../terminal/confirm.js";
-import { remote } from "../terminal/options.js";
+import { remote, script } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import type { ScriptFlags } from "./scripts.js";
 
 export function addRepl(program: Command): void {
-  remote(program.command("repl"))
+  script(remote(program.command("repl")))
     .summary("open a prompt on a running cluster")
     .description(
       "Several prompts can be connected at the same time. If the cluster becomes unreachable, the prompt keeps " +

@@ -29,13 +29,15 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
   const runner = new Runner(session, printer, { isInteractive: isInteractive() });
   const keepGoing = flags.continue === true;
   let worst: number = EXIT.done;
-  if (texts.length > 0) worst = await runLines(linesOf(texts), runner, printer, { keepGoing });
-  for (const file of files) {
+  if (texts.length > 0)
+    worst = await runLines(linesOf(texts), runner, printer, { keepGoing, hasSequel: files.length > 0 });
+  for (const [index, file] of files.entries()) {
     if (worst !== EXIT.done && !keepGoing) break;
     const name = file === "-" ? "stdin" : file;
     const running = runLines(file === "-" ? process.stdin : createReadStream(file), runner, printer, {
       name,
       keepGoing,
+      hasSequel: index < files.length - 1,
     });
     worst = Math.max(worst, await running.catch((error: unknown) => cannotRead(file, error)));
   }

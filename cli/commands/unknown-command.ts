@@ -6,6 +6,7 @@ import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { flagsOf, optionHint, typoHint, typosOf } from "../terminal/suggestions.js";
 
+const STOP = "To stop a running cluster, press Ctrl-C in its terminal (Ctrl-D at its prompt), or send it SIGTERM";
 const IN_A_SHELL =
   "In a shell, use `ayes tx put a 1, put b 2` for one transaction, or `ayes exec 'begin; get a; put b 2; commit'`";
 
@@ -15,11 +16,10 @@ const INSTEAD: Partial<Record<CommandName, string>> = {
   commit: IN_A_SHELL,
   rollback: IN_A_SHELL,
   timing: "In a shell, use `ayes exec 'timing on; put a 1'`",
-  quit: "To stop a running cluster, press Ctrl-C in its terminal",
+  quit: STOP,
 };
 
 const START = "To start a cluster, run `ayes up`";
-const STOP = "To stop a running cluster, press Ctrl-C in its terminal or send its process SIGTERM";
 const CONNECT = "For a prompt on a running cluster, use `ayes repl URL`";
 const VERSION = "To see the version, run `ayes --version`";
 
@@ -51,9 +51,11 @@ function unknownOption(program: Command, words: readonly string[]): string {
 }
 
 function unknownCommand(program: Command, word: string): string {
+  const unknown = `unknown command ${JSON.stringify(word)}`;
+  const kept = keptByNpm(program, word);
+  if (kept !== "") return `${unknown}. With npm, options follow two dashes:\n  npm start -- ${kept}`;
   const statement = promptStatement(program, word);
   if (statement) return promptOnlyText(statement);
-  const unknown = `unknown command ${JSON.stringify(word)}`;
   const habit = HABITS.get(word.toLowerCase());
   if (habit) return `${unknown}. ${habit}`;
   const names = program.commands.flatMap((command) => [command.name(), ...command.aliases()]);
@@ -61,6 +63,17 @@ function unknownCommand(program: Command, word: string): string {
   if (hint) return `${unknown}${hint}`;
   const meant = promptStatement(program, typosOf(word, COMMAND_WORDS)[0] ?? "");
   return meant ? `${unknown}. ${promptOnlyText(meant)}` : unknown;
+}
+
+/** In `npm start --hosts processes`, npm turns the option into a variable, and passes on only its value. */
+function keptByNpm({ options }: Command, value: string): string {
+  const { env } = process;
+  const kept = options.filter((option) => env[`npm_config_${option.name().replaceAll("-", "_")}`] === "true");
+  const valued = kept.filter(({ required }) => required);
+  if (env.npm_lifecycle_event !== "start" || valued.length === 0) return "";
+  return kept
+    .map(({ long, required }) => (required ? `${long} ${valued.length > 1 ? "VALUE" : value}` : long))
+    .join(" ");
 }
 
 /** The statement that a word names, if it works only at the prompt. */

@@ -6,7 +6,7 @@ import { type AyesError, asAyesError } from "../../runtime/api/errors.js";
 
 export interface Link {
   readonly connected: boolean;
-  /** Lets `status` report on a database or etcd, even while no connection can be made. */
+  /** Lets `status` report on a database or etcd, even while no connection can be made. A server has its dashboard there. */
   readonly url?: string | undefined;
   /** Resolves with the cluster, after it has connected if need be. Rejects with `no-cluster`. */
   cluster(): Promise<Cluster>;
@@ -15,9 +15,10 @@ export interface Link {
   close(): Promise<void>;
 }
 
-/** Links to a cluster in this process. */
-export function embedded(cluster: Cluster): Link {
+/** Links to a cluster in this process. `url` is the address of its server, if it has one. */
+export function embedded(cluster: Cluster, url?: string): Link {
   return {
+    url,
     connected: true,
     cluster: async () => cluster,
     failed: () => undefined,

@@ -61,7 +61,9 @@ export function accountLines({ read, required, written }: Account, result: Endin
           `${isDone ? "" : result.outcome === "aborted" ? "did not " : "tried to "}${writeText(operation, isDone)}`,
       ),
     ),
-    ...(isDone && written.length + required.length === 0 ? ["all reads came from one consistent snapshot"] : []),
+    ...(isDone && written.length + required.length === 0
+      ? [read.length > 0 ? "all reads came from one consistent snapshot" : "the transaction was empty"]
+      : []),
   ];
 }
 

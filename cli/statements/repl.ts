@@ -168,13 +168,14 @@ export class Repl {
   }
 
   #clearLine(): void {
+    const advice = this.#server.line === "" && !this.#continuing ? "(To exit, press Ctrl-D or type quit)\n" : "";
     this.#server.write(null, { ctrl: true, name: "e" });
     this.#server.write(null, { ctrl: true, name: "u" });
     // A dumb terminal ignores these two keys.
     Object.assign(this.#server, { line: "", cursor: 0 });
     this.#server.clearBufferedCommand();
     this.#continuing = false;
-    process.stdout.write("^C\n");
+    process.stdout.write(`^C\n${advice}`);
     this.#server.setPrompt(this.#prompt);
     this.#server.displayPrompt();
   }

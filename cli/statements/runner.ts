@@ -5,6 +5,7 @@ import { AyesError } from "../../runtime/api/errors.js";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
+import { redactUrls } from "../../runtime/support/redaction.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import { harmless } from "../terminal/view.js";
@@ -82,7 +83,11 @@ export class Runner {
 
   /** Reports a text that could not be parsed. */
   refuse(failure: Failure, typed: Typed): Ran {
-    this.#printer.fail(failure, typed);
+    const { url = "" } = this.session;
+    // The parser does not know the address of the server.
+    if (/^\s*dashboard[\s;]*$/i.test(typed.text) && url.startsWith("http"))
+      this.#printer.fail(new Problem(`the dashboard is a web page. Open ${redactUrls(url)} in a browser`));
+    else this.#printer.fail(failure, typed);
     const last = [...typed.text.matchAll(TRANSACTION_WORDS)].at(-1);
     this.session.skip(last?.[1] !== undefined);
     this.#announceFailure();

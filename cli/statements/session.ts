@@ -138,8 +138,6 @@ export class Session {
 
   async commit(): Promise<Reply> {
     const open = this.#requireOpen();
-    if (sizeText(open.size) === "" && !open.hasFailed)
-      throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
     const cluster = await this.cluster();
     try {
       const repeatedIn = await this.#watchForRepeat(cluster, open.id);

@@ -119,7 +119,16 @@ t.test("unrelated words are not suggested", async (t) => {
   t.match(await errorOf("stop"), /^error: unknown command "stop"\. To stop a running cluster, press Ctrl-C/);
 });
 
-t.test("`ayes tour` is `ayes lab`", async (t) => {
+t.test("the value of an option that npm has kept for itself", async (t) => {
+  const env = { npm_lifecycle_event: "start", npm_config_hosts: "true", npm_config_chaos: "true" };
+  t.match(await runAyes(folder, ["processes"], env), {
+    code: 2,
+    err: /\n {2}npm start -- --hosts processes --chaos\n/,
+  });
+  t.notMatch((await runAyes(folder, ["processes"], { npm_lifecycle_event: "start" })).err, /npm/);
+});
+
+t.test("`ayes lab` is `ayes tour`", async (t) => {
   const tour = await runAyes(folder, ["tour"]);
   t.match(tour, { code: 0, out: /^blocking\t/m });
   t.same(tour, await runAyes(folder, ["lab"]));

@@ -9,7 +9,6 @@ import { MAIN, runAyes } from "./ayes.js";
 
 const folder = t.testdir();
 const program = createProgram(() => undefined);
-const names = program.commands.map((command) => command.name());
 
 function tooWide(text: string): string[] {
   return text.split("\n").filter((line) => line.length > 80);
@@ -28,18 +27,20 @@ function commandsBelow({ commands }: Command): Command[] {
   return commands.flatMap((command) => [command, ...commandsBelow(command)]);
 }
 
-t.test("the overview fits a terminal of 80 by 24, with examples before the commands", async (t) => {
+t.test("the overview fits a terminal of 80 by 24, with a line for each common command", async (t) => {
   const { code, out } = await runAyes(folder, ["--help"]);
   t.equal(code, 0);
   t.ok(out.trimEnd().split("\n").length <= 24);
   t.same(tooWide(out), []);
-  t.match(out, /^Ayes commits .*\nExamples\n.*\nCommands\n.*\nayes help --all /s);
-  const rows = /\nCommands\n(.*?)\n\n/s.exec(out)?.[1]?.split("\n") ?? [];
+  t.match(out, /^Ayes commits .*\n\nRun a cluster:\n {2}up .*\n\n`ayes help --all` /s);
+  const rows = out.split("\n").filter((line) => line.startsWith("  "));
+  const lines = program.commands.map((command) => `${command.name()} ${command.summary()}`);
+  t.equal(rows.length, 15);
   t.same(
-    rows.flatMap((row) => row.trim().split(/ {2,}/)[1]?.split(" ")),
-    names,
+    rows.filter((row) => !lines.includes(row.trim().replace(/ +/, " "))),
+    [],
   );
-  t.notMatch(out, /Others|up-set|register/);
+  t.notMatch(out, /Others|up-set|register|\blab\b/);
   t.equal((await runAyes(folder, ["help"])).out, out);
 });
 
@@ -62,7 +63,7 @@ t.test("--all has every summary and every option of the prompt", async (t) => {
 
 t.test("help finds subcommands, aliases and statements of the prompt", async (t) => {
   t.match(await runAyes(folder, ["help", "token", "add"]), { code: 0, out: /^Usage: ayes token add / });
-  t.match(await runAyes(folder, ["help", "tour"]), { code: 0, out: /^Usage: ayes lab\|tour / });
+  t.match(await runAyes(folder, ["help", "lab"]), { code: 0, out: /^Usage: ayes tour\|lab / });
   t.match(await runAyes(folder, ["help", "commit"]), { code: 0, out: /`commit` works only at the prompt/ });
   t.match(await runAyes(folder, ["help", "bakup"]), {
     code: 2,

@@ -70,7 +70,11 @@ t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
   const first = await ayes(["--replicas", "1"], "put a 1");
   t.match(first, { code: 0, out: /^committed \w+\n$/, err: "" });
   t.ok(existsSync(join(folder, "ayes-data")));
-  t.match(await ayes([], "get a; get a\nget nope\nget a\n"), { code: 1, out: "1\n1\n", err: 'not found: "nope"\n' });
+  t.match(await ayes([], "get a; get a\nget nope\nget a\n"), {
+    code: 1,
+    out: "1\n1\n",
+    err: 'not found: "nope"\n(skipped the rest of the input. To keep going after a failure, add --continue)\n',
+  });
   t.match(await ayes(["--continue"], "get nope\nget a"), { code: 1, out: "1\n" });
   t.match(await ayes([], "gett a"), {
     code: 2,
@@ -116,7 +120,7 @@ t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t
 t.test("help and version", async (t) => {
   t.match(await ayes(["--version"]), { code: 0, out: /^\d+\.\d+\.\d+\n$/ });
   const run = repeater(t, folder);
-  t.match(await run(["--help"]), { code: 0, out: /Run a cluster +up repl/ });
+  t.match(await run(["--help"]), { code: 0, out: /Run a cluster:\n +up / });
   for (const command of ["up", "repl", "exec", "run", "status", "bench", "put", "tx", "crash", "completion"]) {
     t.match(await run(["help", command]), { code: 0, out: /Examples\n {2}\$ / }, command);
   }
@@ -124,16 +128,15 @@ t.test("help and version", async (t) => {
     t.match(await run(["completion", shell]), { code: 0, out: /ayes.*bench/s });
 });
 
-const COMMANDS = `up participant coordinator config doctor token cert node repl exec run status watch cp backup restore export import compact top trace record replay debug lab bench folder simulate check torture
+const COMMANDS = `up participant coordinator config doctor token cert node repl exec run status watch cp backup restore export import compact top trace record replay debug tour bench folder simulate check torture
   verify explore compare-protocols compat grade put get scan del add write read rm ls stat mv tx start outcome jobs keys locks log crash room demo dashboard
   restart pause resume cut mend migrate delay repair validator ballots vote doubt step constraint completion help`;
 
 t.test("every command is there", async (t) => {
-  const { out } = await ayes(["--help"]);
-  const groups = /^Commands\n((?: {2}.*\n)+)/m.exec(out)?.[1] ?? "";
-  const found = [...groups.matchAll(/^ {2}\S.*? {2,}(.*)$/gm)].flatMap(([, names = ""]) => names.split(" "));
+  const { out } = await ayes(["help", "--all"]);
+  const found = [...out.matchAll(/^ {2}([a-z-]+) {2,}/gm)].map(([, name]) => name).filter((name) => name?.[0] !== "-");
   t.same(found.sort(), COMMANDS.split(/\s+/).sort());
-  t.notMatch((await ayes(["help", "--all"])).out, contains("Commands:"), "each has a group");
+  t.notMatch(out, contains("Commands:"), "each has a group");
 });
 
 t.test("no cluster to talk to: exit code 3", async (t) => {

@@ -170,8 +170,6 @@ export function prompt(cluster: Cluster, dir: string, prefix: string): Target {
       if (!transaction) return { answers };
       const [ended] = await type(transaction === "abort" ? "rollback" : "commit");
       if (transaction === "abort") return { answers, ending: "declined" };
-      // A transaction without any statement is refused, and stays open.
-      if (/transaction is empty/.test(ended?.error?.message ?? "")) await type("rollback");
       return { answers, ending: ended?.why?.code ?? "committed" };
     },
     tree: () => storedTree(cluster, prefix),

@@ -37,7 +37,7 @@ export type FileStatement =
 export type FileReply =
   /** Without bytes when they are too many to be shown. */
   | { kind: "file"; file: FileReading; bytes: Uint8Array | undefined }
-  | { kind: "files"; files: FileStat[]; more: boolean }
+  | { kind: "files"; files: FileStat[]; more: boolean; prefix?: string }
   | { kind: "stat"; stat: FileStat };
 
 type ReplyWith<Kind> = Extract<FileReply, { kind: Kind }>;
@@ -156,7 +156,7 @@ export const FILES = {
       const { files, next } = await (session.open
         ? session.open.files((all) => all.list(query))
         : (await session.cluster()).files.list(query));
-      return { kind: "files", files, more: next !== undefined };
+      return { kind: "files", files, more: next !== undefined, prefix };
     },
     stat: async ({ path, options }, session) => {
       const stat = await (session.open
@@ -279,8 +279,9 @@ export function textIn(bytes: Uint8Array): string | undefined {
   return tryOr(undefined, () => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes));
 }
 
-function filesText(view: View, { files, more }: ReplyWith<"files">): Shown {
-  if (files.length === 0) return { remark: "no files" };
+function filesText(view: View, { files, more, prefix }: ReplyWith<"files">): Shown {
+  if (files.length === 0)
+    return { remark: prefix ? harmless(`no path starts with ${JSON.stringify(prefix)}`) : "no files" };
   const rows = files.map(({ path, size, modifiedAt, type = "-" }) => {
     return [
       view.terminal ? bytesText(size) : String(size),

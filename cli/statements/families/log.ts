@@ -1,9 +1,9 @@
 /** `log`: the newest transactions in a node's write-ahead log, and which of them a restart would have to finish. */
 
 import { isLast, isPassing, type LogRecord, roleOf } from "../../../actors/record.js";
-import { causeOf, type Why } from "../../../runtime/api/errors.js";
+import type { Why } from "../../../runtime/api/errors.js";
 import { listed, plural } from "../../../runtime/support/text.js";
-import { recordLabel } from "../../diagram/terms.js";
+import { reasonText, recordLabel } from "../../diagram/terms.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { wrapped } from "../../terminal/width.js";
@@ -148,6 +148,6 @@ function noteOf(record: LogRecord): string {
     case "mismatched":
       return `the transaction really ${record.real.outcome}`;
     default:
-      return "why" in record && record.why ? causeOf(record.why as Why) : "";
+      return "why" in record && record.why ? reasonText(record.why as Why) : "";
   }
 }

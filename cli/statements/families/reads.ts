@@ -4,7 +4,7 @@ import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
 import type { Entry, Reading, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
 import { EXIT } from "../../terminal/exit.js";
-import { paint, type Shown, type View } from "../../terminal/view.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { padded, widthOf, wrapped } from "../../terminal/width.js";
 import { jsonLine, valueFacts } from "../json.js";
 import { keyText } from "../key-words.js";
@@ -27,8 +27,8 @@ export type ReadReply =
   /** `isFile`: there is no such key, and a file of this name. */
   | { kind: "read"; read: Pending<ReadResult>; isFile?: boolean }
   | { kind: "reads"; reads: Pending<ReadResult>[] }
-  | { kind: "scan"; page: PendingPage }
-  | { kind: "keys"; keys: Key[]; more: boolean };
+  | { kind: "scan"; page: PendingPage; query?: ScanQuery }
+  | { kind: "keys"; keys: Key[]; more: boolean; prefix?: Key };
 
 const READ_HELP = [
   "A linearizable read (the default) waits if an undecided transaction is writing the key.",
@@ -109,17 +109,17 @@ export const READS = {
       return { kind: "reads", reads: await (session.open ?? (await session.cluster())).read(keys, options) };
     },
     scan: async ({ query, options }, session) => {
-      return { kind: "scan", page: await (session.open ?? (await session.cluster())).scan(query, options) };
+      return { kind: "scan", page: await (session.open ?? (await session.cluster())).scan(query, options), query };
     },
     keys: async ({ prefix, limit, options }, session) => {
       const cluster = await session.cluster();
       const page = await cluster.keys({ prefix, limit }, options);
       if (!page.next || page.keys.length === limit || Object.keys(options).length > 0)
-        return { kind: "keys", keys: page.keys, more: page.next !== undefined };
+        return { kind: "keys", keys: page.keys, more: page.next !== undefined, prefix };
       // Large values, or the end of one of a token's prefixes, have ended the page early.
       const most = Math.min(limit + 1, LIMITS.pageEntries);
       const keys = await cluster.keys(prefix, most);
-      return { kind: "keys", keys: keys.slice(0, limit), more: keys.length === most };
+      return { kind: "keys", keys: keys.slice(0, limit), more: keys.length === most, prefix };
     },
   },
   outputs: {
@@ -133,9 +133,10 @@ export const READS = {
       json: ({ reads }) => reads.map(readFacts),
       exit: ({ reads }) => (reads.some(({ value }) => value === undefined) ? EXIT.refused : EXIT.done),
     },
-    scan: { text: (view, { page }) => scanText(view, page), json: ({ page }) => pageFacts(page) },
+    scan: { text: (view, { page, query }) => scanText(view, page, query), json: ({ page }) => pageFacts(page) },
     keys: {
-      text: (view, { keys, more }) => keysText(view, keys, more),
+      text: (view, { keys, more, prefix = "" }) =>
+        keys.length === 0 ? { remark: noKeys({ prefix }) } : keysText(view, keys, more),
       json: ({ keys }) => keys.map((key) => ({ key })),
     },
   },
@@ -169,16 +170,21 @@ function readsText(view: View, reads: readonly Pending<ReadResult>[]): Shown {
   return { result: lines(view, reads), ...remarks(view, [slowest && waitRemark(slowest)]) };
 }
 
-function scanText(view: View, page: PendingPage): Shown {
+/** A bare "no keys" would deny the keys that the query has left out. */
+function noKeys({ prefix = "", start, end }: ScanQuery): string {
+  if (start !== undefined || end !== undefined) return "no keys in this range";
+  return prefix === "" ? "no keys" : harmless(`no key starts with ${JSON.stringify(prefix)}`);
+}
+
+function scanText(view: View, page: PendingPage, query: ScanQuery = {}): Shown {
   const { entries, next } = page;
   const more = next && "(more keys exist: raise --limit, or use a longer prefix or --start and --end)";
-  if (entries.length === 0) return remarks(view, ["no keys", more, waitRemark(page)]);
+  if (entries.length === 0) return remarks(view, [noKeys(query), more, waitRemark(page)]);
   return { result: lines(view, entries), ...(more && { remark: more }), ...remarks(view, [more, waitRemark(page)]) };
 }
 
 function keysText(view: View, keys: readonly Key[], more: boolean): Shown {
   const result = keys.map((key) => keyText(view, key)).join("\n");
-  if (keys.length === 0) return { remark: "no keys" };
   return { result, ...(more && { remark: "(more keys exist: raise --limit or use a longer prefix)" }) };
 }
 

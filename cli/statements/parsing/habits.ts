@@ -6,12 +6,13 @@ import type { Token } from "./tokens.js";
 /** Hints for words that are no commands here. Spaces separate the words that share a hint. */
 const WORDS: Readonly<Record<string, string>> = {
   "participant coordinator": "`ayes up` starts the participants and their coordinator",
-  prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
+  prepare: "`tx` runs both phases, and `ayes tour` shows them step by step",
   kill: "`crash NODE` kills a node. To kill its process from a shell, find the pid with `status`",
   stop: "`crash NODE stay` stops a node, and `quit` leaves the prompt",
   remove: "`node remove NODE` removes a replica, `del` a key, and `rm` a file",
-  dashboard:
-    "the dashboard is at the address of the server. At the prompt that `ayes` opens, `status` shows the address, which you open in a browser",
+  dashboard: "open the address of the server in a browser. For a database or etcd, run `ayes dashboard` in a shell",
+  "reset wipe":
+    "to start afresh, stop the cluster (`quit` at its own prompt) and delete its data folder, by default ./ayes-data",
   cat: "`read` shows a file",
   "select mget": "`scan` and `get` read keys",
   "insert update mset": "`put` sets a key, and `tx put a 1, put b 2` sets several",

@@ -4,7 +4,7 @@ import { PassThrough, Readable } from "node:stream";
 import { embedded } from "../../../cli/statements/link.js";
 import { Printer } from "../../../cli/statements/printer.js";
 import { Runner } from "../../../cli/statements/runner.js";
-import { runLines } from "../../../cli/statements/script.js";
+import { runLines, type ScriptOptions } from "../../../cli/statements/script.js";
 import { Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
@@ -55,6 +55,24 @@ for (const way of ["script", "paste"] as const) {
     t.same(keys, ["a"]);
   });
 }
+
+t.test("a script that stops at a failure says that it has skipped the rest, if there is one", async (t) => {
+  const remarks = async (source: Readable, options: Partial<ScriptOptions> = {}, flags = {}) => {
+    const output = new PassThrough();
+    const printer = new Printer(viewOf({}, flags, ""), output, output);
+    const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer);
+    t.equal(await runLines(source, runner, printer, { keepGoing: false, ...options }), 2);
+    return String(output.read());
+  };
+  const skipped = /skipped the rest of the input.* --continue/;
+  t.match(await remarks(Readable.from(["oops\nput a 1\n"])), skipped);
+  t.match(await remarks(Readable.from(["oops\n"]), { hasSequel: true }), skipped);
+  const stillOpen = new PassThrough();
+  stillOpen.write("oops, and the pipe stays open\n");
+  t.match(await remarks(stillOpen), skipped);
+  t.notMatch(await remarks(Readable.from(["oops\n\n# the end\n"])), skipped);
+  t.notMatch(await remarks(Readable.from(["oops\nput a 1\n"]), {}, { json: true }), skipped);
+});
 
 t.test("statements that are skipped on a line fail their transaction", async (t) => {
   for (const line of ["begin; get missing; put a 1", "get missing; begin; put a 1"]) {

@@ -201,7 +201,7 @@ t.test("what a person sees, and what a program", async (t) => {
     String((await seen(session, "ls s/large", terminal)).out),
     /SIZE .*\n2\.9 MiB {2}\d{4}-\d\d-\d\d \d\d:\d\d {2}/,
   );
-  t.match(await seen(session, "ls none", terminal), { err: "no files\n" });
+  t.match(await seen(session, "ls none", terminal), { err: 'no path starts with "none"\n' });
 });
 
 t.test("an answer behind a file without a last line end begins on a line of its own", async (t) => {

@@ -89,7 +89,14 @@ t.test("a star is no wildcard", async (t) => {
   t.match(wildcardHint({ kind: "follow", prefix: "u*", since: undefined }, undefined, "ayes "), /type: ayes watch u\)/);
   t.match(await run("del --prefix user/"), /deleted 1 key/, "the hint works");
   for (const line of ["keys a*", "get a*b", "keys none"]) t.notMatch(await run(line), /ordinary/, line);
-  t.equal(await promptOn(cluster, PIPE)("keys *"), "no keys");
+  t.equal(await promptOn(cluster, PIPE)("keys *"), 'no key starts with "*"');
+  t.match(await run("scan *"), /^no key starts with "\*"\n/);
+  t.equal(await run("scan --start zzz"), "no keys in this range");
+});
+
+t.test("an empty transaction commits, and is no longer open", async (t) => {
+  t.match(await run("START TRANSACTION; COMMIT;"), /\ncommitted {2}-\n {2}the transaction was empty$/);
+  t.match(await run("rollback"), /no transaction is open/);
 });
 
 t.test("options of a transaction, and commands of other prompts", async (t) => {
@@ -97,6 +104,7 @@ t.test("options of a transaction, and commands of other prompts", async (t) => {
   t.match(await run("del a --id x"), contains("`tx --id VALUE del ...`"));
   t.match(await run("rm a --deadline 5"), contains("`tx --deadline VALUE rm ...`"));
   t.match(await run("clear"), /Ctrl-L clears the screen. `del PREFIX --prefix` deletes a range/);
+  t.match(await run("reset"), /to start afresh, stop the cluster .* delete its data folder/);
   t.match(await run("FLUSHALL"), /`del "" --prefix` deletes all keys/);
   t.match(await run("exists a"), /`check KEY exists`/);
   t.match(await run("get user/ --prefix"), /`scan PREFIX` reads the keys/);

@@ -35,6 +35,12 @@ t.test("a traced transaction has its records in order, with its operations", asy
   t.match(await logWith(cluster, "log n1", both), both);
 });
 
+t.test("a requested no vote is told as in a trace", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 2, chaos: true, aborts: "return" });
+  await promptOn(cluster)("crash n2 at vote-no; start no 3pc --deadline 60000 put a 1");
+  t.match(await logWith(cluster, "log n2", /^no .*abort/m), /^no .*abort +n2 voted no$/m);
+});
+
 t.test("without traces, and with nodes that are down", async (t) => {
   const data = temporaryFolder(t);
   await using cluster = await open({ data, replicas: 2, chaos: true, aborts: "return" });

@@ -215,7 +215,11 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   first.type("garbage");
   await first.see(/garbage/);
   first.type("\u0003");
-  await first.see(/\^C\r\n.*ayes> /s);
+  await first.see(/\^C\r\n[^(]*ayes> /s);
+  first.type("\u0003");
+  await first.see(/\^C\r\n\(To exit, press Ctrl-D or type quit\)\r\n.*ayes> /s);
+  first.type("dashboard\r");
+  await first.see(/Open http:\/\/127\.0\.0\.1:\d+ in a browser.*ayes> /s);
   first.type(".exit\r");
   await first.see(/unknown command "\.exit"\. Did you mean exit\?/);
   first.type("put old/1 x; del old/ --prefix\r");

@@ -233,8 +233,9 @@ t.test("rollback, refusals, and what is left of a transaction after them", async
   await run(session, "begin; put u1 1; rollback");
   t.equal(session.pending, undefined);
   t.match(await last(session, "rollback"), { kind: "failed", error: { message: /Type `begin` first/ } });
-  t.match(await last(session, "begin; commit"), { kind: "failed", error: { message: /empty/ } });
-  t.match(await last(session, "put u1 text; add u1 1"), {
+  t.match(await last(session, "begin; commit"), { result: { outcome: "committed", txn: undefined } });
+  t.equal(session.pending, undefined);
+  t.match(await last(session, "begin; put u1 text; add u1 1"), {
     kind: "failed",
     error: { message: /cannot add to a value that is not a number/ },
   });

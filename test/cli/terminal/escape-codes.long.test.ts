@@ -32,7 +32,7 @@ const COMMANDS = split([
   "config | jobs | folder list | top --count 1 | record run.ayes --seconds 0.1 | replay run.ayes | debug run.ayes",
   "backup copy.ayes | restore copy.ayes copy | verify copy | compact copy | doctor copy --port 0 | export > rows",
   "import rows | token add ann --role admin --data copy | cert --out certs A=127.0.0.1 | migrate --print",
-  "lab partition < /dev/null | simulate --seeds 1 | explore --participants 1 --crashes 0 | completion bash | help",
+  "tour partition < /dev/null | simulate --seeds 1 | explore --participants 1 --crashes 0 | completion bash | help",
   "compare-protocols --replicas 1 --transactions 1 --hosts threads | bench --seconds 0.1 --replicas 1 --clients 1",
   // These commands run until they are stopped, or for minutes. Only their errors are seen here.
   "up --data rows --port 0 | coordinator | participant | dashboard | room --none | watch --since x | demo none",
