@@ -15,6 +15,8 @@ import { ALL_TO_ALL, messageLabel, recordLabel, roleOf } from "./terms.js";
 /** `says` is what happens, and `means` explains it. */
 export type Caption = { says: string; means: string };
 
+export const BLOCKS = "No running participant knows the decision, and none may decide alone. The protocol blocks.";
+
 /** The events of one frame, and the messages of earlier frames. */
 type Events = { received: Arrow[]; written: Mark[]; sent: Arrow[]; sentBefore: Arrow[] };
 
@@ -96,7 +98,7 @@ function lifeCaption(life: Break, film: Film, number: number): Caption {
   if (lane !== diagram.coordinator || blocked.length === 0 || state === "starting") {
     return { says, means: meaningOf({ is: "life", of: life }, diagram) };
   }
-  return { says, means: "No running participant knows the decision, and none may decide alone. The protocol blocks." };
+  return { says, means: BLOCKS };
 }
 
 function foldCaption(fold: Fold, diagram: Diagram): Caption {
@@ -189,7 +191,7 @@ function deedsOf(lane: string, { received, written, sent, sentBefore }: Events):
   return deeds.filter(({ rest }) => rest !== "");
 }
 
-function recordText(label: string): string {
+export function recordText(label: string): string {
   return label === "survivors" ? "the list of survivors" : `${/^[aeiou]/.test(label) ? "an" : "a"} ${label} record`;
 }
 

@@ -65,6 +65,9 @@ const LIVES: Readonly<Record<string, string>> = {
   silent: "It may be down, slow or cut off. The other nodes cannot tell which.",
 };
 
+export const LOSES_MEMORY =
+  "A crashed node loses its memory. Only what it has flushed to its write-ahead log survives.";
+
 export function meaningOf(item: Item, diagram: Diagram): string {
   switch (item.is) {
     case "message":
@@ -80,7 +83,7 @@ export function meaningOf(item: Item, diagram: Diagram): string {
         return "The client has no log. A prepared replica will time out and ask the coordinator to resolve the transaction.";
       if (item.of.state === "starting" && item.of.lane === diagram.coordinator)
         return "Its log tells it what it had decided.";
-      return LIVES[item.of.state] ?? "It loses its memory. Only what it has flushed to its write-ahead log survives.";
+      return LIVES[item.of.state] ?? LOSES_MEMORY;
     case "fold":
       return "A node that gets no useful answer repeats its message after each timeout.";
   }

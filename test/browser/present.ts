@@ -15,7 +15,7 @@ import type { Stage } from "./stage.js";
 export const LAPTOP = { width: 1366, height: 768 };
 const PHONE = { width: 390, height: 750 };
 const RECOVERED =
-  /^Recovered: c1 restarted and read its log\. c1 sent COMMIT\. n1, n2 and n3 committed, and their locks opened\./;
+  /^Recovered: c1 crashed after it flushed a commit record.* so it sent COMMIT\. n1, n2 and n3 committed, and their locks opened\./;
 const KEYSTROKE_MS = 60;
 const REPLAY = ".living[data-showing=frame]";
 const PRESENT = ".living[data-showing=present]";
@@ -32,7 +32,7 @@ const SAMPLE = `window.contradictions = new Set();
       isDown !== (text("[data-node=c1] .mark") === "down") ||
       (isDown ? /All is well/ : /c1(, which)? is down/).test(headline) ||
       (headline.startsWith("Blocked") && !text(".living .is-blocked .holds").includes("stock"));
-    if (/All is well/.test(headline) && /c1 is down/.test(text(".living .caption"))) contradictions.add(text("main"));
+    if (/All is well/.test(headline) && /is down|Blocked/.test(text(".living .caption"))) contradictions.add(text("main"));
     if (isWrong) contradictions.add(headline + " " + text(".living"));
   }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true })`;
 
@@ -81,6 +81,11 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
   await page.screenshot({ path: join(PICTURES, "recovery.png") });
   await replicasFitPhone(t, visit, "recovery");
   t.same(await page.evaluate("[...contradictions]"), []);
+  await stage.run("crash n2 stay");
+  await visit.see(`${PRESENT} .caption`, /^n2 crashed after it had finished its part/);
+  await stage.run("restart n2");
+  await visit.see(`${PRESENT} .caption`, /^n2 restarted and replayed its log/);
+  await visit.miss(".living button:text('Pause replay')");
   await stage.run("put tea 1");
   await visit.see(`${PRESENT} .caption`, /^Committed.*The last write was put tea = 1/);
 }

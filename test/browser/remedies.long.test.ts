@@ -42,7 +42,7 @@ if (browser) {
     await visit.press("Restart", "dialog");
     await visit.see(
       caption,
-      /^Recovered: n2 restarted and read its log\..* n2 (committed|aborted), and its locks opened/,
+      /^Recovered: n2 crashed after it voted YES.* n2 restarted and found a prepare record.* their locks opened/,
     );
   });
 

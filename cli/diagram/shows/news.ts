@@ -2,7 +2,6 @@
 
 import type { LogTailEntry, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../runtime/api/cluster/tracing.js";
-import type { Caption } from "../captions.js";
 import { type Film, isTaken } from "../film.js";
 import { ALL_TO_ALL } from "../terms.js";
 
@@ -44,33 +43,4 @@ export function framesToReplay({ diagram, moments, flights }: Film): number[] {
     });
     return hasRow || hasMessage ? [number] : [];
   });
-}
-
-export function lifeCaption({
-  node,
-  state,
-  epoch,
-  reason = "",
-}: Pick<Life, "node" | "state"> & Partial<Pick<NodeStatus, "epoch" | "reason">>): Caption {
-  const why = reason.replace(/^./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
-  switch (state) {
-    case "starting":
-      return {
-        says: `The supervisor starts ${node}, which replays its write-ahead log.`,
-        means: "The log restores its locks and its unfinished transactions.",
-      };
-    case "up":
-      return {
-        says: `${node} is up${epoch === undefined ? "" : `, in epoch ${epoch}`}.`,
-        means: "The other nodes drop late messages from its earlier epochs.",
-      };
-    case "catching-up":
-      return { says: `${node} copies the commits that it has missed.`, means: why };
-    case "silent":
-      return { says: `${node} does not answer.`, means: "The other nodes cannot tell whether it is slow or down." };
-    case "stopped":
-      return { says: `${node} stops.`, means: why };
-    default:
-      return { says: `${node} is down. Its memory and its mailbox are lost.`, means: why };
-  }
 }

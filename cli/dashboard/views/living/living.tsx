@@ -2,12 +2,8 @@
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogTailEntry, NodeStatus, Status } from "../../../../runtime/api/cluster/status.js";
-import type { Life } from "../../../../runtime/api/cluster/tracing.js";
-import { stillPrepared } from "../../../diagram/account.js";
-import type { Caption } from "../../../diagram/captions.js";
 import { CLIENT } from "../../../diagram/causality.js";
-import { lifeCaption } from "../../../diagram/shows/news.js";
-import { recoveryOf } from "../../../diagram/shows/recovery.js";
+import { type PresentCaption, presentCaption } from "../../../diagram/shows/present.js";
 import type { Replay } from "../../../diagram/shows/replay.js";
 import { writtenKeyOf } from "../../../diagram/shows/values.js";
 import { stageFor } from "../../../diagram/stage.js";
@@ -52,15 +48,15 @@ export function LivingCluster({ status }: { status: Status }) {
   useEffect(() => () => reel.showPresent(), []);
   useEffect(followClosely, []);
   const [clip, latest, traffic] = [reel.clip.value, reel.latest.value, mayReplay ? undefined : recent];
-  const [shown, life, isReading] = [{ status, clip, latest, traffic }, reel.life.value, reel.pace.isReading.value];
+  const [shown, isReading] = [{ status, clip, latest, traffic }, reel.pace.isReading.value];
   // On a phone, the caption lies below the first screen.
   useEffect(() => {
     if (isReading) box.current?.parentElement?.scrollIntoView({ block: "nearest" });
   }, [isReading]);
   // A frame is a new clip in every repaint, but keeps its caption.
   const caption = useMemo(
-    () => captionFor(shown, life, isReading),
-    [status, latest, traffic, life, isReading, clip?.replay, clip?.number],
+    () => captionFor(shown, isReading),
+    [status, latest, traffic, isReading, clip?.replay, clip?.number],
   );
   return (
     <section
@@ -97,7 +93,7 @@ function Label({ reel, replay, delay }: { reel: Reel; replay: Replay | undefined
     <div class="tense">
       <strong>{replay ? "Replay" : reachable.value ? "Live" : "Last known state"}</strong>{" "}
       <span class="subject clip" title={subject}>
-        {subject ?? (reel.pace.isPaused.value && "The next write will stop at its first step.")}
+        {subject}
       </span>
       {replay && (
         <button type="button" class="strong" onClick={() => reel.showPresent()}>
@@ -114,11 +110,13 @@ function Controls({ reel, isReplaying }: { reel: Reel; isReplaying: boolean }) {
   const { pace, latest } = reel;
   return (
     <div class="controls">
-      <button type="button" onClick={() => reel.replayLatest()} aria-disabled={!latest.value}>
-        Replay slowly
-      </button>
-      <button type="button" class="play" onClick={() => pace.toggle(isReplaying)}>
-        {pace.isPaused.value ? "Play" : "Pause replay"}
+      <button
+        type="button"
+        class="play"
+        onClick={() => (isReplaying ? pace.toggle() : reel.replayLatest())}
+        aria-disabled={!latest.value}
+      >
+        {isReplaying ? (pace.isPaused.value ? "Play" : "Pause replay") : "Replay slowly"}
       </button>
       <button type="button" onClick={() => reel.step(-1)} aria-disabled={!isReplaying} aria-label="One step back">
         ‹
@@ -215,9 +213,7 @@ function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string })
   );
 }
 
-type Story = Caption & { isRecovery?: true };
-
-function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undefined, isReading: boolean): Story {
+function captionFor({ status, clip, latest, traffic }: Shown, isReading: boolean): PresentCaption {
   if (clip && isReading) return clip.replay.captionAt(clip.number);
   if (clip)
     return { says: "This is the last write in slow motion.", means: "Pause or step to read what each message means." };
@@ -228,35 +224,13 @@ function captionFor({ status, clip, latest, traffic }: Shown, life: Life | undef
       : "Single messages are shown only for traced transactions.";
     return { says: "These are the rates of the last few seconds.", means: `${why} ${hint}` };
   }
-  const hung = status.nodes.find(({ state }) => state === "silent");
-  if (hung) return lifeCaption({ ...hung, node: hung.id });
-  const story = latest && storyOf(latest, status, life, `The last write was ${latest.title}. ${hint}`);
-  if (story) return story;
-  if (life) return lifeCaption(life);
+  const present = presentCaption(status, latest);
+  if (present) return { ...present, means: `${present.means} ${hint}` };
   const invitation = status.traced && may("trace") ? "Write a key below or at the prompt, and watch it travel." : "";
   return {
     says: "Each node is an actor with its own mailbox, locks and write-ahead log.",
     means: `${invitation} ${hint}`,
   };
-}
-
-/** What has become of the last write. Undefined if the state of a node matters more, or if the films are outdated. */
-function storyOf({ films, ending }: Replay, status: Status, life: Life | undefined, means: string): Story | undefined {
-  const diagrams = films.map(({ diagram }) => diagram);
-  const stateOf = (id: string): string | undefined => status.nodes.find((node) => node.id === id)?.state;
-  const isRunning = (id: string): boolean => stateOf(id) === "up" || stateOf(id) === "starting";
-  if (life && !isRunning(life.node)) return undefined;
-  const [recovery] = diagrams.flatMap((diagram) => recoveryOf(diagram) ?? []);
-  if (recovery && status.nodes.every(({ state }) => state === "up")) return { says: recovery, means, isRecovery: true };
-  // The steps of a recovery are too quick to read, so one caption stands for all of them.
-  const [awaited] = diagrams.flatMap(({ waits, trace }) => (stillPrepared(trace.steps).length > 0 ? waits : []));
-  const isWhole = status.nodes.every(({ id }) => isRunning(id)) && !status.links?.some(({ cut }) => cut);
-  if (awaited && isWhole) return { says: `Recovering: ${awaited.missing} restarts and reads its log.`, means };
-  // The film of an open transaction can be older than the status.
-  const isCurrent = diagrams.every(({ txn, end }) => {
-    return status.inDoubt.some((doubt) => doubt.txn === txn) === (end.outcome === "undecided" || end.blocked);
-  });
-  return isCurrent && !life ? { says: ending, means } : undefined;
 }
 
 function interactionOf(status: Status, fail: (failure: Failure | undefined) => void): Interaction {

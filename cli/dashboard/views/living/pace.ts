@@ -28,9 +28,9 @@ export class Pace {
     remember("speed", String(speed));
   }
 
-  toggle(isReplaying: boolean): void {
+  toggle(): void {
     this.isPaused.value = !this.isPaused.value;
-    this.isReading.value = isReplaying || this.isPaused.value;
+    this.isReading.value = true;
   }
 
   step(by: 1 | -1): void {

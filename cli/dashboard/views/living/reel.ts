@@ -5,9 +5,9 @@
 
 import { signal } from "@preact/signals";
 import type { Status } from "../../../../runtime/api/cluster/status.js";
-import type { Life, Trace, TraceSummary } from "../../../../runtime/api/cluster/tracing.js";
-import { stillPrepared } from "../../../diagram/account.js";
+import type { Trace, TraceSummary } from "../../../../runtime/api/cluster/tracing.js";
 import { framesToReplay, newsBetween } from "../../../diagram/shows/news.js";
+import { isOutdated } from "../../../diagram/shows/present.js";
 import { type Replay, replaysOf } from "../../../diagram/shows/replay.js";
 import { ask, part } from "../../live/ask.js";
 import { conditionOf, delayText } from "../../live/states.js";
@@ -26,8 +26,6 @@ export class Reel {
   readonly clip = signal<Clip | undefined>(undefined);
   /** The newest write, whether it was played or not. */
   readonly latest = signal<Replay | undefined>(undefined);
-  /** The last crash or restart, unless a write has advanced since. */
-  readonly life = signal<Life | undefined>(undefined);
   readonly pace = new Pace();
   #before: { status: Status; replaysUntil: number } | undefined;
   /** The transactions that have advanced since their traces were read. */
@@ -45,10 +43,9 @@ export class Reel {
     const { txns, lives } = before ? newsBetween(before.status, status) : { txns: open, lives: [] };
     const hasChanged = !before || situationOf(before.status) !== situationOf(status);
     if (hasChanged) this.showPresent();
-    if (!before) void this.#readLast(status, mayReplay);
     if ((!mayReplay || delayText(status.nodes)) && !this.pace.isReading.value) this.#end();
-    if (hasChanged || lives.length > 0) this.life.value = lives.at(-1);
-    this.#note(txns, (before?.status ?? status).traced === true);
+    this.#note(txns, status, (before?.status ?? status).traced === true);
+    if (mayReplay && this.#txns.length === 0 && (!before || lives.length > 0)) void this.#readNewest(status);
     const unfinished = status.inDoubt.filter(({ txn }) => this.#txns.includes(txn));
     const isUnderWay = !hasChanged && unfinished.some(({ ageMs }) => ageMs < STUCK_MS);
     if (!mayReplay || this.#txns.length === 0 || isUnderWay) return;
@@ -75,36 +72,37 @@ export class Reel {
   }
 
   /** For a transaction without a trace, the server would read the logs of all nodes. */
-  #note(txns: readonly string[], wasTraced: boolean): void {
+  #note(advanced: readonly string[], status: Status, wasTraced: boolean): void {
+    const latest = this.latest.value;
+    // A restarted node can finish a transaction before any status has shown its log.
+    const txns = advanced.length === 0 && latest && isOutdated(latest, status) ? txnsOf(latest) : advanced;
     this.#txns = wasTraced ? [...new Set([...this.#txns, ...txns])].slice(-TXNS_MOST) : [];
     if (!wasTraced && txns.length > 0) this.latest.value = undefined;
   }
 
-  /** A page that is opened after a write can still replay that write. */
-  async #readLast({ nodes, inDoubt }: Status, mayReplay: boolean): Promise<void> {
-    if (!mayReplay || inDoubt.length > 0 || !nodes.some(({ details }) => details?.logTail?.length)) return;
+  /** Finds the write that preceded the opening of the page, or a crash. No status shows a write that no running node has logged. */
+  async #readNewest(status: Status): Promise<void> {
+    const read = ++this.#reads;
     const query = { limit: "1", internal: "false" };
     const { traces = [] } = await ask<{ traces?: TraceSummary[] }>("v1/traces", query).catch(() => ({ traces: [] }));
-    const replay = (
-      await replaysOf(
-        traces.map(({ txn }) => txn),
-        readTrace,
-      )
-    ).at(-1);
+    const replay = await this.#replayOf(traces.map(({ txn }) => txn));
     // The trace of a killed process can end before its transaction does.
-    const isFinished = replay?.films.every(({ diagram }) => stillPrepared(diagram.trace.steps).length === 0);
-    if (isFinished && this.#reads === 0) this.latest.value = replay;
+    const isUsable = replay && (this.latest.value || !isOutdated(replay, status));
+    if (isUsable && read === this.#reads) this.latest.value = replay;
+  }
+
+  /** A late record of a race's winner must not replace the race. */
+  async #replayOf(txns: readonly string[]): Promise<Replay | undefined> {
+    const known = txnsOf(this.latest.value);
+    return (await replaysOf(txns.every((txn) => known.includes(txn)) ? known : txns, readTrace)).at(-1);
   }
 
   async #read(txns: readonly string[], mayPlay: boolean): Promise<void> {
     const [read, interruptions] = [++this.#reads, this.#interruptions];
-    // A late record of a race's winner must not replace the race.
-    const known = txnsOf(this.latest.value);
-    const replay = (await replaysOf(txns.every((txn) => known.includes(txn)) ? known : txns, readTrace)).at(-1);
+    const replay = await this.#replayOf(txns);
     if (!replay || read !== this.#reads) return;
     this.latest.value = replay;
     if (interruptions !== this.#interruptions) return;
-    this.life.value = undefined;
     const isNew = txnsOf(replay).some((txn) => !this.#lastPlayed.includes(txn));
     // The replay of a crash would hide the state that the crash or the restart has just led to.
     const isOrdinary = replay.films.every(({ diagram }) => diagram.breaks.length === 0);

@@ -1,0 +1,252 @@
+/**
+ * Derives the first page's caption from the status and the trace of the last write. After a crash, it says who crashed at which
+ * step, how the outcome became known, and who still waits for whom.
+ */
+
+import { isEnd } from "../../../actors/record.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import type { Step } from "../../../runtime/api/cluster/tracing.js";
+import { listed } from "../../../runtime/support/text.js";
+import { stillPrepared } from "../account.js";
+import { BLOCKS, type Caption } from "../captions.js";
+import type { Diagram } from "../diagram.js";
+import { LOSES_MEMORY, meaningOf } from "../meanings.js";
+import { messageLabel, reasonText } from "../terms.js";
+import {
+  advancedAt,
+  type Crash,
+  crashesIn,
+  interrupts,
+  lastRecordOf,
+  logsOutcome,
+  RUNNING,
+  stepOf,
+} from "./crashes.js";
+import type { Replay } from "./replay.js";
+
+export type PresentCaption = Caption & { isRecovery?: true };
+
+/** Undefined if there is neither a crash nor a write to report. */
+export function presentCaption(status: Status, latest: Replay | undefined): PresentCaption | undefined {
+  const hung = status.nodes.find(({ state }) => state === "silent");
+  if (hung)
+    return { says: `${hung.id} does not answer.`, means: "The other nodes cannot tell whether it is slow or down." };
+  const diagrams = latest?.films.map(({ diagram }) => diagram) ?? [];
+  const crashes = crashesIn(status);
+  const diagram = diagrams.find((one) => crashes.some((crash) => interrupts(crash, one)));
+  const interrupting = crashes.filter((crash) => diagram && interrupts(crash, diagram));
+  const later = laterCrashes(crashes, interrupting, diagrams);
+  const absent = status.nodes.filter(
+    ({ id, state }) => state !== "up" && !interrupting.some(({ node }) => node === id),
+  );
+  const isOpen = status.inDoubt.some((doubt) => diagrams.some(({ txn }) => txn === doubt.txn));
+  if (!latest || (later.length > 0 && !isOpen)) return nodesCaption(absent, later, status, latest);
+  const subject = `The last write was ${latest.title}.`;
+  if (!diagram) {
+    const ending = isOutdated(latest, status) ? "The write is under way." : latest.ending;
+    return { says: sentences(...absent.map(stateText), ending), means: subject };
+  }
+  const story = crashCaption(interrupting, diagram, status);
+  return { ...story, says: sentences(story.says, ...absent.map(stateText)), means: sentences(story.means, subject) };
+}
+
+/** Whether the trace shows a running node as prepared, although the status is newer and no longer lists the transaction. */
+export function isOutdated({ films }: Replay, status: Status): boolean {
+  return films.some(({ diagram: { txn, trace } }) => {
+    const isOpen = stillPrepared(trace.steps).some((node) => isUp(node, status));
+    return isOpen && !status.inDoubt.some((doubt) => doubt.txn === txn);
+  });
+}
+
+/** The crashes and restarts that are more recent than the story of the last write, oldest first. */
+function laterCrashes(
+  crashes: readonly Crash[],
+  interrupting: readonly Crash[],
+  diagrams: readonly Diagram[],
+): Crash[] {
+  const timeOf = ({ changedAt = 0 }: Crash): number => changedAt;
+  // A node that has finished its part can crash while the others are still finishing theirs.
+  const isAfterWrite = (crash: Crash): boolean =>
+    diagrams.every((diagram) => crash.at > diagram.startedAt || timeOf(crash) > advancedAt(diagram));
+  const since = Math.max(0, ...interrupting.map(timeOf));
+  const later = crashes.filter((crash) => timeOf(crash) > since && isAfterWrite(crash));
+  return later.sort((one, other) => timeOf(one) - timeOf(other));
+}
+
+/** The caption after a crash or a restart that has interrupted no known transaction. */
+function nodesCaption(
+  absent: readonly NodeStatus[],
+  later: readonly Crash[],
+  { inDoubt }: Status,
+  latest: Replay | undefined,
+): Caption | undefined {
+  const last = later.at(-1);
+  const states = absent.map((node) => {
+    const hasFinished = node.id === last?.node && latest?.stepsAt(node.id).some(logsOutcome);
+    const isDown = !RUNNING.includes(node.state);
+    return hasFinished && isDown
+      ? `${node.id} crashed after it had finished its part of ${latest?.title}.`
+      : stateText(node);
+  });
+  const says = sentences(last?.state === "up" ? `${last.node} restarted and replayed its log.` : "", ...states);
+  if (says === "") return undefined;
+  const means = absent.some(({ state }) => !RUNNING.includes(state))
+    ? LOSES_MEMORY
+    : "The log restores a node's locks and its unfinished transactions.";
+  return { says: sentences(says, inDoubt.length === 0 ? "No transaction is in doubt." : ""), means };
+}
+
+function stateText({ id, state }: NodeStatus): string {
+  if (state === "starting") return `The supervisor restarts ${id}, which replays its log.`;
+  if (state === "catching-up") return `${id} copies the commits that it has missed.`;
+  return state === "stopped" ? `${id} has stopped.` : `${id} has crashed, and is down.`;
+}
+
+function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Status): PresentCaption {
+  const { trace, end } = diagram;
+  const lost = crashes.find(({ node }) => node === diagram.coordinator);
+  const decisions = lost ? survivalOf(lost, diagram) : [decisionOf(diagram)];
+  const restarts = crashes.map((crash) => [crash.node, restartOf(crash, diagram)] as const);
+  const isBlocked = end.blocked && lost !== undefined && !RUNNING.includes(lost.state);
+  const isRecovery =
+    crashes.every(({ state }) => state === "up") && stillPrepared(trace.steps).length === 0 && !end.isSplit;
+  const restarted = ofEach(restarts.map(([node, { says }]) => [node, says]));
+  const result = end.isSplit ? end.sentence : resultOf(diagram);
+  const says = sentences(
+    isBlocked ? "Blocked:" : isRecovery ? "Recovered:" : "",
+    ...ofEach(crashes.map((crash) => [crash.node, `crashed ${stepOf(crash, diagram)}.`])),
+    ...decisions.map(({ says }) => says),
+    // The survivors of a coordinator can finish before it is back.
+    ...(lost && decisions.length > 0 ? [result, ...restarted] : [...restarted, result]),
+    ...waitsIn(diagram, status),
+  );
+  const reason = [...decisions, ...restarts.map(([, caption]) => caption)].findLast(({ means }) => means !== "");
+  return { says, means: isBlocked ? BLOCKS : (reason?.means ?? LOSES_MEMORY), ...(isRecovery && { isRecovery }) };
+}
+
+/** The decision of a transaction whose coordinator has not crashed. */
+function decisionOf({ end, coordinator, costs }: Diagram): Caption {
+  if (end.outcome === "undecided" || end.isSplit) return { says: "", means: "" };
+  if (costs.way !== "led") return { says: end.sentence, means: "" };
+  if (end.outcome === "committed") {
+    const means = "A participant cannot take back its yes vote, not even by crashing.";
+    return { says: `All had voted yes, so ${coordinator} decided to commit.`, means };
+  }
+  const reason = end.why ? `, because ${reasonText(end.why)}` : "";
+  return {
+    says: `${coordinator} decided to abort${reason}.`,
+    means: "A commit needs the yes vote of every participant.",
+  };
+}
+
+/** What the participants found out while their coordinator was down: through an election, or from a peer. */
+function survivalOf(lost: Crash, diagram: Diagram): Caption[] {
+  const { trace, arrows, marks } = diagram;
+  const backAt = Math.min(...trace.steps.filter((step) => isAfter(lost, step)).map(({ at }) => at));
+  const endings = trace.steps.filter((step) => step.node !== lost.node && step.at < backAt && logsOutcome(step));
+  const tellersOf = ({ inputs }: Step): string[] =>
+    inputs.flatMap((one) => (one.kind === "message" && one.body.kind === "decide" ? one.source : []));
+  const meaningAt = (node: string | undefined): string => {
+    const mark = marks.find(({ lane, record }) => lane === node && isEnd(record));
+    return mark ? meaningOf({ is: "record", of: mark }, diagram) : "";
+  };
+  const unprepared = nodesOf(
+    endings.filter((step) => !hasPrepared(step.node, diagram) && tellersOf(step).length === 0),
+  );
+  const refusal = { says: `${listed(unprepared)} had not voted yes, and aborted.`, means: meaningAt(unprepared[0]) };
+  const found = unprepared.length > 0 ? [refusal] : [];
+  const elected = arrows.findLast(({ body, source }) => body.kind === "state-request" && source !== lost.node)?.source;
+  if (elected !== undefined) {
+    const hasDecided = endings.some((step) => step.node === elected && tellersOf(step).length === 0);
+    const decision = hasDecided ? ", which collected their states and decided" : "";
+    const means = hasDecided ? meaningAt(elected) : "";
+    return [{ says: `The survivors elected ${elected}${decision}.`, means }, ...found];
+  }
+  const learners = nodesOf(endings.filter((step) => tellersOf(step).some((source) => source !== lost.node)));
+  const knowers = nodesOf(endings).filter((node) => !learners.includes(node));
+  const answer = arrows.find(({ body, source }) => body.kind === "decide" && source !== lost.node);
+  if (learners.length === 0 || !answer) return found;
+  const peer = knowers.length > 0 ? `a peer, because ${listed(knowers)} knew it` : answer.source;
+  return [
+    ...found,
+    {
+      says: `${listed(learners)} learned the outcome from ${peer}.`,
+      means: meaningOf({ is: "message", of: answer }, diagram),
+    },
+  ];
+}
+
+/** What a restarted node found in its log, and what it did with that. The sentence lacks its subject. */
+function restartOf(crash: Crash, diagram: Diagram): Caption {
+  const { node, state } = crash;
+  if (state !== "up") return { says: RUNNING.includes(state) ? "is restarting, and replays its log." : "", means: "" };
+  const record = lastRecordOf(crash, diagram);
+  const isKnown = record?.step.flushed !== false;
+  const found = `restarted and ${isKnown ? `found ${record?.text ?? "no record of the write"} in` : "replayed"} its log`;
+  const sent = diagram.arrows.find(({ body, source, epoch = 0 }) => {
+    return body.kind === "decide" && source === node && epoch > crash.epoch && node === diagram.coordinator;
+  });
+  if (sent?.body.kind === "decide" && sent.body.presumed)
+    return { says: `${found}, so it presumed an abort.`, means: "A commit would be in the log, so the abort is safe." };
+  if (record?.isOutcome && sent && diagram.costs.protocol === "2pc")
+    return {
+      says: `${found}, so it sent ${messageLabel(sent.body)}.`,
+      means: "A decision on disk survives any crash.",
+    };
+  const hasLearned = diagram.trace.steps.some((step) => isAfter(crash, step) && logsOutcome(step));
+  if (!record || record.isOutcome || !hasLearned) return { says: `${found}.`, means: "" };
+  const means = "A node that has crashed may have missed the decision, so it must not decide alone.";
+  return { says: `${found}, so it asked the others for the outcome.`, means };
+}
+
+function resultOf(diagram: Diagram): string {
+  const { trace, end, participants } = diagram;
+  const prepared = participants.filter((node) => hasPrepared(node, diagram));
+  if (prepared.length === 0) return "No replica has prepared, so nothing is locked or written.";
+  const released = prepared.filter((node) => !stillPrepared(trace.steps).includes(node));
+  if (released.length === 0) return "";
+  return `${listed(released)} ${end.outcome}, and ${released.length > 1 ? "their" : "its"} locks opened.`;
+}
+
+/** The status knows whom a running node waits for. Only the trace knows that a crashed node is still prepared. */
+function waitsIn({ txn, trace }: Diagram, status: Status): string[] {
+  const waits = Object.entries(status.inDoubt.find((doubt) => doubt.txn === txn)?.waits ?? {});
+  const waiting = grouped(waits.map(([node, wait]) => [node, listed(wait.for)]));
+  const down = stillPrepared(trace.steps).filter((node) => !isUp(node, status));
+  return [
+    ...waiting.map(([awaited, nodes]) => `${listed(nodes)} ${nodes.length > 1 ? "wait" : "waits"} for ${awaited}.`),
+    ...ofEach(down.map((node) => [node, "is still prepared, and has to learn the outcome when it is back."])),
+  ];
+}
+
+/** Takes a node and a predicate for each sentence. Nodes with the same predicate share a sentence. */
+function ofEach(predicates: readonly (readonly [string, string])[]): string[] {
+  return grouped(predicates).map(([says, nodes]) => `${nodes.length > 1 ? "Each of " : ""}${listed(nodes)} ${says}`);
+}
+
+/** Takes pairs of a node and a text, and returns each text that is not empty with its nodes. */
+function grouped(texts: readonly (readonly [string, string])[]): [string, string[]][] {
+  const groups = new Map<string, string[]>();
+  for (const [node, text] of texts) if (text !== "") groups.set(text, [...(groups.get(text) ?? []), node].sort());
+  return [...groups];
+}
+
+function hasPrepared(node: string, { marks }: Diagram): boolean {
+  return marks.some(({ lane, record }) => lane === node && record.kind === "prepared");
+}
+
+function isAfter(crash: Crash, { node, epoch }: Step): boolean {
+  return node === crash.node && epoch > crash.epoch;
+}
+
+function isUp(node: string, { nodes }: Status): boolean {
+  return nodes.some(({ id, state }) => id === node && state === "up");
+}
+
+function nodesOf(steps: readonly Step[]): string[] {
+  return [...new Set(steps.map(({ node }) => node))].sort();
+}
+
+function sentences(...parts: readonly string[]): string {
+  return parts.filter((part) => part !== "").join(" ");
+}
