@@ -164,7 +164,7 @@ async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<voi
   await visit.page.emulateMedia({ reducedMotion: "reduce" });
   await seeLog(visit, "n9");
   await stage.block();
-  await visit.see(`${showing("present")} .caption`, /^Blocked.*The last write/);
+  await visit.see(`${showing("present")} .caption`, /^Blocked.*The write was/);
   await visit.page.setViewportSize(LAPTOP);
   await visit.see("[data-tone=blocked]");
   await fitsLaptop(t, visit);

@@ -41,13 +41,13 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
   );
   const isOpen = status.inDoubt.some((doubt) => diagrams.some(({ txn }) => txn === doubt.txn));
   if (!latest || (later.length > 0 && !isOpen)) return nodesCaption(absent, later, status, latest);
-  const subject = `The last write was ${latest.title}.`;
   if (!diagram) {
     const ending = isOutdated(latest, status) ? "The write is under way." : latest.ending;
-    return { says: sentences(...absent.map(stateText), ending), means: subject };
+    return { says: sentences(...absent.map(stateText), ending), means: `The last write was ${latest.title}.` };
   }
   const story = crashCaption(interrupting, diagram, status);
-  return { ...story, says: sentences(story.says, ...absent.map(stateText)), means: sentences(story.means, subject) };
+  const means = `${story.means} The write was ${latest.title}.`;
+  return { ...story, says: sentences(story.says, ...absent.map(stateText)), means };
 }
 
 /** Whether the trace shows a running node as prepared, although the status is newer and no longer lists the transaction. */

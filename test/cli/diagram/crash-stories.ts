@@ -35,7 +35,7 @@ export const SCENARIOS: Scenario[] = (["2pc", "3pc"] as const).flatMap((protocol
 );
 
 export function headingOf({ protocol, node, at, targets }: Scenario): string {
-  return `## ${protocol}: crash ${node} at ${[at, ...(targets ?? [])].join(" ")} stay`;
+  return `## ${protocol}: crash ${node} at ${at}${targets ? ` targets ${targets}` : ""} stay`;
 }
 
 export function openCluster(): Promise<Cluster> {
