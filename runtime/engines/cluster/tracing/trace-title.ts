@@ -2,6 +2,7 @@
 
 import { pathIn } from "../../../../actors/data/file.js";
 import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
+import { isChange } from "../../../../actors/membership/view.js";
 import type { Message } from "../../../../actors/message.js";
 import type { Check, Operation, Value } from "../../../../actors/transaction.js";
 import type { Step } from "../../../api/cluster/tracing.js";
@@ -101,8 +102,9 @@ function queuesSentTo(operations: readonly Operation[]): string[] {
   return [...new Set(sent.map(({ parts: [, queue] }) => String(queue)))];
 }
 
-/** Names the work of workers and of expiry. It is called only when no key or file of the application is written. */
+/** Names the work of workers, of expiry and of in-sync replicas. It is called only when no key or file of the application is written. */
 function internalTitle(operations: readonly Operation[]): string | undefined {
+  if (isChange(operations)) return "change of members";
   const expired = operations.find(({ op }) => op === "expire");
   if (expired) return `expire ${shortened(keyLabel(expired.key), 60)}`;
   const rows = operations.flatMap(({ key }) => (isHiddenKey(key) ? [hiddenParts(key)] : []));

@@ -28,3 +28,15 @@ t.test("the list names what the application did, and hides what a worker did", a
   t.match(await app.tracing.traces({ id: internal?.txn ?? "none" }), [{ internal: true }], "an id finds it");
   await t.rejects(app.tracing.traces({ internal: "yes" } as object), { code: "invalid" });
 });
+
+t.test("a change of the in-sync replicas is no write of the application", async (t) => {
+  const app = await open({ temporary: true, trace: true, chaos: true, protocol: "3pc", membership: "up-set" });
+  t.teardown(() => app.close());
+  await app.crash("n3", { restart: false });
+  await app.restart("n3");
+  const [change] = await poll(
+    () => app.tracing.traces({ id: "members." }),
+    (traces) => traces.length > 0,
+  );
+  t.match(change, { title: "change of members", internal: true });
+});
