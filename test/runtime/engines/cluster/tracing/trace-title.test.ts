@@ -1,6 +1,6 @@
 /** A trace is named by what its transaction did, and the transactions of workers are hidden unless they are asked for. */
 
-import { until } from "../../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
