@@ -11,6 +11,8 @@ const RATIO = 1.2;
 const SPANS = 80;
 /** A client that has lost its answer asks again soon. */
 const REMEMBERED = 50_000;
+/** Every status checks the latest unknown transactions, so their number is small. */
+const FOLLOWED = 32;
 
 /** The upper bound of a span, in milliseconds. */
 export function spanOf(index: number): number {
@@ -28,6 +30,9 @@ export class Tally {
   #longest = 0;
   /** Ids of transactions whose end was counted. */
   readonly #ended = new TransactionMap<true>();
+  /** The latest transactions that were reported as unknown, each with whether it has been found committed. */
+  readonly #followed = new Map<string, boolean>();
+  #recovered = 0;
 
   /** Notes how a transaction ends, and passes the result on. */
   async count(running: Promise<Result>): Promise<Result> {
@@ -39,7 +44,28 @@ export class Tally {
 
   /** Notes how a transaction has ended. One that is sent again under its id ends once. */
   note(result: Result, tookMs: number): void {
-    if (!this.#isRepeated(result)) this.add(result, tookMs);
+    if (this.#isRepeated(result)) return;
+    this.add(result, tookMs);
+    if (result.outcome === "unknown") this.#follow(result.txn);
+    else if (result.outcome === "committed" && this.#followed.size > 0) {
+      // A client that has asked again counts the commit itself.
+      if (this.#followed.get(result.txn)) this.#recovered -= 1;
+      this.#followed.delete(result.txn);
+    }
+  }
+
+  #follow(txn: string): void {
+    if (!this.#followed.has(txn) && !this.#ended.has(txn)) this.#followed.set(txn, false);
+    if (this.#followed.size > FOLLOWED) this.#followed.delete(this.#followed.keys().next().value as string);
+  }
+
+  /** Counts the unknown transactions that have committed since the last call. */
+  countRecovered(hasCommitted: (txn: string) => boolean): void {
+    for (const [txn, isCounted] of this.#followed) {
+      if (isCounted || !hasCommitted(txn)) continue;
+      this.#followed.set(txn, true);
+      this.#recovered += 1;
+    }
   }
 
   /** Counts an outcome without remembering its transaction. */
@@ -73,6 +99,7 @@ export class Tally {
 
   get traffic(): Traffic {
     const spans = this.#spans.slice(0, this.#longest + 1);
-    return { committed: this.#committed, aborted: { ...this.#aborted }, unknown: this.#unknown, spans };
+    const recovered = this.#recovered > 0 && { recovered: this.#recovered };
+    return { committed: this.#committed, aborted: { ...this.#aborted }, unknown: this.#unknown, ...recovered, spans };
   }
 }

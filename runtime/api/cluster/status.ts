@@ -177,6 +177,8 @@ export type Traffic = {
   aborted: Partial<Record<ErrorCode, number>>;
   /** Transactions whose outcome was reported as unknown. */
   unknown: number;
+  /** How many of the `unknown` transactions have committed since, as far as their traces show. Absent if none has. */
+  recovered?: number;
   /**
    * A latency histogram. Bucket `i` counts transactions that took up to 0.05 * 1.2^i ms. Empty buckets at the end are
    * left out.

@@ -86,6 +86,7 @@ async function describeCluster(
   const links = [...faults.links];
   const busy = { ...(tasks.length > 0 && { tasks }), ...(links.length > 0 && { links }) };
   const nodes = seen.nodes.map((node) => repairs.marked(node));
+  if (tracing.isOn) tally.countRecovered((txn) => tracing.hasCommitted(txn));
   return { ...named, ...seen, nodes, ...busy, traffic: tally.traffic, lives: tracing.lately };
 }
 

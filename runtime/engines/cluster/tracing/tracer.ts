@@ -157,6 +157,13 @@ export class Tracer implements Tracing {
     }
   }
 
+  /** Whether a replica was seen to commit the transaction. It reads no log. */
+  hasCommitted(txn: TxnId): boolean {
+    this.#catchUp();
+    const records = this.#book.heard(txn)?.steps.flatMap((step) => step.records) ?? [];
+    return records.some(({ record }) => record.kind === "concluded" && record.outcome === "committed");
+  }
+
   traces(query?: TraceQuery): Promise<TraceSummary[]> {
     this.#catchUp();
     return this.#book.traces(query);
