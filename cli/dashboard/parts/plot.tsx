@@ -2,12 +2,11 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
+import { drawnPoints, labelledTimes, type Points } from "./plot-data.js";
 import { shownTheme } from "./theme.js";
 
 /** A line of a plot; `tone` is the name of a colour. */
 export type Series = { name: string; tone: string };
-/** Seconds since 1970, then one list of numbers for each series. */
-export type Points = (number | null)[][];
 
 type PlotProps = { title: string; series: readonly Series[]; points: Points; unit?: (value: number) => string };
 
@@ -27,7 +26,11 @@ export function Plot({ title, series, points, unit = String }: PlotProps) {
   useEffect(() => {
     const element = place.current;
     if (!element) return;
-    const drawn = new uPlot(optionsFor(element, series, unit), latest.current as uPlot.AlignedData, element);
+    const drawn = new uPlot(
+      optionsFor(element, series, unit),
+      drawnPoints(latest.current) as uPlot.AlignedData,
+      element,
+    );
     plot.current = drawn;
     const watcher = new ResizeObserver(() => drawn.setSize({ width: element.clientWidth, height: HEIGHT }));
     watcher.observe(element);
@@ -36,7 +39,7 @@ export function Plot({ title, series, points, unit = String }: PlotProps) {
       drawn.destroy();
     };
   }, [theme, lines]);
-  useEffect(() => plot.current?.setData(points as uPlot.AlignedData), [points]);
+  useEffect(() => plot.current?.setData(drawnPoints(points) as uPlot.AlignedData), [points]);
   return (
     <figure class="plot">
       <figcaption>
@@ -81,10 +84,19 @@ function optionsFor(element: HTMLElement, series: readonly Series[], unit: (valu
       y: { range: (_plot, _least, most) => [0, Math.max(most * 1.1, 1)] },
     },
     axes: [
-      { ...axis, font, size: 26, space: 90, values: (_plot, splits) => splits.map(clockText) },
+      {
+        ...axis,
+        font,
+        size: 26,
+        splits: (_plot, _axis, first, last) => labelledTimes(first, last),
+        values: (_plot, splits) => splits.map(clockText),
+      },
       { ...axis, font, size: 64, values: (_plot, splits) => splits.map(unit) },
     ],
-    series: [{}, ...series.map(({ name, tone }) => ({ label: name, stroke: colour(tone), width: 1.5, points: DOTS }))],
+    series: [
+      {},
+      ...series.toReversed().map(({ name, tone }) => ({ label: name, stroke: colour(tone), width: 1.5, points: DOTS })),
+    ],
   };
   probe.remove();
   return options;

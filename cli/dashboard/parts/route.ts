@@ -7,7 +7,10 @@ import { tryOr } from "../../../runtime/support/thrown-values.js";
 export type Route = { view: string; subject: string | undefined; query: URLSearchParams; hash: string };
 
 /** Addresses of earlier releases, and the views that have replaced them. */
-const MOVED: ReadonlyMap<string, string> = new Map([["step", "playground"]]);
+const MOVED: ReadonlyMap<string, string> = new Map([
+  ["step", "playground"],
+  ["lab", "tours"],
+]);
 
 export const route = signal(read());
 addEventListener("hashchange", () => {

@@ -49,7 +49,7 @@ const VIEWS: readonly View[] = [
   { name: "files", title: "Files", View: FilesView, without: "server" },
   { name: "jobs", title: "Jobs", View: JobsView, needs: "metrics" },
   { name: "load", title: "Load", View: LoadView, needs: "metrics", with: "server" },
-  { name: "lab", title: "Tours", View: LabView, needs: "record" },
+  { name: "tours", title: "Tours", View: LabView, needs: "record" },
 ];
 
 /** The views that fit this cluster and the rights of this session. */

@@ -32,7 +32,7 @@ export function LabView() {
     setBusy(false);
     again();
   };
-  if (!answer) return <p class="faint">Asking which there are…</p>;
+  if (!answer) return <p class="faint">Loading the tours…</p>;
   const { running } = answer;
   const go = (step: "next" | "end") => act(() => tell(`v1/labs/${part(running?.id ?? "")}`, "lab", { step }));
   return (
@@ -45,7 +45,7 @@ export function LabView() {
           </button>
         ) : (
           <p class="faint">
-            Each runs on a temporary cluster, not on your data. In a terminal: <code>ayes lab</code>.
+            Each runs on a temporary cluster, not on your data. In a terminal: <code>ayes tour</code>.
           </p>
         )}
       </div>

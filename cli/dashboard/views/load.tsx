@@ -5,7 +5,8 @@ import { spanText } from "../../diagram/spans.js";
 import { type Second, secondsOf } from "../../statements/rates.js";
 import { recallSamples, samples, samplesOf } from "../live/samples.js";
 import { isAdmin } from "../live/session.js";
-import { Plot, type Points, type Series } from "../parts/plot.js";
+import { Plot, type Series } from "../parts/plot.js";
+import type { Points } from "../parts/plot-data.js";
 
 const MINUTES_MS = 5 * 60_000;
 const DAY_MS = 24 * 60 * 60_000;
@@ -46,8 +47,8 @@ export function LoadView() {
           points={reasonsOf(seconds, reasons)}
           unit={rateText}
         />
-        <Plot title="Cost of a transaction" series={COSTS} points={costsOf(seconds)} unit={rateText} />
-        <Plot title="Under way" series={DOUBTS} points={doubtsOf(seconds)} unit={rateText} />
+        <Plot title="Cost per transaction" series={COSTS} points={costsOf(seconds)} unit={rateText} />
+        <Plot title="Open transactions" series={DOUBTS} points={doubtsOf(seconds)} unit={rateText} />
       </div>
     </section>
   );
@@ -60,14 +61,14 @@ const ENDINGS: readonly Series[] = [
 ];
 const LATENCIES: readonly Series[] = [
   { name: "median", tone: "accent" },
-  { name: "95 %", tone: "warn" },
-  { name: "99 %", tone: "bad" },
+  { name: "p95", tone: "warn" },
+  { name: "p99", tone: "bad" },
 ];
 const COSTS: readonly Series[] = [
   { name: "messages", tone: "accent" },
   { name: "flushes", tone: "warn" },
 ];
-const DOUBTS: readonly Series[] = [{ name: "undecided", tone: "accent" }];
+const DOUBTS: readonly Series[] = [{ name: "in doubt", tone: "accent" }];
 
 function named(reasons: readonly string[]): Series[] {
   return reasons.map((name, index) => ({ name, tone: TONES[index % TONES.length] ?? "faint" }));

@@ -96,7 +96,7 @@ function Live(props: LiveProps) {
   const hint = (
     <p class={split ? "hint is-split" : "hint"} data-settled={isOver}>
       {split ?? (isOver ? show.settledText() : state.rival && isAsking ? RACE_HINT : advice)}{" "}
-      <a href={hrefOf("lab")}>Guided tours</a>
+      <a href={hrefOf("tours")}>Guided tours</a>
     </p>
   );
   return (

@@ -19,7 +19,8 @@ export function Tours({ labs: all }: { labs: LabList }) {
         <article class="card tour">
           <h3>With other people: the room</h3>
           <p>
-            Log in, talk, and vote on what is kept. When the coordinator dies, read what you learned from each other.
+            Chat with a group, and vote on proposals. When the coordinator crashes, the participants ask each other for
+            the outcome.
           </p>
           <p class="filters foot">
             <a class="button" href="room">
@@ -29,7 +30,7 @@ export function Tours({ labs: all }: { labs: LabList }) {
         </article>
       </TourList>
       <p>
-        <a href={hrefOf("lab")}>All {all.labs.length} tours</a>
+        <a href={hrefOf("tours")}>All {all.labs.length} tours</a>
       </p>
     </>
   );
@@ -43,7 +44,7 @@ async function startTour(lab: string): Promise<void> {
   const { labs, running } = await ask<LabList>("v1/labs");
   const start = async () => {
     await tell("v1/labs", "lab", { lab });
-    location.hash = hrefOf("lab", lab);
+    location.hash = hrefOf("tours", lab);
   };
   if (!running || running.over) return start();
   confirm({
@@ -74,8 +75,8 @@ export function TourList({ labs: { labs, running }, Heading, children }: TourLis
             <p>{about}</p>
             <p class="filters foot">
               {running?.lab === lab && !running.over ? (
-                <a class="button" href={hrefOf("lab", lab)}>
-                  Go on
+                <a class="button" href={hrefOf("tours", lab)}>
+                  Continue
                 </a>
               ) : (
                 <button type="button" disabled={busy} onClick={() => void start(lab)}>
