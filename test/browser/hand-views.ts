@@ -18,22 +18,22 @@ const PROPOSER = "ann <b>";
 export async function peopleTakeTheirSeats(t: Test, { proposer, people }: Company): Promise<void> {
   for (const [index, visit] of people.entries()) {
     await visit.page.goto(`${visit.url}vote/${NODES[index]}`);
-    await visit.see(".notice", `${NODES[index]} asks nobody: it votes yes to everything.`);
+    await visit.see(".notice", `${NODES[index]} gets no ballots, because it votes automatically.`);
     await visit.press("Ask a person");
     await visit.miss(".notice");
-    await visit.see(".empty", "Nothing waits for you.");
+    await visit.see(".empty", "No ballot is waiting.");
   }
   await proposer.open("vote");
-  for (const node of NODES) await proposer.see("tr", new RegExp(`${node}\\s*a person`));
+  for (const node of NODES) await proposer.see("tr", new RegExp(`${node}\\s*asks a person`));
   t.pass("all are asked from now on");
 }
 
 async function propose({ page }: Visit, text: string, name: string): Promise<void> {
-  await page.getByRole("textbox", { name: "Question" }).fill(text);
-  await page.getByRole("textbox", { name: "Name of the text" }).fill(name);
-  await page.getByRole("textbox", { name: "Your name" }).fill(PROPOSER);
-  await page.getByRole("combobox").selectOption("5 min");
-  await page.getByRole("button", { name: "Ask", exact: true }).click();
+  await page.getByRole("textbox", { name: "Proposal" }).fill(text);
+  await page.getByRole("textbox", { name: "Key" }).fill(name);
+  await page.getByRole("textbox", { name: "Proposer" }).fill(PROPOSER);
+  await page.getByRole("combobox", { name: "Timeout" }).selectOption("5 min");
+  await page.getByRole("button", { name: "Propose", exact: true }).click();
 }
 
 export async function allCommit(t: Test, { proposer, people }: Company, picture: Picture): Promise<void> {
@@ -42,10 +42,10 @@ export async function allCommit(t: Test, { proposer, people }: Company, picture:
   await propose(proposer, text, name);
   for (const visit of people) {
     await visit.see(".ballot h2", text);
-    await visit.see(".ballot .origin", `asked by ${PROPOSER} at`);
-    await visit.see(".ballot [role=timer]", /^(299|2[5-9]\d|300) s left/);
+    await visit.see(".ballot .origin", `Proposed by ${PROPOSER} at`);
+    await visit.see(".ballot [role=timer]", /^Timeout in (299|2[5-9]\d|300) s/);
   }
-  await proposer.see(".card", /Not yet heard: .*n1/);
+  await proposer.see(".card", /Waiting for n1.* to vote/);
   await picture({ name: "vote", address: "vote/n2", ready: ".ballot .proposal" });
   for (const visit of people) {
     await visit.press("Commit");
@@ -62,10 +62,10 @@ export async function allCommit(t: Test, { proposer, people }: Company, picture:
 export async function oneAborts(t: Test, { proposer, people: [first, second] }: Company): Promise<void> {
   await propose(proposer, "a pool", "pool");
   await second?.see(".ballot .proposal", "a pool");
-  await second?.page.getByRole("textbox", { name: "Why not" }).fill("too <b>expensive</b>");
+  await second?.page.getByRole("textbox", { name: "Reason for an abort" }).fill("too <b>expensive</b>");
   await second?.press("Abort");
   await proposer.see(".question[data-outcome=aborted] [data-vote='n2 no']", "too <b>expensive</b>");
-  await first?.see(".empty", "Nothing waits for you.");
+  await first?.see(".empty", "No ballot is waiting.");
   t.notOk((await proposer.texts(".adopted th")).includes("pool"));
 }
 
@@ -75,7 +75,7 @@ export async function nobodyAnswers(t: Test, { people: [first] }: Company, stage
   const ended = stage.tell("v1/transactions", { operations, checks, deadlineMs: 4000 });
   await first?.see(".ballot li", 'put a {"list":[1,"<i>"]}');
   await first?.see(".ballot li", "only if nothing absent");
-  await first?.see(".ballot [role=timer].bad", /^[1-4] s left, then it is a no/);
+  await first?.see(".ballot [role=timer].bad", /^Timeout in [1-4] s, which counts as Abort/);
   t.match(await ended, { outcome: "aborted", why: { detail: /the person at n\d did not answer in time/ } });
   await first?.miss(".ballot");
   await first?.see(".question [role=status]", /^You missed this vote/);
@@ -109,7 +109,10 @@ export async function allIsThereAgain(t: Test, { proposer, people }: Company, st
   await proposer.open("vote");
   await propose(proposer, "again", "again");
   await people[0]?.see(".ballot .proposal", "again");
-  await people[0]?.press("Abort");
-  await proposer.see(".card[data-outcome=aborted]", "Not adopted: n1 said no.");
+  // The Vote tab leads with the ballots of all participants.
+  for (const node of NODES) await proposer.see(`.head ~ .ballot[data-node=${node}] button`, "Commit");
+  await proposer.see(".ballot + p a[href=room]");
+  await proposer.press("Abort", ".ballot[data-node=n1]");
+  await proposer.see(".card[data-outcome=aborted]", "n1 voted Abort.");
   t.pass("the rule outlived the program");
 }

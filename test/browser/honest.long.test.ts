@@ -69,7 +69,7 @@ if (browser) {
     await stage.run(`tx ${keys.join(", ")}`);
     await stage.run("crash n2 stay");
     await visit.see(".state h1", "n2 is down.");
-    await visit.see(".state p", "Writes are refused until it is back. Reads work.");
+    await visit.see(".state p", "Every write needs n2, so writes are refused. Reads work.");
     await visit.open("data");
     await visit.see(".compared th", "n2 down");
     await visit.see(".under", "1-50 of 61 keys, the same on n1, n3; not compared: n2");
@@ -226,7 +226,11 @@ if (browser) {
   });
 
   t.test("a tour shows lines as lines", async (t) => {
-    await visit.open("lab");
+    await visit.open("tours");
+    await visit.see(".head code", "ayes tour");
+    const sizeOf = (selector: string): Promise<number> =>
+      page.evaluate(`parseFloat(getComputedStyle(document.querySelector("${selector}")).fontSize)`);
+    t.ok((await sizeOf(".tour h2")) > (await sizeOf(".tour p")), "a title is larger than its text");
     await page.locator("[data-lab=partition]").getByRole("button", { name: "Start" }).click();
     for (const step of [1, 2]) {
       await visit.see(`[data-next="${step}"]`);

@@ -48,7 +48,7 @@ if (browser) {
     plugIn();
     await stage.run("restart c1");
     await visit.see("[data-forced=t1]", /Heuristic mismatch.*It really is committed/s);
-    await page.getByRole("button", { name: "I have seen to the data" }).click();
+    await page.getByRole("button", { name: "I have corrected the data" }).click();
     await page.getByRole("button", { name: "It is", exact: true }).click();
     await visit.miss("[data-forced=t1]");
     t.same(await doubts(), []);

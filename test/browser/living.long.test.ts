@@ -34,7 +34,7 @@ async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> 
   await stage.run("put stock 8");
   await visit.see(`${showing("present")} .caption`, "The last write was put stock = 8");
   for (const words of [/sends PREPARE/, /vote.? YES/, /sends COMMIT/]) await stepTo(visit, words);
-  await visit.see(`${showing("frame")} [data-member=n1] .stored`, "stock old value");
+  await visit.see(`${showing("frame")} [data-member=n1] .stored`, /^stock\s*$/);
   await visit.press("Now", ".living");
   await visit.see(`${showing("present")} [data-member=n1] .log-end`, /prepare.*commit/);
   t.same(await visit.page.evaluate(CUT_OFF), []);
@@ -131,8 +131,9 @@ async function failureEndsWithRestart(_t: Test, visit: Visit, stage: Stage): Pro
 
 async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<void> {
   await stage.run("cut c1 n1");
-  await visit.see("[data-tone=warn]", "The link between c1 and n1 is cut.");
-  await stage.run("mend c1 n1");
+  await visit.see(".state.is-outage", "The link between c1 and n1 is cut.");
+  await visit.press("Mend the link", ".state");
+  await visit.press("Mend", "dialog");
   await visit.see("[data-tone=good] h1", "All is well");
 }
 

@@ -60,6 +60,7 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
   await page.getByRole("combobox", { name: "Speed" }).selectOption("1");
   await visit.see(".living [data-member=n1] .log-end");
   await page.evaluate(SAMPLE);
+  const { committed } = (await stage.ask<Status>("v1/status")).traffic;
   for (const [line] of readme.matchAll(/(?<=^ayes> ).*/gm)) {
     await sleep(line.length * KEYSTROKE_MS);
     if (/^(tx|restart) /.test(line)) await holdReplay(visit);
@@ -78,6 +79,7 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
   await visit.see(`${PRESENT} [data-member=n3] .holds`, "unlocked");
   await visit.see(`${PRESENT} .caption`, RECOVERED);
   await seeStock(visit, 9);
+  await visit.see(`${PRESENT} [data-member=client]`, `${committed + 2} commits so far`);
   await page.screenshot({ path: join(PICTURES, "recovery.png") });
   await replicasFitPhone(t, visit, "recovery");
   t.same(await page.evaluate("[...contradictions]"), []);

@@ -21,7 +21,8 @@ if (browser) {
   await stage.leave();
   await stage.comeBack();
   const visit = await Visit.begin(browser, stage.url);
-  const caption = ".living[data-showing=present] .caption";
+  const present = ".living[data-showing=present]";
+  const caption = `${present} .caption`;
 
   t.test("a page that is opened later knows the last write, and tells of no earlier run", async () => {
     await visit.see(caption, /^Committed.*The last write was put tea = 5/);
@@ -33,6 +34,15 @@ if (browser) {
     await stage.run("del tea");
     await visit.see(caption, /^Committed.*The last write was delete tea/);
     await visit.see("[data-member=n1] .stored", "tea not set");
+  });
+
+  t.test("a card shows the whole key next to a long value, and the name of a file", async (t) => {
+    await stage.run(`put user/1 {"name":"${"Ann ".repeat(20)}"}`);
+    await visit.see(`${present} [data-member=n1] .stored`, 'user/1 {"name"');
+    const key = visit.page.locator("[data-member=n1] .stored span");
+    t.ok(await key.evaluate((span) => span.scrollWidth <= span.clientWidth));
+    await stage.run('write docs/hello.txt "hello"');
+    await visit.see(`${present} [data-member=n1] .stored`, "docs/hello.txt ✓");
   });
 
   t.test("the restart of a replica in doubt is told", async () => {

@@ -52,6 +52,14 @@ if (browser) {
     t.equal(await page.getByLabel("Statements").count(), 0);
     await page.reload();
     await visit.see("main", /theirs/);
+    const asAdmin = (text: string) => shell.run(["exec", text, "--token-file", "root.token"]);
+    const proposing = asAdmin("validator n1 person; tx --id lunch --deadline 120000 put lunch pizza");
+    await visit.open("vote/n1");
+    await visit.see(".ballot", "pizza");
+    t.equal(await page.locator("main button, main input").count(), 0, "a reader cannot vote");
+    await asAdmin("vote n1 lunch commit; validator n1 always");
+    await proposing;
+    await visit.open("data");
     await visit.press("Sign out");
     await visit.see("h1", "Sign in");
   });

@@ -11,7 +11,7 @@ export const TEXTS = "proposals/";
 const AUTHORS = "proposers/";
 
 /** A text as it was put to the vote. */
-export type Question = { text: string; name: string; by?: string };
+export type Question = { text: string; key: string; by?: string };
 /** `missed`: the person did not answer in time, which counts as a no. */
 export type Vote = { node: string; said: "yes" | "no" | "missed" | "nothing"; reason?: string };
 export type Answered = {
@@ -25,7 +25,7 @@ export type Answered = {
 type Entry = { op?: string | undefined; key?: unknown; value?: unknown };
 
 /** Operations that put a question to the vote. */
-export function operationsFor({ text, name, by }: Question): object[] {
+export function operationsFor({ text, name, by }: { text: string; name: string; by: string }): object[] {
   const author = by ? [{ op: "put", key: `${AUTHORS}${name}`, value: by }] : [];
   return [{ op: "put", key: `${TEXTS}${name}`, value: text }, ...author];
 }
@@ -41,7 +41,7 @@ export function questionIn(operations: readonly Entry[]): Question | undefined {
   const key = String(text.key);
   const name = key.startsWith(TEXTS) ? key.slice(TEXTS.length) : key;
   const by = puts.find((entry) => isAuthor(entry) && entry.key === `${AUTHORS}${name}`)?.value;
-  return { text: String(text.value), name, ...(by !== undefined && { by: String(by) }) };
+  return { text: String(text.value), key, ...(by !== undefined && { by: String(by) }) };
 }
 
 const LISTED = "10";

@@ -58,6 +58,11 @@ export function withSilence(node: NodeStatus): NodeStatus {
   return reason === undefined ? node : { ...node, reason: reason.replace(/answered within (\d+) s/, text) };
 }
 
+/** Counts the ballots that wait for a person at this node. */
+export function ballotsAt({ validator, details }: NodeStatus): number {
+  return validator?.rule === "person" ? (details?.considering ?? 0) : 0;
+}
+
 /** Finds the nodes that a transaction waits for and that do not serve. */
 export function missingFor({ waitingFor }: Pick<InDoubtStatus, "waitingFor">, nodes: readonly NodeStatus[]): string[] {
   return waitingFor.filter((name) => nodes.find(({ id }) => id === name)?.state !== "up");
@@ -72,7 +77,7 @@ export function blockersOf(id: string, doubt: InDoubtStatus, nodes: readonly Nod
 /** `paused` or `down`. The state of a database or an external decision log is not known. */
 export function awayText(name: string, nodes: readonly NodeStatus[]): string | undefined {
   const node = nodes.find(({ id }) => id === name);
-  if (node?.state === "gave-up") return "down for good";
+  if (node?.state === "gave-up") return "down";
   return node && conditionOf(node, { nodes, inDoubt: [] }).word;
 }
 

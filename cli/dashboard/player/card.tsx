@@ -78,8 +78,8 @@ export function Value({ stored }: { stored: Stored | undefined }) {
   if (!stored) return null;
   const [key, text] = [keyText(stored.key), stored.text].map((part) => visible(shortened(part, TITLE_MOST)));
   return (
-    <span class="stored" title={`${key}: ${text}`}>
-      <span>{key}</span> <b>{text}</b>
+    <span class="stored" title={text ? `${key}: ${text}` : key}>
+      <span>{key}</span> {text && <b>{text}</b>}
     </span>
   );
 }

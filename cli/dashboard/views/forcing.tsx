@@ -105,7 +105,7 @@ export function ForcedList({ doubts, again }: { doubts: readonly Doubt[]; again(
           {doubt.state === "mismatch" && may("forgetDoubt") && (
             <p class="actions">
               <button type="button" onClick={() => askToForget(doubt, again)}>
-                I have seen to the data
+                I have corrected the data
               </button>
             </p>
           )}

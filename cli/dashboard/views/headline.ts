@@ -1,12 +1,24 @@
 /** Says how the cluster is, in one headline for each kind of problem. */
 
+import type { LinkStatus } from "../../../runtime/api/cluster/fault-injection.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
-import { shortened, withAdvice } from "../../../runtime/support/text.js";
+import { listed, shortened, withAdvice } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
-import { awayText, blockersOf, delayText, isReplica, missingFor, type Tone, votedYes, whoIs } from "../live/states.js";
+import {
+  awayText,
+  ballotsAt,
+  blockersOf,
+  delayText,
+  isReplica,
+  missingFor,
+  type Tone,
+  votedYes,
+  whoIs,
+} from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { keyText } from "../parts/key.js";
+import { coordinatorsOf } from "./living/traffic.js";
 import { type Remedy, remediesFor } from "./remedies.js";
 
 export type Headline = {
@@ -20,6 +32,8 @@ export type Headline = {
   txn?: string;
   /** The commands that the status advises. */
   remedies?: Remedy[];
+  /** The cut links, which one button mends. */
+  cuts?: readonly LinkStatus[];
   /** Whether the problem stops all writes. */
   isOutage?: boolean;
   /** A queue to pause or resume. */
@@ -32,7 +46,7 @@ const OLD_MS = 1000;
 
 /** Of a cluster that does not answer nothing else is known. */
 export function silentFor(ms: number): Headline {
-  const so = "It has stopped, or cannot be reached. Below is what it said last.";
+  const so = "The server has stopped or is unreachable. This page shows its last known state.";
   return { tone: "bad", says: `No answer for ${spanText(ms)}.`, so };
 }
 
@@ -41,9 +55,10 @@ export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headli
   const blocking = blocked(status);
   // The headline of a blocked transaction already names the node that it waits for, but not why that node has failed.
   const isNamed = ({ id }: NodeStatus): boolean => blocking?.remedies?.some(({ node }) => node === id) === true;
-  const failures = [away({ ...status, nodes: status.nodes.filter((node) => !isNamed(node)) }), failing(status)];
+  const unnamed = status.nodes.filter((node) => !isNamed(node));
+  const failures = [away({ ...status, nodes: unnamed }), failing(status), cutLinks(status)];
   const [outages, others] = [true, false].map((is) => failures.filter((one) => Boolean(one?.isOutage) === is));
-  const ofNodes = [blocking, ...(outages ?? []), lateVote(status), wrong(status), ...(others ?? []), cutLinks(status)];
+  const ofNodes = [blocking, ...(outages ?? []), lateVote(status), wrong(status), ...(others ?? []), voting(status)];
   return problemsOr([...ofNodes, ...ofJobs], well(status));
 }
 
@@ -87,6 +102,14 @@ function lateVote({ inDoubt, nodes }: Status): Headline | undefined {
   return late[0];
 }
 
+function voting({ nodes }: Status): Headline | undefined {
+  const asking = nodes.filter((node) => ballotsAt(node) > 0).map(({ id }) => id);
+  if (asking.length === 0) return undefined;
+  const says = `${listed(asking)} ${asking.length === 1 ? "waits" : "wait"} for a person to vote.`;
+  const so = "Without a vote, the write aborts at its timeout.";
+  return { tone: "warn", says, so, link: { href: "#/vote", label: "Go to the ballot" } };
+}
+
 function subjectOf({ keys, files = [], txn }: InDoubtStatus): string {
   const held = [...keys.map(keyText), ...files].map((name) => `"${shortened(name)}"`);
   return held.length > 1 ? `${held[0]} and ${held.length - 1} more` : (held[0] ?? txn);
@@ -97,7 +120,7 @@ function wrong({ forced = [] }: Status): Headline | undefined {
   const found = forced.find(({ real }) => real !== undefined);
   if (!found) return undefined;
   const { txn, node, real, outcome } = found;
-  const so = `${node} has ${outcome} it, but really it is ${real}. See to the data, then say so under In doubt.`;
+  const so = `${node} has ${outcome} it, but its real outcome is ${real}. Correct the data, then confirm that on the In doubt tab.`;
   return { tone: "bad", says: `${txn} was forced to a wrong outcome.`, so, txn };
 }
 
@@ -111,13 +134,15 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
       state === "starting" ? "It is replaying its write-ahead log." : "It is copying the commits that it missed.";
     return { tone: "warn", says: `${id} is coming back.`, so };
   }
-  const says =
-    missing.length === 1 ? `${id} is ${awayText(id, nodes)}.` : `${many(missing.length, "node")} are unavailable.`;
+  const names = listed(missing.map((node) => node.id));
+  const says = missing.length === 1 ? `${id} is ${awayText(id, nodes)}.` : `${names} are unavailable.`;
   const hasDeputy = protocol === "3pc" || nodes.some((other) => other.role === "coordinator" && other.state === "up");
-  const isSpare =
-    state !== "silent" && missing.every(({ role }) => (role === "coordinator" ? hasDeputy : membership !== "all"));
-  const reads = nodes.some((other) => other.role !== "coordinator" && other.state === "up") ? " Reads work." : "";
-  const effect = isSpare ? "The others go on without it." : writesWithout(first) + reads;
+  const hasReplica = nodes.some((other) => other.role !== "coordinator" && other.state === "up");
+  const isReplaced = ({ role, state }: NodeStatus): boolean =>
+    state !== "silent" && (role === "coordinator" ? hasDeputy : membership !== "all");
+  const isSpare = hasReplica && missing.every(isReplaced);
+  const reads = hasReplica ? " Reads work." : "";
+  const effect = isSpare ? "Reads and writes continue on the other nodes." : writesWithout(missing) + reads;
   // A node that was crashed or paused on request has its button.
   const failed = missing.filter((node) => node.next && node.state !== "held" && awayText(node.id, nodes) !== "paused");
   const advice = failed.map(diagnosisOf).join(" ");
@@ -131,7 +156,7 @@ function failing({ nodes, membership }: Status): Headline | undefined {
   const found = nodes.filter(({ state, next }) => state === "up" && next !== undefined);
   const [first] = found;
   if (!first) return undefined;
-  const says = `${found.map(({ id }) => id).join(", ")} ${found.length === 1 ? "needs" : "need"} attention.`;
+  const says = `${listed(found.map(({ id }) => id))} ${found.length === 1 ? "needs" : "need"} attention.`;
   const isOutage = membership === "all" && found.some(({ reason }) => reason === "its disk is full");
   return { tone: "bad", says, so: "", advice: diagnosisOf(first), remedies: remediesFor(first), isOutage };
 }
@@ -140,26 +165,34 @@ function diagnosisOf({ id, reason = "it is not up", next }: NodeStatus): string 
   return `${id}: ${withAdvice(reason, next)}.`.replace(`${id}: it `, `${id} `);
 }
 
-function cutLinks({ links = [] }: Status): Headline | undefined {
-  const [first, ...others] = links.filter(({ cut }) => cut);
+/** A commit uses only the links of its coordinator. The other links carry the questions of a recovery. */
+function cutLinks(status: Status): Headline | undefined {
+  const cuts = (status.links ?? []).filter(({ cut }) => cut);
+  const [first, second] = cuts;
   if (!first) return undefined;
-  const says =
-    others.length === 0
-      ? `The link between ${first.between.join(" and ")} is cut.`
-      : `${many(others.length + 1, "link")} are cut.`;
-  const so = "A cut link loses every message, so writes may abort or block. Mend it under Links, below.";
-  return { tone: "warn", says, so };
+  const says = second ? `${cuts.length} links are cut.` : `The link between ${listed(first.between)} is cut.`;
+  const isOutage = coordinatorsOf(status).some((id) => cuts.some(({ between }) => between.includes(id)));
+  const effect = isOutage ? "so writes time out or stay in doubt" : "which can delay the recovery from a crash";
+  return { tone: isOutage ? "bad" : "warn", says, so: `A cut link loses every message, ${effect}.`, cuts, isOutage };
 }
 
-/** Writes wait only for a node that may come back by itself. */
-function writesWithout({ state }: NodeStatus): string {
-  const returns = state === "down" || state === "silent";
-  return returns ? "Writes wait for it, and fail if it takes long." : "Writes are refused until it is back.";
+/** Writes wait only for nodes that may come back by themselves. */
+function writesWithout(missing: readonly NodeStatus[]): string {
+  const lost = missing.filter(({ state }) => ["held", "gave-up", "stopped"].includes(state)).map(({ id }) => id);
+  if (lost.length === 0) return `Writes wait for ${listed(missing.map(({ id }) => id))} until they time out.`;
+  return `Every write needs ${listed(lost)}, so writes are refused.`;
 }
 
 function well({ nodes, inDoubt }: Status): Headline {
   const delay = delayText(nodes);
-  if (delay) return { tone: "warn", says: delay, so: "A busy node can be this slow." };
-  const busy = inDoubt.length > 0 ? `${many(inDoubt.length, "transaction")} under way.` : "No transaction is open.";
-  return { tone: "good", says: `All is well: ${many(nodes.length, "node")} are up.`, so: busy };
+  if (delay) return { tone: "warn", says: delay, so: "Such a delay can be normal under load." };
+  const busy =
+    inDoubt.length > 0
+      ? `${many(inDoubt.length, "transaction")} ${inDoubt.length === 1 ? "is" : "are"} open.`
+      : "No transaction is open.";
+  return {
+    tone: "good",
+    says: `All is well: ${many(nodes.length, "node")} ${nodes.length === 1 ? "is" : "are"} up.`,
+    so: busy,
+  };
 }

@@ -37,6 +37,11 @@ export async function readKey(replica: string, key: Key): Promise<string | undef
   return entry && json(entry.key) === json(key) ? valueText(entry) : undefined;
 }
 
+export async function hasFile(replica: string, path: string): Promise<boolean> {
+  const { files } = await ask<FilePage>("v1/files", { prefix: path, limit: "1", read: "committed", replica });
+  return files[0]?.path === path;
+}
+
 /** Compares a page of files. They are in the order of their paths. */
 export async function readFiles(replicas: readonly string[], { prefix, after }: PageStart): Promise<Compared> {
   const query = { prefix: typeof prefix === "string" ? prefix : undefined, after, read: "committed" };

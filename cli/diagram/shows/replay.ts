@@ -11,7 +11,7 @@ import { folded, withoutPolls } from "../folding.js";
 import { type Member, type Scene, sceneAt } from "../scene.js";
 import { variantText } from "../terms.js";
 import { sharedCard } from "./race.js";
-import { withValues } from "./values.js";
+import { withValues, writtenKeyOf, writtenValue } from "./values.js";
 
 /** `film` is the index of the film that moves in a frame, and `numbers` says how many moments of each film are over after it. */
 type Frame = { film: number; numbers: readonly number[] };
@@ -19,14 +19,13 @@ type Frame = { film: number; numbers: readonly number[] };
 /** The steps of each moment of a film. */
 type Steps = readonly (readonly Step[])[];
 
+type ReadTrace = (txn: string) => Promise<Trace | undefined>;
+
 /** A caption explains only what decides the outcome, so that a replay stays short. */
 const DECISIVE = /commit point|is locked by|gives up|blocks|presumes/;
 
 /** Reads the traces of these transactions, and of those that have taken a key from them. */
-export async function replaysOf(
-  txns: readonly string[],
-  read: (txn: string) => Promise<Trace | undefined>,
-): Promise<Replay[]> {
+export async function replaysOf(txns: readonly string[], read: ReadTrace): Promise<Replay[]> {
   const diagrams = new Map<string, Diagram>();
   // A set that grows during a loop is followed to its new end.
   const wanted = new Set(txns);
@@ -42,7 +41,18 @@ export async function replaysOf(
     const rivals = stories.filter((story) => story.some((other) => areRivals(diagram, other)));
     stories = [...stories.filter((story) => !rivals.includes(story)), [...rivals.flat(), diagram]];
   }
-  return stories.map((story) => new Replay(story));
+  return Promise.all(stories.map(async (story) => new Replay(story, await valueBefore(story, read))));
+}
+
+/** A trace has no old values. The value is known only if the commit directly before this story wrote the same key. */
+async function valueBefore(story: readonly Diagram[], read: ReadTrace): Promise<string> {
+  const key = writtenKeyOf(story.map((diagram) => ({ diagram })));
+  const steps = story.flatMap(({ trace }) => trace.steps);
+  const replica = steps.find(({ records }) => records.some(({ record }) => record.kind === "prepared"))?.node;
+  const [first] = steps.filter(({ node }) => node === replica).sort(compared);
+  const last = first?.holdings?.before.log.at(-1);
+  if (key === undefined || last?.txn === undefined || last.outcome !== "committed") return "";
+  return writtenValue(key, (await read(last.txn))?.steps.flatMap(({ records }) => records) ?? []);
 }
 
 /** The parts of a batch have the same steps, so they all get the id of the batch. */
@@ -64,8 +74,10 @@ export class Replay {
   /** Frame 0 is the state before the first step. */
   readonly frames: readonly Frame[];
   readonly #steps: readonly Steps[];
+  readonly #valueBefore: string;
 
-  constructor(diagrams: readonly Diagram[]) {
+  constructor(diagrams: readonly Diagram[], valueBefore = "") {
+    this.#valueBefore = valueBefore;
     const winnersFirst = diagrams.toSorted((one, other) => Number("winner" in one.end) - Number("winner" in other.end));
     const grouped = winnersFirst.map((diagram) => filmOf(diagram));
     // Steps that one film shows together can lie on both sides of a rival's step. Then each step gets a frame of its own.
@@ -123,7 +135,7 @@ export class Replay {
       const members = scenes[index]?.members.map((one) => ({ ...one, fresh: index === moving ? one.fresh : 0 })) ?? [];
       return { name: nameAt(index), film, members };
     });
-    const valued = (cards: readonly Member[]): Member[] => withValues(cards, contenders, "old value");
+    const valued = (cards: readonly Member[]): Member[] => withValues(cards, contenders, this.#valueBefore);
     const [only] = scenes;
     if (only && !this.#isRace) return { ...only, members: valued(only.members) };
     const members = new Map(scenes.flatMap((scene) => scene.members).map((member) => [member.lane, member]));

@@ -2,6 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import type { Stored } from "../../../cli/diagram/scene.js";
 import { newsBetween } from "../../../cli/diagram/shows/news.js";
 import { type Replay, replaysOf } from "../../../cli/diagram/shows/replay.js";
 import type { LogTailEntry, Status } from "../../../runtime/api/cluster/status.js";
@@ -9,11 +10,13 @@ import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
 
 export type Card = {
   lane: string;
+  role: string;
   state: string;
   says: string;
   locks?: string | undefined;
   log?: readonly LogTailEntry[] | undefined;
   isLogPartial?: boolean;
+  stored?: Stored | undefined;
 };
 
 /** `steps` are those that the replay has shown so far. */
@@ -23,9 +26,12 @@ export type Page = { stories: Story[]; headlines: string[]; cards: Card[] };
 
 /** The compiler emits no code for the dashboard, so this part of it is bundled here. */
 const VIEWS = fileURLToPath(new URL("../../../../cli/dashboard/views/", import.meta.url));
-const stdin = { contents: 'export * from "./headline.js"; export * from "./living/cards.js";', resolveDir: VIEWS };
+const MODULES = ["./headline.js", "./living/cards.js", "../parts/plot-data.js"];
+const stdin = { contents: MODULES.map((path) => `export * from "${path}";`).join(""), resolveDir: VIEWS };
 const { outputFiles } = await build({ stdin, bundle: true, format: "esm", write: false });
-const views: {
+export const views: {
+  drawnPoints(points: number[][]): (number | null)[][];
+  labelledTimes(first: number, last: number): number[];
   headlinesOf(status: Status, ofJobs: []): { says: string; so: string; advice?: string }[];
   presentCards(status: Status, traffic: undefined, latest: Replay | undefined): Card[];
   replayedCards(status: Status, replay: Replay, scene: object): Card[];

@@ -9,7 +9,7 @@ import { awaitedText, type Member, type Scene, STATES, type Stored } from "../..
 import type { Replay } from "../../../diagram/shows/replay.js";
 import { spanText } from "../../../diagram/spans.js";
 import { NARROW, type Pair, type Seating, WIDE } from "../../../diagram/stage.js";
-import { conditionOf, PROMISED } from "../../live/states.js";
+import { ballotsAt, conditionOf, PROMISED } from "../../live/states.js";
 import { many } from "../../parts/amounts.js";
 import { keyText } from "../../parts/key.js";
 import type { Face } from "../../player/card.js";
@@ -80,7 +80,8 @@ export function presentCards(status: Status, traffic: Traffic | undefined, lates
     return card.state === "down" && latest ? { ...card, log: logAtCrash(node, latest) } : card;
   });
   const rates = traffic && [rateText(traffic.committed, "commits"), rateText(traffic.aborted, "aborts")].join("\n");
-  const client = rates ?? `${many(status.traffic.committed, "commit")} so far`;
+  const { committed, recovered = 0 } = status.traffic;
+  const client = rates ?? `${many(committed + recovered, "commit")} so far`;
   return [
     { lane: CLIENT, role: CLIENT, state: "up", phase: undefined, says: client },
     ...nodes,
@@ -95,9 +96,8 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
   const rates = traffic?.nodes.get(id);
   const phase = traffic ? undefined : (doubts[0]?.phases[id] as Member["phase"]);
   const wait = traffic ? undefined : waitText(id, status);
-  // A node that has not answered counts as up only if a slow flush is the reason.
-  const rest = details || node.reason === undefined ? "idle" : "waits for its disk";
-  const calm = linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || rest;
+  const calm =
+    linesOf(phase && (phase === "prepared" ? "prepared: in doubt" : "pre-committed"), wait) || restText(node);
   const busy = rates ? `${rateText(rates.messages, "msg")}, ${rateText(rates.flushes, "flushes")}` : calm;
   return {
     lane: id,
@@ -110,6 +110,13 @@ function nodeCard(node: NodeStatus, status: Status, traffic: Traffic | undefined
     locks: role === "coordinator" ? undefined : locksText(node, traffic ? [] : doubts),
     log: details?.logTail,
   };
+}
+
+/** What a node does while it has no transaction in doubt. */
+function restText(node: NodeStatus): string {
+  if (node.details?.considering) return ballotsAt(node) > 0 ? "waits for a person to vote" : "waits for its validator";
+  // A node that has not answered counts as up only if a slow flush is the reason.
+  return node.details || node.reason === undefined ? "idle" : "waits for its disk";
 }
 
 /** Names the keys of the transactions that are in doubt. Under load they change too fast, so it only counts them. */
@@ -183,8 +190,10 @@ function replayedCard(node: NodeStatus, replay: Replay, { members, number }: Sce
   const all = [...new Set([...(held ?? []), ...(hasCrashed || !held ? locked : [])])];
   const isLogOld = hasCrashed && replay.stepsAt(id, number).at(-1)?.epoch === replay.stepsAt(id)[0]?.epoch;
   const isKnown = role !== "coordinator" && (held !== undefined || all.length > 0);
+  // A coordinator's card is too small for both texts, and its wait already names the missing votes.
+  const text = role === "coordinator" ? (wait ?? says) : linesOf(says, wait);
   return {
-    ...{ ...card, state, phase, says: linesOf(says, wait), locks: isKnown ? all.join(", ") : undefined },
+    ...{ ...card, state, phase, says: text, locks: isKnown ? all.join(", ") : undefined },
     ...{ log: isLogOld ? tailAfterCrash(log) : log, isLogPartial: true, isFresh: fresh > 0, stored },
   };
 }

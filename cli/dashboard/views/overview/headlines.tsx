@@ -4,6 +4,7 @@ import { hrefOf } from "../../parts/route.js";
 import { Advice, Text } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
 import { PauseButton } from "../jobs/queue-actions.js";
+import { MendButton } from "../links.js";
 import { mayApply, RemedyButton } from "../node-actions.js";
 
 export function Headlines({ headlines, chaos = false }: { headlines: readonly Headline[]; chaos?: boolean }) {
@@ -23,7 +24,8 @@ function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
   const offered = (headline.remedies ?? []).filter((remedy) => mayApply(remedy, chaos));
   // The advice for two nodes can name the same command.
   const remedies = new Map(offered.map((remedy) => [JSON.stringify(remedy), remedy]));
-  const hasButtons = Boolean(pausing || link || txn !== undefined || remedies.size > 0);
+  const cuts = chaos ? headline.cuts : undefined;
+  const hasButtons = Boolean(cuts || pausing || link || txn !== undefined || remedies.size > 0);
   return (
     <div class={`state ${tone} ${isOutage ? "is-outage" : ""}`} data-tone={tone} data-buttons={String(hasButtons)}>
       <Heading>
@@ -36,6 +38,7 @@ function Headlined({ headline, chaos, Heading }: HeadlinedProps) {
       {hasButtons && (
         <p class="filters">
           {pausing && <PauseButton {...pausing} />}
+          {cuts && <MendButton cuts={cuts} />}
           {link && (
             <a class="button" href={link.href}>
               {link.label}

@@ -61,7 +61,8 @@ export function failing({ overview: { queue, retrying, failed, pausedAt }, activ
       retrying === 0
         ? `Jobs in ${queue} are failing.`
         : `${many(retrying, "job")} in ${queue} ${retrying === 1 ? "is" : "are"} retrying.`,
-    so: rate + (commonest ? `The commonest error, since ${clockText(commonest.since)}, is “${commonest.cause}”.` : ""),
+    so:
+      rate + (commonest ? `The most common error, since ${clockText(commonest.since)}, is “${commonest.cause}”.` : ""),
     ...(pausedAt === undefined && { pausing: { queue, isPaused: false } }),
   };
 }
@@ -96,7 +97,7 @@ export function blocked(queues: readonly QueueOverview[]): Headline | undefined 
 }
 
 function alsoIn(others: readonly unknown[]): string {
-  return others.length === 0 ? "" : ` The page Jobs shows the same for ${many(others.length, "more queue")}.`;
+  return others.length === 0 ? "" : ` The Jobs tab shows the same for ${many(others.length, "more queue")}.`;
 }
 
 export function WatchedQueue({ watched: { overview, activity } }: { watched: Watched }) {

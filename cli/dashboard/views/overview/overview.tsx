@@ -49,7 +49,7 @@ function stuck(doubts: readonly Doubt[] = []): Headline | undefined {
 
 function unknownDoubts(doubts: readonly Doubt[] | undefined, problem: Refusal | undefined): Headline | undefined {
   if (problem) return { tone: "bad", says: "The in-doubt transactions cannot be read.", so: problem.text };
-  return doubts ? undefined : { tone: "unknown", says: "Checking the transactions…", so: "The queues are well." };
+  return doubts ? undefined : { tone: "unknown", says: "Checking the transactions…", so: "No queue has a problem." };
 }
 
 function well({ found }: JobHealth): Headline {

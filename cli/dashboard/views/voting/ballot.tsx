@@ -1,4 +1,4 @@
-/** One vote that a person is asked for: the question, a countdown, and two buttons. */
+/** One vote that a person is asked for: the proposal, a countdown, and two buttons. */
 
 import { useState } from "preact/hooks";
 import type { Cast } from "../../../../runtime/api/cluster/ballots.js";
@@ -7,7 +7,7 @@ import { type Ballot, type BallotEntry, cast } from "../../live/ballots.js";
 import { questionIn } from "../../live/questions.js";
 import { may } from "../../live/session.js";
 import { hrefOf } from "../../parts/route.js";
-import { Alert, Text } from "../../parts/text.js";
+import { Alert, Text, visible } from "../../parts/text.js";
 import { Heading, Origin } from "./question.js";
 
 const SOON_MS = 10_000;
@@ -21,39 +21,44 @@ export function BallotCard({ ballot, voted }: { ballot: Ballot; voted(): void })
     void cast(node, txn, choice, choice === "abort" ? reason : "").then(voted, setProblem);
   };
   return (
-    <article class="card ballot" data-txn={txn}>
+    <article class="card ballot" data-txn={txn} data-node={node}>
       <header>
         <Heading question={question} txn={txn} />
         <span class={leftMs < SOON_MS ? "bad" : "faint"} role="timer">
-          {Math.ceil(leftMs / 1000)} s left, then it is a no
+          Timeout in {Math.ceil(leftMs / 1000)} s, which counts as Abort
         </span>
       </header>
       <progress max={deadlineAt - askedAt} value={leftMs} aria-label="Time left" />
       <Origin question={question} askedAt={askedAt} />
       {!question && <Contents ballot={ballot} />}
       <Alert class="bad">{problem?.message}</Alert>
-      <div class="filters choice" hidden={!may("castVote")}>
-        <button type="button" class="strong" onClick={() => vote("commit")}>
-          Commit
-        </button>
-        <button type="button" onClick={() => vote("abort")}>
-          Abort
-        </button>
-        <input
-          class="reason"
-          aria-label="Why not"
-          placeholder="why not (all can read this)"
-          maxLength={1000}
-          value={reason}
-          onInput={({ currentTarget }) => setReason(currentTarget.value)}
-        />
-        <a href={hrefOf("transactions", txn)}>What the nodes say to each other</a>
-      </div>
+      <p>
+        Participant <strong>{visible(node)}</strong> waits for {may("castVote") ? "your vote" : "an admin to vote"}.{" "}
+        <a href={hrefOf("transactions", txn)}>See the messages</a>
+      </p>
+      {may("castVote") && (
+        <div class="filters choice">
+          <button type="button" class="strong" onClick={() => vote("commit")}>
+            Commit
+          </button>
+          <button type="button" onClick={() => vote("abort")}>
+            Abort
+          </button>
+          <input
+            class="reason"
+            aria-label="Reason for an abort"
+            placeholder="Reason for an abort (optional, public)"
+            maxLength={1000}
+            value={reason}
+            onInput={({ currentTarget }) => setReason(currentTarget.value)}
+          />
+        </div>
+      )}
     </article>
   );
 }
 
-/** Anything but a question is shown as operations. */
+/** A transaction that is more than one text is shown as its operations. */
 function Contents({ ballot: { operations, checks } }: { ballot: Ballot }) {
   return (
     <ul>

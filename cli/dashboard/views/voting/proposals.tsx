@@ -1,4 +1,4 @@
-/** Puts a question to the vote, and lists the texts that were adopted. */
+/** The form for a new proposal, and the list of committed proposals. */
 
 import { useState } from "preact/hooks";
 import { ask, Refusal, tell } from "../../live/ask.js";
@@ -11,7 +11,7 @@ import { recall, remember } from "../../parts/remembered.js";
 import { Alert, Text } from "../../parts/text.js";
 
 const ADOPTED_EVERY_MS = 2000;
-const PATIENCES = { "20 s": 20_000, "1 min": 60_000, "5 min": 300_000, "10 min": 600_000 } as const;
+const TIMEOUTS = { "20 s": 20_000, "1 min": 60_000, "5 min": 300_000, "10 min": 600_000 } as const;
 /** Who asked last on this page is likely to ask again. */
 const STORED = "name";
 
@@ -19,7 +19,7 @@ export function ProposalForm({ asked }: { asked(): void }) {
   const [text, setText] = useState("");
   const [name, setName] = useState("");
   const [by, setBy] = useState(recall(STORED) ?? session.value?.name ?? "");
-  const [deadlineMs, setDeadline] = useState<number>(PATIENCES["1 min"]);
+  const [deadlineMs, setDeadline] = useState<number>(TIMEOUTS["1 min"]);
   const [problem, setProblem] = useState<Refusal | undefined>(undefined);
   const submit = (event: Event) => {
     event.preventDefault();
@@ -32,40 +32,26 @@ export function ProposalForm({ asked }: { asked(): void }) {
   };
   return (
     <form class="card" onSubmit={submit}>
-      <p class="line">
-        <Field label="Question" hint="Shall we paint the roof blue?" value={text} change={setText} required />
+      <div class="proposal-fields">
+        <Field label="Proposal" hint="Paint the roof blue" value={text} change={setText} required />
+        <Field label="Proposer" hint="optional" value={by} change={setBy} />
+        <Field label="Key" hint="optional" value={name} change={setName} />
+        <label>
+          Timeout
+          <select value={deadlineMs} onChange={({ currentTarget }) => setDeadline(Number(currentTarget.value))}>
+            {Object.entries(TIMEOUTS).map(([span, ms]) => (
+              <option key={ms} value={ms}>
+                {span}
+              </option>
+            ))}
+          </select>
+        </label>
         <button type="submit" class="strong">
-          Ask
+          Propose
         </button>
-      </p>
-      <p class="filters">
-        <span class="named">
-          <span class="faint">you are</span>
-          <Field label="Your name" hint="ann" value={by} change={setBy} />
-        </span>
-        <span class="named">
-          <span class="faint">kept as</span>
-          <Field label="Name of the text" hint="roof" value={name} change={setName} />
-        </span>
-        <Patience ms={deadlineMs} change={setDeadline} />
-      </p>
+      </div>
       <Alert>{problem?.text}</Alert>
     </form>
-  );
-}
-
-function Patience({ ms: chosen, change }: { ms: number; change(ms: number): void }) {
-  return (
-    <label>
-      <span class="faint">everybody has</span>
-      <select value={chosen} onChange={({ currentTarget }) => change(Number(currentTarget.value))}>
-        {Object.entries(PATIENCES).map(([span, ms]) => (
-          <option key={ms} value={ms}>
-            {span}
-          </option>
-        ))}
-      </select>
-    </label>
   );
 }
 
@@ -73,13 +59,15 @@ type FieldProps = { label: string; hint: string; value: string; change(value: st
 
 function Field({ label, hint, value, change, required = false }: FieldProps) {
   return (
-    <input
-      aria-label={label}
-      placeholder={hint}
-      required={required}
-      value={value}
-      onInput={({ currentTarget }) => change(currentTarget.value)}
-    />
+    <label>
+      {label}
+      <input
+        placeholder={hint}
+        required={required}
+        value={value}
+        onInput={({ currentTarget }) => change(currentTarget.value)}
+      />
+    </label>
   );
 }
 
@@ -106,33 +94,31 @@ function nameFor(text: string): string {
 
 type Page = { entries: (Shown & { key: unknown })[] };
 
-/** Lists the adopted texts, as the cluster has them. */
+/** Lists the committed proposals, as the cluster stores them. */
 export function Adopted() {
   const read = () => ask<Page>("v1/scan", { prefix: TEXTS, read: "committed" });
   const { answer } = usePolled(read, "adopted", ADOPTED_EVERY_MS);
   const entries = answer?.entries ?? [];
+  if (entries.length === 0) return null;
   return (
     <>
-      <h2>Adopted</h2>
-      {entries.length === 0 && <p class="faint">Nothing yet: a text is kept when all commit.</p>}
-      {entries.length > 0 && (
-        <div class="wide narrow">
-          <table class="adopted">
-            <tbody>
-              {entries.map(({ key, ...shown }) => (
-                <tr key={String(key)}>
-                  <th scope="row">
-                    <Text>{String(key).slice(TEXTS.length)}</Text>
-                  </th>
-                  <td>
-                    <Text>{typeof shown.value === "string" ? shown.value : valueText(shown)}</Text>
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      )}
+      <h2>Committed proposals</h2>
+      <div class="wide narrow">
+        <table class="adopted">
+          <tbody>
+            {entries.map(({ key, ...shown }) => (
+              <tr key={String(key)}>
+                <th scope="row">
+                  <Text>{String(key).slice(TEXTS.length)}</Text>
+                </th>
+                <td>
+                  <Text>{typeof shown.value === "string" ? shown.value : valueText(shown)}</Text>
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
     </>
   );
 }

@@ -1,12 +1,12 @@
-/** A question that was put to the vote: who asked, who voted how, and how it ended. */
+/** A proposal with its proposer, the vote of each participant, and its outcome. */
 
+import { listed } from "../../../../runtime/support/text.js";
 import type { Answered, Question, Vote } from "../../live/questions.js";
 import { hrefOf } from "../../parts/route.js";
 import { Lines, Text } from "../../parts/text.js";
 import { Learned } from "../learned.js";
 
 const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
-const ENDS = { committed: "committed", aborted: "aborted", undecided: "open" } as const;
 
 /** With the votes of all; `node` is the one whose person looks on. */
 export function QuestionCard({ asked, node }: { asked: Answered; node?: string }) {
@@ -16,12 +16,12 @@ export function QuestionCard({ asked, node }: { asked: Answered; node?: string }
     <article class="card question" data-txn={txn} data-outcome={end.outcome}>
       <header>
         <Heading question={question} txn={txn} />
-        <span class={`mark ${TONES[end.outcome]}`}>{ENDS[end.outcome]}</span>
+        <span class={`mark ${TONES[end.outcome]}`}>{end.outcome}</span>
       </header>
       <Origin question={question} askedAt={askedAt} />
       {own?.said === "missed" && (
         <p class="notice warn" role="status">
-          You missed this vote: no answer in time counts as a no.
+          You missed this vote. A timeout counts as Abort.
         </p>
       )}
       <p class="chips">
@@ -30,7 +30,7 @@ export function QuestionCard({ asked, node }: { asked: Answered; node?: string }
         ))}
       </p>
       <p class="faint">
-        <Text most={2000}>{resultOf(asked)}</Text> <a href={hrefOf("transactions", txn)}>See how it went</a>
+        <Text most={2000}>{resultOf(asked)}</Text> <a href={hrefOf("transactions", txn)}>See the messages</a>
       </p>
       <Learned sentences={end.learned} />
     </article>
@@ -44,36 +44,37 @@ export function Heading({ question, txn }: { question: Question | undefined; txn
 export function Origin({ question, askedAt }: { question: Question | undefined; askedAt: number }) {
   return (
     <p class="faint origin">
+      Proposed{" "}
       {question?.by !== undefined && (
         <>
-          asked by <Text>{question.by}</Text>{" "}
+          by <Text>{question.by}</Text>{" "}
         </>
       )}
       at {new Date(askedAt).toLocaleTimeString("en-GB")}
       {question && (
         <>
-          , to be kept as <Text>{question.name}</Text>
+          , for the key <Text>{question.key}</Text>
         </>
       )}
     </p>
   );
 }
 
-/** In the words of people; what happened among nodes is only told when it matters. */
+/** Explains the outcome by the votes. The diagram's sentence is used only if the votes do not explain it. */
 function resultOf({ votes, end }: Answered): string {
   const those = (said: Vote["said"]) => votes.filter((vote) => vote.said === said).map(({ node }) => node);
   const [against, missed, waiting] = [those("no"), those("missed"), those("nothing")];
   if (end.blocked) return end.sentence;
-  if (end.outcome === "committed") return "Adopted: nobody was against it.";
-  if (end.outcome === "undecided") return waiting.length > 0 ? `Not yet heard: ${waiting.join(", ")}.` : end.sentence;
-  if (against.length > 0) return `Not adopted: ${against.join(" and ")} said no.`;
-  return missed.length > 0 ? `Not adopted: ${missed.join(" and ")} did not answer in time.` : end.sentence;
+  if (end.outcome === "committed") return "No participant voted Abort.";
+  if (end.outcome === "undecided") return waiting.length > 0 ? `Waiting for ${listed(waiting)} to vote.` : end.sentence;
+  if (against.length > 0) return `${listed(against)} voted Abort.`;
+  return missed.length > 0 ? `${listed(missed)} did not vote before the timeout.` : end.sentence;
 }
 
 const SAYS: Record<Vote["said"], [word: string, tone: string]> = {
   yes: ["commit", "good"],
   no: ["abort", "bad"],
-  missed: ["no answer", "warn"],
+  missed: ["timed out", "warn"],
   nothing: ["", "faint"],
 };
 
@@ -82,7 +83,7 @@ function Chip({ vote: { node, said, reason }, isOpen, isOwn }: { vote: Vote; isO
   return (
     <span class="chip" data-vote={`${node} ${said}`}>
       <Text>{node}</Text> {isOwn && "(you) "}
-      <span class={tone}>{word || (isOpen ? "thinks about it" : "was not needed")}</span>
+      <span class={tone}>{word || (isOpen ? "has not voted yet" : "did not vote")}</span>
       {said === "no" && reason !== undefined && (
         <>
           : <Text>{reason}</Text>

@@ -1,4 +1,4 @@
-/** Votes by people: a page for each participant, and one for proposals. */
+/** Votes by people: the ballots of all participants with a form for proposals, or the ballots of one participant. */
 
 import type { NodeStatus } from "../../../../runtime/api/cluster/status.js";
 import type { Validator } from "../../../../runtime/api/operations.js";
@@ -8,6 +8,7 @@ import { cluster, hurry } from "../../live/cluster.js";
 import { usePolled } from "../../live/polled.js";
 import { type Answered, readAnswered } from "../../live/questions.js";
 import { may } from "../../live/session.js";
+import { ballotsAt } from "../../live/states.js";
 import { confirm } from "../../parts/confirm.js";
 import { hrefOf } from "../../parts/route.js";
 import { Text } from "../../parts/text.js";
@@ -17,8 +18,7 @@ import { QuestionCard } from "./question.js";
 
 /** Counts the ballots that wait for people. */
 export function openBallots(): number {
-  const asking = cluster.value?.nodes.filter(({ validator }) => isPerson(validator)) ?? [];
-  return asking.reduce((sum, { details }) => sum + (details?.considering ?? 0), 0);
+  return (cluster.value?.nodes ?? []).reduce((sum, node) => sum + ballotsAt(node), 0);
 }
 
 const EVERY_MS = 800;
@@ -28,6 +28,8 @@ export function VoteView({ subject }: { subject: string | undefined }) {
   const read = () => readAnswered(subject);
   const { answer = [], again } = usePolled<Answered[]>(read, `answered ${subject}`, EVERY_MS);
   const voters = (cluster.value?.nodes ?? []).filter(({ role }) => role !== "coordinator");
+  const reload = (): void => void setTimeout(again, SOON_MS);
+  const waiting = ballots.value.filter(({ node }) => subject === undefined || node === subject);
   return (
     <section>
       {problem && (
@@ -36,10 +38,18 @@ export function VoteView({ subject }: { subject: string | undefined }) {
         </p>
       )}
       {subject === undefined ? (
-        <Proposer voters={voters} asked={() => setTimeout(again, SOON_MS)} />
+        <div class="head">
+          <h1>Vote</h1>
+          <p class="faint">A proposal commits only if every participant votes Commit.</p>
+        </div>
       ) : (
-        <Participant node={subject} voters={voters} voted={() => setTimeout(again, SOON_MS)} />
+        <Participant node={subject} voters={voters} />
       )}
+      {waiting.map((ballot) => (
+        <BallotCard key={`${ballot.node} ${ballot.txn}`} ballot={ballot} voted={reload} />
+      ))}
+      {waiting.length === 0 && <p class="card empty">No ballot is waiting.</p>}
+      {subject === undefined && <Proposer voters={voters} asked={reload} />}
       <Answers answered={answer} node={subject} />
       <Adopted />
     </section>
@@ -49,14 +59,14 @@ export function VoteView({ subject }: { subject: string | undefined }) {
 /** After a question or a vote its effects are on their way. */
 const SOON_MS = 80;
 
-/** One that waits for the person of this page stands above them. */
+/** Leaves out a proposal whose ballot is shown above, on the page of its participant. */
 function Answers({ answered, node }: { answered: readonly Answered[]; node: string | undefined }) {
   const waits = (txn: string) => ballots.value.some((ballot) => ballot.txn === txn && ballot.node === node);
   const shown = answered.filter(({ txn }) => !waits(txn));
   if (shown.length === 0) return null;
   return (
     <>
-      <h2>Latest questions</h2>
+      <h2>Recent proposals</h2>
       {shown.map((asked) => (
         <QuestionCard key={asked.txn} asked={asked} {...(node !== undefined && { node })} />
       ))}
@@ -67,20 +77,21 @@ function Answers({ answered, node }: { answered: readonly Answered[]; node: stri
 type Voters = { voters: readonly NodeStatus[] };
 
 function Proposer({ voters, asked }: Voters & { asked(): void }) {
-  const people = voters.filter(({ validator }) => isPerson(validator));
   return (
     <>
-      <div class="head">
-        <h1>Vote</h1>
-        <p class="faint">Ask everybody. The text is kept only if all commit.</p>
-      </div>
-      {may("transact") && <ProposalForm asked={asked} />}
-      <h2>Who votes</h2>
-      {people.length === 0 && (
-        <p class="faint">
-          Nodes vote yes by themselves. Let one ask a person, and open its page on that person's screen.
-        </p>
+      {may("transact") && (
+        <>
+          <p>
+            <a href="room">Open the room</a> to chat and vote with a group, with one person as the coordinator.
+          </p>
+          <h2>New proposal</h2>
+          <ProposalForm asked={asked} />
+        </>
       )}
+      <h2>Participants</h2>
+      <p class="faint">
+        A participant that asks a person gets a ballot for every write. Its name links to its ballots.
+      </p>
       <div class="wide narrow">
         <table class="voters">
           <tbody>
@@ -95,7 +106,6 @@ function Proposer({ voters, asked }: Voters & { asked(): void }) {
 }
 
 function Voter({ node: { id, validator } }: { node: NodeStatus }) {
-  const waiting = ballots.value.filter(({ node }) => node === id).length;
   return (
     <tr>
       <th scope="row">
@@ -103,10 +113,7 @@ function Voter({ node: { id, validator } }: { node: NodeStatus }) {
           <Text>{id}</Text>
         </a>
       </th>
-      <td>
-        {isPerson(validator) ? "a person" : <Text>{ruleText(validator)}</Text>}
-        {waiting > 0 && <span class="warn"> ({waiting} waiting)</span>}
-      </td>
+      <td>{ruleText(validator)}</td>
       <td>
         <PersonButton id={id} validator={validator} />
       </td>
@@ -114,29 +121,24 @@ function Voter({ node: { id, validator } }: { node: NodeStatus }) {
   );
 }
 
-function Participant({ node, voters, voted }: Voters & { node: string; voted(): void }) {
+function Participant({ node, voters }: Voters & { node: string }) {
   const found = voters.find(({ id }) => id === node);
-  const mine = ballots.value.filter((ballot) => ballot.node === node);
   return (
     <>
       <div class="head">
         <a href={hrefOf("vote")}>Vote</a>
         <h1>
-          The person at <Text>{node}</Text>
+          Participant <Text>{node}</Text>
         </h1>
         {found && isPerson(found.validator) && <PersonButton id={node} validator={found.validator} />}
       </div>
-      {cluster.value && !found && <p class="notice bad">There is no such node that votes.</p>}
+      {cluster.value && !found && <p class="notice bad">The cluster has no participant with this name.</p>}
       {found && !isPerson(found.validator) && (
         <p class="notice warn">
-          <Text>{`${node} asks nobody: it ${ruleText(found.validator)}.`}</Text>{" "}
+          <Text>{`${node} gets no ballots, because it ${ruleText(found.validator)}.`}</Text>{" "}
           <PersonButton id={node} validator={found.validator} />
         </p>
       )}
-      {mine.map((ballot) => (
-        <BallotCard key={ballot.txn} ballot={ballot} voted={voted} />
-      ))}
-      {mine.length === 0 && <p class="empty">Nothing waits for you.</p>}
     </>
   );
 }
@@ -147,10 +149,11 @@ function isPerson(validator: Validator | undefined): boolean {
 
 function ruleText(validator: Validator | undefined): string {
   const { rule } = validator ?? { rule: "always" };
-  return rule === "always" ? "votes yes to everything" : `votes by the rule ${rule}`;
+  if (rule === "person") return "asks a person";
+  return rule === "always" ? "votes automatically" : `votes by the rule ${rule}`;
 }
 
-/** Names the rule that ends before it is changed. */
+/** Asks for confirmation only if the person would replace a rule, such as a minimum. */
 function PersonButton({ id, validator }: { id: string; validator: Validator | undefined }) {
   if (!may("validate")) return null;
   const person = isPerson(validator);
@@ -162,22 +165,22 @@ function PersonButton({ id, validator }: { id: string; validator: Validator | un
   const before = validator?.rule ?? "always";
   const ask = () =>
     confirm({
-      title: person ? `Stop asking a person at ${id}?` : `Ask a person at ${id}?`,
-      body: <p>{person ? "What waits already still waits." : `It ${ruleText(validator)}; that ends.`}</p>,
-      yes: person ? "Vote without a person" : "Ask a person",
+      title: `Ask a person at ${id}?`,
+      body: <p>{`${id} ${ruleText(validator)}. The person replaces that rule.`}</p>,
+      yes: "Ask a person",
       act,
     });
   const quick = () => void act().catch((error: Refusal) => alertOf(error));
   return (
     <button type="button" onClick={before === "always" || person ? quick : ask}>
-      {person ? "Vote without a person" : "Ask a person"}
+      {person ? "Vote automatically" : "Ask a person"}
     </button>
   );
 }
 
 function alertOf({ text }: Refusal): void {
   confirm({
-    title: "That was refused",
+    title: "The validator was not changed",
     body: <Text>{text}</Text>,
     yes: "OK",
     act: async () => undefined,
