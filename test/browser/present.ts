@@ -56,12 +56,13 @@ export async function holdReplay(visit: Visit): Promise<void> {
 export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promise<void> {
   const { page } = visit;
   const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
+  const [crash = ""] = readme.match(/```console.*?```/s) ?? [];
   await page.setViewportSize(LAPTOP);
   await page.getByRole("combobox", { name: "Speed" }).selectOption("1");
   await visit.see(".living [data-member=n1] .log-end");
   await page.evaluate(SAMPLE);
   const { committed } = (await stage.ask<Status>("v1/status")).traffic;
-  for (const [line] of readme.matchAll(/(?<=^ayes> ).*/gm)) {
+  for (const [line] of crash.matchAll(/(?<=^ayes> ).*/gm)) {
     await sleep(line.length * KEYSTROKE_MS);
     if (/^(tx|restart) /.test(line)) await holdReplay(visit);
     await stage.run(line);
