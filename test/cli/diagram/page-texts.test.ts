@@ -72,6 +72,17 @@ t.test("a replay names the key or file, and shows a value only where it is known
   t.same(await replayed(() => cluster.put("stock", 5)), changes("stock", "", "5"));
 });
 
+t.test("the coordinator's small card says only once that it waits for votes", async (t) => {
+  const before = await answeredStatus(cluster);
+  await cluster.put("tea", 1, { protocol: "2pc" });
+  const read = async (): Promise<string[]> => {
+    const { stories } = await pageAfter(before, await answeredStatus(cluster), (txn) => cluster.tracing.trace(txn));
+    const cards = stories.at(-1)?.frames.flatMap((frame) => frame.cards) ?? [];
+    return cards.flatMap(({ lane, says }) => (lane === "c1" && says.includes("waits for") ? says : []));
+  };
+  t.match((await poll(read, (texts) => texts.length > 0))[0], /^waits for n1, n2; [^\n]+$/);
+});
+
 t.test("a plot draws its first series on top, no other line of zeros, and three times", async (t) => {
   const [times, committed] = [
     [1, 2, 3, 4],
