@@ -112,6 +112,9 @@ export async function allIsThereAgain(t: Test, { proposer, people }: Company, st
   // The Vote tab leads with the ballots of all participants.
   for (const node of NODES) await proposer.see(`.head ~ .ballot[data-node=${node}] button`, "Commit");
   await proposer.see(".ballot + p a[href=room]");
+  // After a vote, the next ballot moves under the pointer, and gets the second half of a double click.
+  const commit = proposer.page.locator(".ballot[data-node=n1]").getByRole("button", { name: "Commit" });
+  await commit.dispatchEvent("click", { detail: 2 });
   await proposer.press("Abort", ".ballot[data-node=n1]");
   await proposer.see(".card[data-outcome=aborted]", "n1 voted Abort.");
   t.pass("the rule outlived the program");

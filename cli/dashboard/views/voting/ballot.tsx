@@ -17,7 +17,9 @@ export function BallotCard({ ballot, voted }: { ballot: Ballot; voted(): void })
   const [reason, setReason] = useState("");
   const [problem, setProblem] = useState<Refusal | undefined>(undefined);
   const question = checks.length === 0 ? questionIn(operations) : undefined;
-  const vote = (choice: Cast["vote"]) => {
+  const vote = (choice: Cast["vote"], click: MouseEvent) => {
+    // After a vote, the next ballot moves under the pointer. The second half of a double click must not answer it.
+    if (click.detail > 1) return;
     void cast(node, txn, choice, choice === "abort" ? reason : "").then(voted, setProblem);
   };
   return (
@@ -38,10 +40,10 @@ export function BallotCard({ ballot, voted }: { ballot: Ballot; voted(): void })
       </p>
       {may("castVote") && (
         <div class="filters choice">
-          <button type="button" class="strong" onClick={() => vote("commit")}>
+          <button type="button" class="strong" onClick={(click) => vote("commit", click)}>
             Commit
           </button>
-          <button type="button" onClick={() => vote("abort")}>
+          <button type="button" onClick={(click) => vote("abort", click)}>
             Abort
           </button>
           <input
