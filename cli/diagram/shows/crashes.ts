@@ -2,6 +2,7 @@
 
 import type { Message } from "../../../actors/message.js";
 import { isEnd } from "../../../actors/record.js";
+import type { Outcome } from "../../../actors/transaction.js";
 import type { NodeState, Status } from "../../../runtime/api/cluster/status.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import { listed } from "../../../runtime/support/text.js";
@@ -54,14 +55,27 @@ export function interrupts(crash: Crash, diagram: Diagram): boolean {
     own.some(({ messages }) => messages.some(({ body }) => body.kind === "state-request"));
   const hasFinished = hasLed
     ? own.some(({ records }) => records.some(({ record }) => record.kind === "ended"))
-    : own.some(logsOutcome);
+    : own.some(logsOutcome) || own.some(({ records }) => records.some(({ record }) => record.kind === "forced"));
   if (crash.at < startedAt || hasFinished) return false;
   // Other nodes can react to a crash before the supervisor has noted its time.
   const isNoticed = trace.steps.some(({ inputs }) =>
     inputs.some((one) => one.kind === "peer" && one.node === crash.node && one.epoch === crash.epoch),
   );
   const hasDroppedRequest = end.outcome === "undecided" && own.some(({ epoch }) => epoch === crash.epoch);
-  return isNoticed || hasDroppedRequest || crash.at < advancedAt(diagram) || stillPrepared(trace.steps).length > 0;
+  return isNoticed || hasDroppedRequest || crash.at < advancedAt(diagram) || inDoubtIn(diagram).length > 0;
+}
+
+/** The nodes for which an operator has made a heuristic decision, each with its outcome. */
+export function forcedIn({ marks }: Diagram): [node: string, outcome: Outcome][] {
+  return marks.flatMap(({ lane, record }): [string, Outcome][] =>
+    record.kind === "forced" ? [[lane, record.outcome]] : [],
+  );
+}
+
+/** The prepared nodes that still hold their locks. A heuristic decision has opened them. */
+export function inDoubtIn(diagram: Diagram): string[] {
+  const forced = new Map(forcedIn(diagram));
+  return stillPrepared(diagram.trace.steps).filter((node) => !forced.has(node));
 }
 
 /** The node's last record of the transaction before the crash. A record that was not flushed at once may or may not have survived. */

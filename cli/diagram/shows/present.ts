@@ -7,7 +7,6 @@ import { isEnd } from "../../../actors/record.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import { listed } from "../../../runtime/support/text.js";
-import { stillPrepared } from "../account.js";
 import { BLOCKS, type Caption } from "../captions.js";
 import type { Diagram } from "../diagram.js";
 import { LOSES_MEMORY, meaningOf } from "../meanings.js";
@@ -16,6 +15,8 @@ import {
   advancedAt,
   type Crash,
   crashesIn,
+  forcedIn,
+  inDoubtIn,
   interrupts,
   lastRecordOf,
   logsOutcome,
@@ -42,7 +43,10 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
   const isOpen = status.inDoubt.some((doubt) => diagrams.some(({ txn }) => txn === doubt.txn));
   if (!latest || (later.length > 0 && !isOpen)) return nodesCaption(absent, later, status, latest);
   if (!diagram) {
-    const ending = isOutdated(latest, status) ? "The write is under way." : latest.ending;
+    const forced = diagrams.flatMap((one) =>
+      forcedIn(one).length > 0 ? [heuristicsIn(one).says, ...waitsIn(one, status)] : [],
+    );
+    const ending = sentences(...forced) || (isOutdated(latest, status) ? "The write is under way." : latest.ending);
     return { says: sentences(...absent.map(stateText), ending), means: `The last write was ${latest.title}.` };
   }
   const story = crashCaption(interrupting, diagram, status);
@@ -52,9 +56,9 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
 
 /** Whether the trace shows a running node as prepared, although the status is newer and no longer lists the transaction. */
 export function isOutdated({ films }: Replay, status: Status): boolean {
-  return films.some(({ diagram: { txn, trace } }) => {
-    const isOpen = stillPrepared(trace.steps).some((node) => isUp(node, status));
-    return isOpen && !status.inDoubt.some((doubt) => doubt.txn === txn);
+  return films.some(({ diagram }) => {
+    const isOpen = inDoubtIn(diagram).some((node) => isUp(node, status));
+    return isOpen && !status.inDoubt.some(({ txn }) => txn === diagram.txn);
   });
 }
 
@@ -96,20 +100,22 @@ function nodesCaption(
   return { says: sentences(says, inDoubt.length === 0 ? "No transaction is in doubt." : ""), means };
 }
 
-function stateText({ id, state }: NodeStatus): string {
+function stateText({ id, state, reason }: NodeStatus): string {
   if (state === "starting") return `The supervisor restarts ${id}, which replays its log.`;
-  if (state === "catching-up") return `${id} copies the commits that it has missed.`;
+  if (state === "catching-up") return `${id} does not serve requests yet${reason ? `: ${reason}` : ""}.`;
   return state === "stopped" ? `${id} has stopped.` : `${id} has crashed, and is down.`;
 }
 
 function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Status): PresentCaption {
-  const { trace, end } = diagram;
+  const { end } = diagram;
   const lost = crashes.find(({ node }) => node === diagram.coordinator);
   const decisions = lost ? survivalOf(lost, diagram) : [decisionOf(diagram)];
   const restarts = crashes.map((crash) => [crash.node, restartOf(crash, diagram)] as const);
-  const isBlocked = end.blocked && lost !== undefined && !RUNNING.includes(lost.state);
-  const isRecovery =
-    crashes.every(({ state }) => state === "up") && stillPrepared(trace.steps).length === 0 && !end.isSplit;
+  const [heuristics, inDoubt] = [heuristicsIn(diagram), inDoubtIn(diagram)];
+  const isWaiting = inDoubt.some((node) => isUp(node, status));
+  const isBlocked = end.blocked && isWaiting && lost !== undefined && !RUNNING.includes(lost.state);
+  const isWrong = end.isSplit || diagram.marks.some(({ record }) => record.kind === "mismatched");
+  const isRecovery = crashes.every(({ state }) => state === "up") && inDoubt.length === 0 && !isWrong;
   const restarted = ofEach(restarts.map(([node, { says }]) => [node, says]));
   const result = end.isSplit ? end.sentence : resultOf(diagram);
   const says = sentences(
@@ -118,10 +124,25 @@ function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Statu
     ...decisions.map(({ says }) => says),
     // The survivors of a coordinator can finish before it is back.
     ...(lost && decisions.length > 0 ? [result, ...restarted] : [...restarted, result]),
+    heuristics.says,
     ...waitsIn(diagram, status),
   );
-  const reason = [...decisions, ...restarts.map(([, caption]) => caption)].findLast(({ means }) => means !== "");
+  const reason = [...decisions, ...restarts.map(([, caption]) => caption), heuristics].findLast(
+    ({ means }) => means !== "",
+  );
   return { says, means: isBlocked ? BLOCKS : (reason?.means ?? LOSES_MEMORY), ...(isRecovery && { isRecovery }) };
+}
+
+/** What an operator has decided for nodes in doubt, and whether that has turned out to be wrong. */
+function heuristicsIn(diagram: Diagram): Caption {
+  const wrong = diagram.marks.flatMap(({ record }) => (record.kind === "mismatched" ? record.real.outcome : []));
+  const says = grouped(forcedIn(diagram)).map(([outcome, nodes]) => {
+    const real = wrong.find((other) => other !== outcome);
+    const order = outcome === "committed" ? "commit" : "abort";
+    return `An operator forced ${listed(nodes)} to ${order}${real ? `, but the transaction ${real}` : ""}.`;
+  });
+  const means = says.length > 0 ? "A heuristic decision opens the locks, but it can differ from the real outcome." : "";
+  return { says: sentences(...says), means };
 }
 
 /** The decision of a transaction whose coordinator has not crashed. */
@@ -179,6 +200,7 @@ function survivalOf(lost: Crash, diagram: Diagram): Caption[] {
 /** What a restarted node found in its log, and what it did with that. The sentence lacks its subject. */
 function restartOf(crash: Crash, diagram: Diagram): Caption {
   const { node, state } = crash;
+  if (state === "catching-up") return { says: "has replayed its log, but does not serve requests yet.", means: "" };
   if (state !== "up") return { says: RUNNING.includes(state) ? "is restarting, and replays its log." : "", means: "" };
   const record = lastRecordOf(crash, diagram);
   const isKnown = record?.step.flushed !== false;
@@ -188,6 +210,10 @@ function restartOf(crash: Crash, diagram: Diagram): Caption {
   });
   if (sent?.body.kind === "decide" && sent.body.presumed)
     return { says: `${found}, so it presumed an abort.`, means: "A commit would be in the log, so the abort is safe." };
+  const isRetried = diagram.arrows.some(({ body, source, epoch = 0 }) => {
+    return body.kind === "prepare" && source === node && epoch > crash.epoch;
+  });
+  if (!record && isRetried) return { says: `${found}, so it ran the client's retry.`, means: "" };
   if (record?.isOutcome && sent && diagram.costs.protocol === "2pc")
     return {
       says: `${found}, so it sent ${messageLabel(sent.body)}.`,
@@ -200,19 +226,20 @@ function restartOf(crash: Crash, diagram: Diagram): Caption {
 }
 
 function resultOf(diagram: Diagram): string {
-  const { trace, end, participants } = diagram;
+  const { end, participants } = diagram;
   const prepared = participants.filter((node) => hasPrepared(node, diagram));
   if (prepared.length === 0) return "No replica has prepared, so nothing is locked or written.";
-  const released = prepared.filter((node) => !stillPrepared(trace.steps).includes(node));
+  const others = [...inDoubtIn(diagram), ...forcedIn(diagram).map(([node]) => node)];
+  const released = prepared.filter((node) => !others.includes(node));
   if (released.length === 0) return "";
   return `${listed(released)} ${end.outcome}, and ${released.length > 1 ? "their" : "its"} locks opened.`;
 }
 
 /** The status knows whom a running node waits for. Only the trace knows that a crashed node is still prepared. */
-function waitsIn({ txn, trace }: Diagram, status: Status): string[] {
-  const waits = Object.entries(status.inDoubt.find((doubt) => doubt.txn === txn)?.waits ?? {});
+function waitsIn(diagram: Diagram, status: Status): string[] {
+  const waits = Object.entries(status.inDoubt.find(({ txn }) => txn === diagram.txn)?.waits ?? {});
   const waiting = grouped(waits.map(([node, wait]) => [node, listed(wait.for)]));
-  const down = stillPrepared(trace.steps).filter((node) => !isUp(node, status));
+  const down = inDoubtIn(diagram).filter((node) => !isUp(node, status));
   return [
     ...waiting.map(([awaited, nodes]) => `${listed(nodes)} ${nodes.length > 1 ? "wait" : "waits"} for ${awaited}.`),
     ...ofEach(down.map((node) => [node, "is still prepared, and has to learn the outcome when it is back."])),

@@ -3,9 +3,10 @@
 import { readFileSync } from "node:fs";
 import { presentCaption } from "../../../cli/diagram/shows/present.js";
 import { replaysOf } from "../../../cli/diagram/shows/replay.js";
-import { poll } from "../../../cli/terminal/polling.js";
-import { CRASH_POINTS } from "../../../runtime/api/cluster/crash-points.js";
-import { answeredStatus, leftInDoubt, settled } from "../../fixture.js";
+import { PATIENCE_MS, poll } from "../../../cli/terminal/polling.js";
+import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
+import { answeredStatus, isHeld, leftInDoubt, settled } from "../../fixture.js";
+import { pauseFor, withGrowingDeadline } from "../../limits.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
 import { headingOf, openCluster, SCENARIOS, STORIES, storyOf } from "./crash-stories.js";
@@ -59,6 +60,52 @@ await t.test("nodes that crash at the same step share a sentence", async (t) => 
   t.match(await says(), /^Blocked: c1 crashed .* Each of n1 and n2 crashed after it voted YES.* n3 waits for c1\./);
   for (const node of ["n1", "n2", "c1"]) await cluster.restart(node);
   await becomes(/^Recovered: .* Each of n1 and n2 restarted and found a prepare record.* n1, n2 and n3 committed/);
+  await settled(cluster);
+});
+
+/** Crashes c1 at this point of a write, and returns the write's id. */
+function interruptedAt(at: CrashPoint): Promise<string> {
+  // The call must have timed out before the restart. Otherwise it would ask for the outcome, which aborts the write.
+  return withGrowingDeadline(1000, async (deadlineMs) => {
+    const id = `${at}-${deadlineMs}`;
+    await cluster.crash("c1", { at, txn: id, restart: false });
+    const { outcome } = await cluster.put("stock", 7, { id, protocol: "2pc", retry: false, deadlineMs });
+    const hasCrashed = await pauseFor(() => isHeld(cluster, "c1"), Boolean, PATIENCE_MS / 4);
+    return hasCrashed && outcome === "unknown" ? id : undefined;
+  });
+}
+
+await t.test("a heuristic decision ends the block, and a wrong one is no recovery", async (t) => {
+  const txn = await interruptedAt("before-decision");
+  await cluster.doubt.resolve(txn, "commit", { reason: "a guess", nodes: ["n1"] });
+  await becomes(/^Blocked: .* An operator forced n1 to commit\. n2 and n3 wait for c1\.$/);
+  await cluster.doubt.resolve(txn, "commit", { reason: "a guess" });
+  await becomes(/^c1 crashed .* An operator forced n1, n2 and n3 to commit\.$/);
+  await cluster.restart("c1");
+  await becomes(
+    /^c1 crashed .* presumed an abort\. An operator forced n1, n2 and n3 to commit, but the transaction aborted\.$/,
+  );
+  await cluster.crash("n1", { restart: false });
+  t.equal(await says(), "n1 has crashed, and is down. No transaction is in doubt.");
+  await cluster.restart("n1");
+  await cluster.doubt.forget(txn);
+  await settled(cluster);
+});
+
+await t.test("a write that commits only when it is retried is not credited to the log", async (t) => {
+  const id = await interruptedAt("before-release");
+  await cluster.restart("c1");
+  t.match(await cluster.put("stock", 7, { id, protocol: "2pc", retry: false }), { outcome: "committed" });
+  await becomes(/found no record of the write in its log, so it ran the client's retry\. n1, n2 and n3 committed/);
+  await settled(cluster);
+});
+
+await t.test("a restarted node that waits behind a cut link copies nothing", async () => {
+  await cluster.cut("c1", "n1");
+  await cluster.crash("c1", { restart: false });
+  await cluster.restart("c1");
+  await becomes(/^c1 does not serve requests yet: it is waiting for n1 to confirm/);
+  await cluster.cut("c1", "n1", false);
   await settled(cluster);
 });
 
