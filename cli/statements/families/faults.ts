@@ -117,7 +117,7 @@ export const FAULTS = {
       const how =
         status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
       const isUntold = session.isAtTerminal && !session.showsReplays && status?.epoch !== before?.epoch;
-      const replay = isUntold ? ". It has replayed its log" : "";
+      const replay = isUntold && status?.state === "up" ? ". It has replayed its log" : "";
       return { kind: "done", text: `${node} ${how}${replay}`, facts: { node, restarted: true } };
     },
     pause: async ({ node, on }, session) => {

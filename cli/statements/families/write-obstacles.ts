@@ -5,8 +5,14 @@ import type { StepPlan } from "../../../runtime/api/cluster/stepping.js";
 import { plural } from "../../../runtime/support/text.js";
 import { harmless, paint, type View } from "../../terminal/view.js";
 
-/** `certain` causes stop every write. `possible` ones stop or delay some writes. */
-export type Obstacles = { certain: string[]; possible: string[] };
+export type Obstacles = {
+  /** Causes that stop every write. */
+  certain: string[];
+  /** Causes that stop or delay some writes. */
+  possible: string[];
+  /** Replaces "Writes work." if the server cannot see everything that a write needs. */
+  reservation?: string;
+};
 
 /** A younger transaction is merely under way. */
 const STUCK_MS = 1000;
@@ -25,6 +31,12 @@ const VOTERS: Partial<Record<string, string>> = {
 
 export function obstaclesIn(status: Status, stepping?: StepPlan): Obstacles {
   const { nodes, links = [], inDoubt } = status;
+  // A participant knows only its own connections, and neither the states nor the validators of the other nodes.
+  const distant = nodes.find(({ role, host }) => role === "coordinator" && host === "machine");
+  if (distant) {
+    const reservation = `This participant serves only reads. To see whether writes work, ask the coordinator, ${distant.id}.`;
+    return { certain: [], possible: [], reservation };
+  }
   const certain = nodes.filter((node) => stopsWrites(node, status)).map(faultOf);
   const possible = nodes.flatMap((node) => {
     const mayStop = node.state === "silent" || node.reason === "its disk is almost full";
@@ -40,7 +52,8 @@ export function obstaclesIn(status: Status, stepping?: StepPlan): Obstacles {
   // Another cause explains the transactions in doubt, and their table follows anyway.
   if (stuck > 0 && certain.length + possible.length === 0)
     possible.push(`keys are locked by ${plural(stuck, "transaction")} in doubt`);
-  return { certain, possible };
+  const reservation = "Writes work if the external decision log is reachable.";
+  return { certain, possible, ...(status.register && { reservation }) };
 }
 
 /** Other nodes can stand in for a node that has crashed, but not for a replica that hangs or has a full disk. */
@@ -56,10 +69,9 @@ function faultOf({ id, state, reason = "" }: NodeStatus): string {
   return state === "up" ? reason.replace("its disk", `the disk of ${id}`) : `${id} ${STATES[state] ?? `is ${state}`}`;
 }
 
-export function writesText(view: View, { certain, possible }: Obstacles): string {
+export function writesText(view: View, { certain, possible, reservation }: Obstacles): string {
   const causes = harmless([...certain, ...possible].join("; "));
   if (certain.length > 0) return `${paint(view, "red", "Writes fail:")} ${causes}.`;
-  return causes === ""
-    ? paint(view, "green", "Writes work.")
-    : `${paint(view, "yellow", "Writes may wait or fail:")} ${causes}.`;
+  if (causes !== "") return `${paint(view, "yellow", "Writes may wait or fail:")} ${causes}.`;
+  return reservation === undefined ? paint(view, "green", "Writes work.") : harmless(reservation);
 }

@@ -1,9 +1,9 @@
 /** The first line of `status` agrees with what happens to a write. */
 
-import { obstaclesIn } from "../../../cli/statements/families/write-obstacles.js";
+import { obstaclesIn, writesText } from "../../../cli/statements/families/write-obstacles.js";
 import { poll } from "../../../cli/terminal/polling.js";
-import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
-import { open } from "../../fixture.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import { answeredStatus, open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { PIPE, promptOn } from "./terminal.js";
 
@@ -71,4 +71,28 @@ t.test("faults that leave every node up", async (t) => {
   t.same(obstaclesIn({ ...status, nodes: withFirst({ state: "up" }), inDoubt }).possible, [
     "keys are locked by 1 transaction in doubt",
   ]);
+});
+
+t.test("a server claims nothing about what it cannot see", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 2 });
+  t.teardown(() => cluster.close());
+  const status = await answeredStatus(cluster);
+  const firstLine = (changes: Partial<Status>) => writesText(PIPE, obstaclesIn({ ...status, ...changes }));
+  t.equal(firstLine({ register: true }), "Writes work if the external decision log is reachable.");
+  for (const state of ["up", "silent"] as const) {
+    const nodes = status.nodes.map((node) => (node.id === "n1" ? node : { ...node, host: "machine" as const, state }));
+    t.equal(
+      firstLine({ nodes }),
+      "This participant serves only reads. To see whether writes work, ask the coordinator, c1.",
+    );
+  }
+});
+
+t.test("the answer to a restart ends with what the node waits for", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 2, chaos: true });
+  t.teardown(() => cluster.close());
+  const run = promptOn(cluster);
+  await run("cut c1 n1");
+  await run("crash c1 stay");
+  t.match(await run("restart c1"), /^c1 is running but not serving requests yet: .* data is current$/);
 });
