@@ -43,7 +43,10 @@ function placesOf(command: Command, after: string): CompletionPoint[] {
   const known = command.options.filter(({ hidden }) => !hidden).flatMap(offered);
   const names = new Set(known.map(({ name }) => name));
   const options = [...known, ...optionsIn(command.usage()).filter(({ name }) => !names.has(name)), HELP];
-  return [{ after, words, options }, ...command.commands.flatMap((part) => placesOf(part, `${after} ${part.name()}`))];
+  const deeper = command.commands.flatMap((part) =>
+    [part.name(), ...part.aliases()].flatMap((name) => placesOf(part, `${after} ${name}`)),
+  );
+  return [{ after, words, options }, ...deeper];
 }
 
 const HELP: Offered = { name: "--help", says: "show help", values: undefined };

@@ -25,6 +25,7 @@ const CASES: [typed: string, offered: string[], not: string[]][] = [
   ["ayes jobs ", ["list", "send", "result", "unschedule"], ["up"]],
   ["ayes jobs send mails --", ["--priority", "--url"], ["--state"]],
   ["ayes jobs list mails --state ", ["failed", "done", "all"], ["send"]],
+  ["ayes lab --", ["--hosts"], ["--data"]],
   ["ayes token ", ["add", "list", "remove"], ["up"]],
   ["ayes token add x --role ", ["reader", "client", "admin"], ["add"]],
   ["ayes token remove --", ["--data"], ["--role"]],
