@@ -10,6 +10,7 @@ import { withAdvice } from "../../../support/text.js";
 /** A transaction in doubt for so long waits for a node that is missing. */
 const LONG_IN_DOUBT_MS = 10_000;
 const LOOK_EVERY_MS = 5000;
+const NOT_UP = "it is not up";
 
 /** How loud the log is about a state, and what it says. */
 const STATES: Readonly<Record<NodeState, { level: LogLevel; says: string }>> = {
@@ -34,7 +35,7 @@ export class OperatorLog {
   #doubts = new Set<string>();
   #wrong = new Set<string>();
   #silent = new Set<string>();
-  /** The advice that was last logged for each failing node. */
+  /** The diagnosis that was last logged for each failing node. */
   #advised = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -85,15 +86,15 @@ export class OperatorLog {
     this.#wrong = new Set(wrong.map(({ txn }) => txn));
   }
 
-  /** Logs each node that needs an operator, with its reason and advice, and again when the advice changes. */
+  /** Logs each node that needs an operator, with its reason and advice, and again when either changes. */
   #noteFailures(nodes: Status["nodes"]): void {
-    for (const { id: node, state, reason = "it is not up", next } of nodes) {
+    for (const { id: node, state, reason = NOT_UP, next } of nodes) {
       const why = withAdvice(reason, next);
       const wasSilent = this.#silent.has(node);
       if (state === "silent" && !wasSilent) {
         const says = `${node} is not responding, so transactions that need it will abort: ${why}`;
         this.#log({ level: STATES.silent.level, event: "node-silent", says, node });
-      } else if (next !== undefined && this.#advised.get(node) !== next) {
+      } else if (next !== undefined && this.#advised.get(node) !== diagnosisOf(reason, next)) {
         this.#log({ level: "warn", event: "node-failing", says: `${node} is failing: ${why}`, node });
       }
       if (wasSilent && (state === "up" || state === "catching-up"))
@@ -102,7 +103,9 @@ export class OperatorLog {
         this.#log({ level: "info", event: "node-failing-over", says: `${node} has recovered`, node });
     }
     this.#silent = new Set(nodes.filter(({ state }) => state === "silent").map(({ id }) => id));
-    this.#advised = new Map(nodes.flatMap(({ id, next }) => (next === undefined ? [] : [[id, next]])));
+    this.#advised = new Map(
+      nodes.flatMap(({ id, reason = NOT_UP, next }) => (next === undefined ? [] : [[id, diagnosisOf(reason, next)]])),
+    );
   }
 
   #tellDoubt({ txn, ageMs, waitingFor }: InDoubtStatus): void {
@@ -110,6 +113,11 @@ export class OperatorLog {
     const says = `transaction ${txn} has been in doubt for ${seconds} s and is waiting for ${waitingFor.join(", ")}. Run \`ayes doubt\` for details`;
     this.#log({ level: "warn", event: "in-doubt", says, txn, ageMs, waitingFor });
   }
+}
+
+/** A reason can count seconds or bytes, and a new count is no new reason. */
+function diagnosisOf(reason: string, next: string): string {
+  return `${reason.replace(/\d[\d.,]*(?: ?\w+)?/g, "")} ${next}`;
 }
 
 function ignore(): void {

@@ -73,3 +73,15 @@ t.test("a node that runs and does not answer", async (t) => {
     "a dead node is not responding again",
   );
 });
+
+t.test("a failing node is logged again for a new reason, but not for a new count", async (t) => {
+  const told: LogEntry[] = [];
+  const diary = new OperatorLog(
+    (entry) => told.push(entry),
+    () => Promise.reject(new Error("the log does not poll here")),
+  );
+  const node = { id: "n2", role: "replica", host: "machine", pid: 1, epoch: 1, restarts: 0, state: "down" } as const;
+  const reasons = ["its connection was closed", "it cannot be reached for 900 ms", "it cannot be reached for 5.9 s"];
+  for (const reason of reasons) diary.note({ nodes: [{ ...node, reason, next: "start it" }], inDoubt: [] });
+  t.match(told, [{ says: /connection was closed/ }, { event: "node-failing", says: /cannot be reached.*start it/i }]);
+});
