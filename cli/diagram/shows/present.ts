@@ -4,6 +4,7 @@
  */
 
 import { isEnd } from "../../../actors/record.js";
+import { REGISTER } from "../../../actors/two-phase/register.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import { listed } from "../../../runtime/support/text.js";
@@ -97,7 +98,9 @@ function nodesCaption(
   const means = absent.some(({ state }) => !RUNNING.includes(state))
     ? LOSES_MEMORY
     : "The log restores a node's locks and its unfinished transactions.";
-  return { says: sentences(says, inDoubt.length === 0 ? "No transaction is in doubt." : ""), means };
+  // The status cannot tell whether a node that is down has prepared an earlier write.
+  const calm = absent.length > 0 ? "No running node is in doubt." : "No transaction is in doubt.";
+  return { says: sentences(says, inDoubt.length === 0 ? calm : ""), means };
 }
 
 function stateText({ id, state, reason }: NodeStatus): string {
@@ -187,7 +190,8 @@ function survivalOf(lost: Crash, diagram: Diagram): Caption[] {
   const knowers = nodesOf(endings).filter((node) => !learners.includes(node));
   const answer = arrows.find(({ body, source }) => body.kind === "decide" && source !== lost.node);
   if (learners.length === 0 || !answer) return found;
-  const peer = knowers.length > 0 ? `a peer, because ${listed(knowers)} knew it` : answer.source;
+  const teller = answer.source === REGISTER ? "the external decision log" : answer.source;
+  const peer = knowers.length > 0 ? `a peer, because ${listed(knowers)} knew it` : teller;
   return [
     ...found,
     {

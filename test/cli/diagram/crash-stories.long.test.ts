@@ -47,7 +47,7 @@ await t.test("a later crash of another node replaces the story of a recovery", a
   await becomes(/^Recovered: c1 crashed.* n1, n2 and n3 committed/);
   await settled(cluster);
   await cluster.crash("n2", { restart: false });
-  t.equal(await says(), "n2 crashed after it had finished its part of put stock = 9. No transaction is in doubt.");
+  t.equal(await says(), "n2 crashed after it had finished its part of put stock = 9. No running node is in doubt.");
   await cluster.restart("n2");
   t.equal(await says(), "n2 restarted and replayed its log. No transaction is in doubt.");
   await cluster.put("tea", 1, { protocol: "2pc" });
@@ -86,7 +86,7 @@ await t.test("a heuristic decision ends the block, and a wrong one is no recover
     /^c1 crashed .* presumed an abort\. An operator forced n1, n2 and n3 to commit, but the transaction aborted\.$/,
   );
   await cluster.crash("n1", { restart: false });
-  t.equal(await says(), "n1 has crashed, and is down. No transaction is in doubt.");
+  t.equal(await says(), "n1 has crashed, and is down. No running node is in doubt.");
   await cluster.restart("n1");
   await cluster.doubt.forget(txn);
   await settled(cluster);
