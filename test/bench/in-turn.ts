@@ -23,6 +23,7 @@ export type Plan = {
 
 /** The longest turn of one kind. */
 const TURN_MS = 1500;
+const WARM_UP_TURNS = 30;
 /** The field of `/sys/block/DISK/stat` that counts flushes. */
 const FLUSHES = 15;
 
@@ -33,9 +34,12 @@ export async function inTurn<Kind extends string>(
 ): Promise<Record<Kind, Measured>> {
   const kinds = Object.entries<Work>(works).map(([name, work]) => {
     let count = 0;
-    return { name, next: () => work(++count), isCold: () => count < warmUp, seen: [] as Measured[] };
+    return { name, next: () => work(++count), calls: () => count, seen: [] as Measured[] };
   });
-  for (const { next, isCold } of kinds) await repeat(next, atOnce, isCold);
+  // V8 discards the code of a process that rests, so the warm-up is taken in turns, too.
+  for (let part = 1; part <= WARM_UP_TURNS; part += 1) {
+    for (const { next, calls } of kinds) await repeat(next, atOnce, () => calls() < (warmUp * part) / WARM_UP_TURNS);
+  }
   for (let round = 0; round < rounds; round += 1) {
     for (const { next, seen } of kinds) seen.push(await measure(next, atOnce, Math.min(forMs, TURN_MS), pauseMs));
   }
