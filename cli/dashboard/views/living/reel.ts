@@ -45,7 +45,8 @@ export class Reel {
     if (hasChanged) this.showPresent();
     if ((!mayReplay || delayText(status.nodes)) && !this.pace.isReading.value) this.#end();
     this.#note(txns, status, (before?.status ?? status).traced === true);
-    if (mayReplay && this.#txns.length === 0 && (!before || lives.length > 0)) void this.#readNewest(status);
+    const hasUnseen = before ? lives.length > 0 : status.nodes.some(({ details }) => details?.logTail?.length);
+    if (mayReplay && this.#txns.length === 0 && hasUnseen) void this.#readNewest(status);
     const unfinished = status.inDoubt.filter(({ txn }) => this.#txns.includes(txn));
     const isUnderWay = !hasChanged && unfinished.some(({ ageMs }) => ageMs < STUCK_MS);
     if (!mayReplay || this.#txns.length === 0 || isUnderWay) return;
