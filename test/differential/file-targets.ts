@@ -17,6 +17,7 @@ import type {
   TransactionFiles,
   TransactionFolder,
 } from "../../runtime/client.js";
+import { bufferedText } from "../buffered-text.js";
 import { GENEROUS } from "../fixture.js";
 import { answerOf } from "./answers.js";
 import { summary, type Tree, treeOf } from "./file-judge.js";
@@ -155,7 +156,7 @@ export function prompt(cluster: Cluster, dir: string, prefix: string): Target {
   const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer);
   const type = async (text: string): Promise<Printed[]> => {
     await runner.run({ text });
-    const lines = String(output.read() ?? "").split("\n");
+    const lines = bufferedText(output).split("\n");
     return lines.filter(Boolean).map((line) => JSON.parse(line));
   };
   mkdirSync(dir, { recursive: true });

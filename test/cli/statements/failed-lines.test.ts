@@ -8,6 +8,7 @@ import { runLines, type ScriptOptions } from "../../../cli/statements/script.js"
 import { Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
+import { bufferedText } from "../../buffered-text.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
@@ -26,7 +27,7 @@ async function enter(way: "script" | "paste", lines: string[]): Promise<{ keys: 
   const runner = new Runner(session, printer, { isInteractive: way === "paste" });
   if (way === "script") await runLines(Readable.from([lines.join("\n")]), runner, printer, { keepGoing: true });
   else for (const text of lines) await runner.run({ text });
-  return { keys: (await cluster.scan()).entries.map(({ key }) => key), printed: String(output.read()) };
+  return { keys: (await cluster.scan()).entries.map(({ key }) => key), printed: bufferedText(output) };
 }
 
 const FAILING = {
@@ -62,7 +63,7 @@ t.test("a script that stops at a failure says that it has skipped the rest, if t
     const printer = new Printer(viewOf({}, flags, ""), output, output);
     const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer);
     t.equal(await runLines(source, runner, printer, { keepGoing: false, ...options }), 2);
-    return String(output.read());
+    return bufferedText(output);
   };
   const skipped = /skipped the rest of the input.* --continue/;
   t.match(await remarks(Readable.from(["oops\nput a 1\n"])), skipped);

@@ -8,6 +8,7 @@ import { Runner } from "../../../cli/statements/runner.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
+import { bufferedText } from "../../buffered-text.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { PIPE } from "./terminal.js";
@@ -26,7 +27,7 @@ async function remarkOnSlowRead(): Promise<string> {
   }
   const printer = new Printer({ ...PIPE, terminal: true }, new PassThrough(), remarks);
   await new Runner(new Slow(embedded(cluster), fileReader(undefined)), printer).run({ text: "get a --read committed" });
-  return String(remarks.read());
+  return bufferedText(remarks);
 }
 
 t.test("without a transaction in doubt, no lock is blamed", async (t) => {

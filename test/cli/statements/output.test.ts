@@ -13,6 +13,7 @@ import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError, UNANSWERED, type Why } from "../../../runtime/api/errors.js";
 import type { ReadResult } from "../../../runtime/api/reads.js";
+import { bufferedText } from "../../buffered-text.js";
 import { contains, t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
@@ -24,7 +25,7 @@ type Shown = { out: string; err: string };
 function show(view: View, reply: Reply, tookMs?: number): Shown {
   const [out, err] = [new PassThrough(), new PassThrough()];
   new Printer(view, out, err).show(reply, undefined, tookMs);
-  return { out: String(out.read() ?? ""), err: String(err.read() ?? "") };
+  return { out: bufferedText(out), err: bufferedText(err) };
 }
 
 function read(value: ReadResult["value"], version = "T1"): Reply {

@@ -9,6 +9,7 @@ import type { View } from "../../../cli/terminal/view.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
 import type { Entry, ReadResult, ScanPage } from "../../../runtime/api/reads.js";
+import { bufferedText } from "../../buffered-text.js";
 import { contains, t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
@@ -20,7 +21,7 @@ type Shown = { out: string; err: string };
 function show(view: View, reply: Reply, tookMs?: number): Shown {
   const [out, err] = [new PassThrough(), new PassThrough()];
   new Printer(view, out, err).show(reply, undefined, tookMs);
-  return { out: String(out.read() ?? ""), err: String(err.read() ?? "") };
+  return { out: bufferedText(out), err: bufferedText(err) };
 }
 
 function lines(reply: Reply): unknown[] {

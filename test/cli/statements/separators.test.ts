@@ -10,6 +10,7 @@ import { open } from "../../../cli/terminal/engine.js";
 import { Problem } from "../../../cli/terminal/problem.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
+import { bufferedText } from "../../buffered-text.js";
 import { t } from "../../tap.js";
 
 function problemOf(read: () => unknown): Problem {
@@ -129,7 +130,7 @@ t.test("a person's ambiguous line is refused as a whole, and a script's runs wit
     const printer = new Printer(viewOf({}, { quiet: true }, ""), out, err);
     const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer, { isInteractive });
     const { code } = await runner.run({ text });
-    return { code, err: String(err.read()), keys: (await cluster.keys("")).join() };
+    return { code, err: bufferedText(err), keys: (await cluster.keys("")).join() };
   };
   await run("put a 1; put b 1", true);
   t.match(await run("put c 1; del a put b 2", true), { code: 2, err: /^error: nothing was run/, keys: /^a,b$/ });

@@ -15,6 +15,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader, meaning } from "../../../cli/terminal/values.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
+import { bufferedText } from "../../buffered-text.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
@@ -283,7 +284,7 @@ async function script(chunks: readonly string[], keepGoing = false): Promise<Ran
     yield* chunks;
   }
   const code = await runLines(source(), runner, printer, { name: "x", keepGoing });
-  return { code, out: String(out.read() ?? ""), err: String(err.read() ?? "") };
+  return { code, out: bufferedText(out), err: bufferedText(err) };
 }
 
 t.test("scripts: lines from any chunks, the first failure stops, mistakes have a place", async (t) => {

@@ -8,6 +8,7 @@ import { exitCode, type Reply } from "../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
+import { bufferedText } from "../../buffered-text.js";
 import { connect, open, serve } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
@@ -36,7 +37,7 @@ async function last(session: Session, text: string): Promise<Reply | undefined> 
 function shown(reply: Reply | undefined, json = false): string {
   const stream = new PassThrough();
   if (reply) new Printer({ ...TERMINAL, json }, stream, stream).show(reply);
-  return String(stream.read() ?? "");
+  return bufferedText(stream);
 }
 
 for (const [name, side] of [
