@@ -149,6 +149,7 @@ const entries = new Set([
   "test/servers/versions.ts",
   "test/storm/run.ts",
   "test/runner/suite.ts",
+  "test/runner/passes.ts",
   "test/workload/run.ts",
 ]);
 

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { dirname, relative, sep } from "node:path";
+import { seconds } from "./report.js";
 import type { Ended } from "./test-file.js";
 
 export type Cost = Pick<Ended, "file" | "workedMs" | "tookMs">;
@@ -17,6 +18,9 @@ const TOLERANCE = { factor: 1.5, seconds: 2 };
 export const SHORT_SUITE: ReadonlyMap<string, number> = new Map(
   [...SHORT_LIST.matchAll(/^ *([\d.]+) +(\S+)/gm)].map(([, cost, file = ""]) => [file, Number(cost)]),
 );
+
+/** The files of the short suite that start a cluster. The gate runs them a second time, with late commits. */
+export const SHORT_CLUSTER_FILES: readonly string[] = SHORT_LIST.match(/\S+(?= cluster$)/gm) ?? [];
 
 /** Compares each file with the median file, so that a slow machine gives the same report as a fast one. */
 export function outgrownLines(costs: readonly Cost[], listed = SHORT_SUITE): string[] {
@@ -55,9 +59,9 @@ export function costLines(costs: readonly Cost[]): string[] {
   const share = (ms: number): string => `${Math.round((100 * ms) / totalMs)} %`.padStart(9);
   return [
     `processor time by folder: ${(totalMs / 60_000).toFixed(1)} min in all`,
-    ...folders.map(([folder, ms]) => `${seconds(ms)}${share(ms)}  ${folder}`),
+    ...folders.map(([folder, ms]) => `${column(ms)}${share(ms)}  ${folder}`),
     `the ${files.length} most expensive files, with their processor time and their elapsed time:`,
-    ...files.map(({ file, workedMs, tookMs }) => `${seconds(workedMs)}${seconds(tookMs)}  ${file}`),
+    ...files.map(({ file, workedMs, tookMs }) => `${column(workedMs)}${column(tookMs)}  ${file}`),
   ];
 }
 
@@ -67,6 +71,6 @@ function folderOf(file: string): string {
   return names.slice(0, names[1] === "runtime" ? 3 : 2).join("/") || ".";
 }
 
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`.padStart(9);
+function column(ms: number): string {
+  return seconds(ms).padStart(9);
 }

@@ -31,12 +31,12 @@ const OPTIONS = {
   costs: FLAG,
   serial: FLAG,
   list: FLAG,
-  turn: { type: "string", default: "0" },
+  tap: FLAG,
   shard: { type: "string", default: "1/1" },
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--late-commits] [--costs] [--serial] [--turn N] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--stalls] [--late-commits] [--costs] [--serial] [--tap] [--list]";
 
 type Chosen = { file: string; reason?: string };
 /** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
@@ -51,15 +51,13 @@ export type Selection = {
   takesAll: boolean;
   onlyLists: boolean;
   isSerial: boolean;
-  /** Is added to the seed of the files whose configurations take turns. */
-  turn: number;
+  printsTap: boolean;
 };
 
 /** Throws if the command line is not valid. */
 export function selectionOf(args: string[]): Selection {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
-  if (!/^[0-2]$/.test(values.turn)) throw new Error(`--turn is "${values.turn}", but it must be 0, 1 or 2.`);
   const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
   const named = values.changed ? [] : positionals;
   const unknown = named.filter((file) => !existsSync(file));
@@ -93,7 +91,7 @@ export function selectionOf(args: string[]): Selection {
     takesAll: values["every-case"],
     onlyLists: values.list,
     isSerial: values.serial,
-    turn: Number(values.turn),
+    printsTap: values.tap,
   };
 }
 
@@ -104,7 +102,8 @@ function forCoverage(files: Chosen[], hasLateCommits: boolean): Chosen[] {
   return files.filter(({ file }) => !/(^|\/)test\/(package|runner)\//.test(file));
 }
 
-function allFiles(): string[] {
+/** Returns every test file, as a path from the working folder. */
+export function allFiles(): string[] {
   const compiled = readdirSync(COMPILED, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".test.js"),
   );

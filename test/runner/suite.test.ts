@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Parser } from "tap-parser";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -33,7 +34,7 @@ const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) },
 function runSuite(cwd: string, words: string[], variables: NodeJS.ProcessEnv = {}) {
   const env = { ...process.env, CI: "", AYES_TEST_DATABASE: "", ...variables };
   const { status, stdout, stderr } = spawnSync(process.execPath, [SUITE, ...words], { cwd, env, encoding: "utf8" });
-  return { status, stdout, stderr, lastLines: stdout.trimEnd().split("\n").slice(-2) };
+  return { status, stdout, stderr, lastLines: stdout.trimEnd().split("\n").slice(-3) };
 }
 
 function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.ProcessEnv, flags: string[] = []) {
@@ -51,9 +52,8 @@ function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.Pro
 t.test("a file that passes in its second run is named as flaky", async (t) => {
   const { status, stdout, lastLines, runs } = runFiles(t, { [LISTED]: FAILS_ONCE, "b.mjs": PASSES });
   t.equal(status, 0);
-  t.match(stdout, contains("\n# { total: 2, pass: 2 }\n"));
-  t.match(stdout, /^# FLAKY: \S+tutorials\S+\n# +not ok 1 - the first run fails$/m);
-  t.same(lastLines, [`# 1 flaky: ${LISTED}`, "# 0 skipped"]);
+  t.match(stdout, /^FLAKY: \S+tutorials\S+\n +not ok 1 - the first run fails$/m);
+  t.same(lastLines, [`1 flaky: ${LISTED}`, "0 skipped", "2 passed, 0 failed"]);
   t.same(
     runs.slice(4),
     ["start tutorials.long.test.mjs", "end tutorials.long.test.mjs"],
@@ -73,8 +73,8 @@ t.test("a runner that is terminated takes its files along", { skip: process.plat
 t.test("a file that fails twice fails the run, and counts once", async (t) => {
   const { status, stdout, runs } = runFiles(t, { [LISTED]: "t.fail();" });
   t.equal(status, 1);
-  t.match(stdout, contains("\n# { total: 1, pass: 0, fail: 1 }\n"));
-  t.notMatch(stdout, /^# \d+ flaky/m);
+  t.match(stdout, /\n0 passed, 1 failed\n$/);
+  t.notMatch(stdout, /^\d+ flaky/m);
   t.equal(runs.length, 4);
 });
 
@@ -84,8 +84,8 @@ t.test("only the listed files get a second run", async (t) => {
     "a.mjs": FAILS_ONCE,
   });
   t.equal(status, 1);
-  t.match(stdout, contains("\n# { total: 2, pass: 0, fail: 2 }\n"));
-  t.match(stdout, contains("\n# FAILING: a.mjs: not ok 1 - the first run fails\n"));
+  t.match(stdout, /\n0 passed, 2 failed\n$/);
+  t.match(stdout, contains("\nFAILING: a.mjs: not ok 1 - the first run fails\n"));
   t.equal(runs.length, 4);
   t.same(
     RETRIED.filter((file) => !existsSync(join(ROOT, file))),
@@ -98,19 +98,56 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
   const code = `import { sample, seeds } from "${new URL("../sample.js", import.meta.url)}";
     t.pass("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
   for (const [seed, taken] of ["a1,3 1,2", "b1,3 3,4", "a2 5,6", "b2 7,8"].entries()) {
-    const { stdout } = runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined });
+    const variables = { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined };
+    const { stdout } = runFiles(t, { "a.mjs": code }, variables, ["--tap"]);
     t.match(stdout, contains(`took ${taken}\n`));
-    t.match(stdout, contains(`\n# AYES_TEST_SEED=${seed}\n`));
+    t.match(stdout, contains(`AYES_TEST_SEED=${seed}.\n`));
   }
   t.match(runSuite(ROOT, ["--list"], { AYES_TEST_SEED: "x" }), { status: 1, stderr: /must be an integer/ });
 });
 
-t.test("--turn changes only the seed of failover/ and combinations/", async (t) => {
-  const printing = (name: string) => `console.log("${name} has " + process.env.AYES_TEST_SEED); ${PASSES}`;
-  const files = { "test/failover/a.mjs": printing("a"), "test/other/b.mjs": printing("b") };
-  const { stdout } = runFiles(t, files, { AYES_TEST_SEED: "3" }, ["--turn", "2", "--serial"]);
-  t.match(stdout, /a has 5\n.*b has 3\n.*combinations\/ had the seed 5\n/s);
-  t.match(runSuite(ROOT, ["--turn", "3"]), { status: 2, stderr: /must be 0, 1 or 2/ });
+t.test("without a seed, a run has the seed of the gate", async (t) => {
+  const gateSeed = Math.floor(Number(readFileSync(join(ROOT, ".ci", "turn"), "utf8")) / 3);
+  const code = `t.equal(process.env.AYES_TEST_SEED, "${gateSeed}");`;
+  t.equal(runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: undefined }).lastLines[2], "1 passed, 0 failed");
+});
+
+t.test("the report has one line for each file, the failures in full, and the totals last", async (t) => {
+  const passing = 't.test("quiet", async (t) => { for (let count = 0; count < 500; count += 1) t.pass(); });';
+  const failing = `${passing}
+    t.test("orders", async (t) => { console.log("a hint"); t.pass("right"); t.same({ total: 1 }, { total: 2 }, "the total"); });`;
+  const good = runFiles(t, { "a.mjs": passing, "b.mjs": PASSES }, {}, ["--serial"]).stdout.trimEnd().split("\n");
+  t.match(good, [
+    /^Running 2 test files on Node /,
+    /^ok +a\.mjs: 500 passed \(/,
+    /^ok +b\.mjs: 1 passed \(/,
+    /^The run took /,
+    "0 skipped",
+    "501 passed, 0 failed",
+  ]);
+  const { status, stdout, lastLines } = runFiles(t, { "a.mjs": failing });
+  t.equal(status, 1);
+  t.match(stdout, /^FAIL a\.mjs: 501 passed, 1 failed \(/m);
+  t.match(stdout, /^FAILED: a\.mjs\n.*# Subtest: orders\n.*not ok 2 - the total\n.*total.*not ok 2 - orders/ms);
+  t.match(stdout, contains("a hint"));
+  t.notMatch(stdout, /Subtest: quiet|ok \d+ - (quiet|right)|Test\.runMain/);
+  t.same(lastLines, ["0 skipped", "failed: a.mjs", "501 passed, 1 failed"]);
+});
+
+t.test("a file that ends inside a test is reported with the name of that test", async (t) => {
+  const code = `t.test("first", async (t) => t.pass());
+    t.test("second", async (t) => { t.pass(); await new Promise((end) => setTimeout(end, 50)); process.kill(process.pid, "SIGKILL"); });`;
+  const { stdout, lastLines } = runFiles(t, { "a.mjs": code });
+  t.match(stdout, contains("\nFAILED: a.mjs\n  # Subtest: second\n  # it ended by SIGKILL\n"));
+  t.equal(lastLines[2], "0 passed, 1 failed");
+});
+
+t.test("--tap prints every assertion as TAP", async (t) => {
+  const { stdout } = runFiles(t, { "a.mjs": 't.pass("one");', "b.mjs": 't.fail("two");' }, {}, ["--tap", "--serial"]);
+  const events = Parser.parse(stdout, { strict: true });
+  const [, result] = events.find(([kind]) => kind === "complete") ?? [];
+  t.match(result, { count: 2, pass: 1, fail: 1, failures: [{ name: "b.mjs" }] });
+  t.match(stdout, /^ {4}ok 1 - one$.*^ {4}not ok 1 - two$.*\n# \{ total: 2, pass: 1, fail: 1 \}\n$/ms);
 });
 
 t.test("--costs adds the processor time by folder and the most expensive files", { skip: NO_TIMES }, async (t) => {
@@ -123,9 +160,9 @@ t.test("--costs adds the processor time by folder and the most expensive files",
     while (existsSync("/proc/" + idlePid()) && process.uptime() < 60) await new Promise((resolve) => setTimeout(resolve, 20));
     ${PASSES}`;
   const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy }, {}, ["--costs"]);
-  t.match(stdout, /^# processor time by folder: .*\n# +[\d.]+ s +\d+ % +test\/busy\n# +[\d.]+ s +\d+ % +test\/idle\n/m);
+  t.match(stdout, /^processor time by folder: .*\n +[\d.]+ s +\d+ % +test\/busy\n +[\d.]+ s +\d+ % +test\/idle\n/m);
   const [, seconds] =
-    /most expensive files.*\n# +([\d.]+) s .* test\/busy\/b\.mjs\n# .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];
+    /most expensive files.*\n +([\d.]+) s .* test\/busy\/b\.mjs\n .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];
   t.ok(Number(seconds) >= 1.4, `${seconds} s`);
 });
 
@@ -176,7 +213,7 @@ t.test("--stalls blocks the test's thread, and a thread that starts without its 
     appendFileSync("thread.mjs", ${JSON.stringify(waits)});
     new Worker("./thread.mjs", { execArgv: [] });
     ${waits} ${PASSES}`;
-  const { status, stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls"]);
+  const { status, stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls", "--tap"]);
   t.equal(status, 0);
   for (const thread of [0, 1]) t.match(stdout, contains(`# thread ${thread} stalls for `));
 });
@@ -197,7 +234,7 @@ t.test("--late-commits delays a commit at replicas in threads and in processes",
       await cluster.close();
     }`;
   const { stdout } = runFiles(t, { "a.mjs": code, "b.mjs": PASSES }, {}, ["--late-commits"]);
-  t.match(stdout, /\n\n# \{ total: 3, pass: 3 \}\n(#.*\n){3}$/, "the summary has four lines");
+  t.match(stdout, /\n3 passed, 0 failed\n$/);
 });
 
 t.test("tap's own command runs a TypeScript file", async (t) => {
@@ -219,7 +256,7 @@ t.test("each file is in exactly one shard", async (t) => {
 t.test("a missing server is a named skip, and a failure under CI", async (t) => {
   const local = runFiles(t, { "a.mjs": NEEDS_A_SERVER });
   t.equal(local.status, 0);
-  t.equal(local.lastLines[1], "# 1 skipped: a.mjs: orders (Oracle is not installed)");
+  t.equal(local.lastLines[1], "1 skipped: a.mjs: orders (Oracle is not installed)");
   const inCi = runFiles(t, { "a.mjs": NEEDS_A_SERVER }, { CI: "true" });
   t.equal(inCi.status, 1);
   t.match(inCi.stdout, contains("Oracle is not installed. Under CI this is a failure"));
@@ -229,7 +266,7 @@ t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) =>
   const code = `for (const database of ["sqlite", "etcd"])
     t.test(database, { skip: skipUnlessChosen(database) }, async (t) => t.pass());`;
   const limited = runFiles(t, { "a.mjs": code }, { AYES_TEST_DATABASE: "sqlite" });
-  t.equal(limited.lastLines[1], "# 1 skipped: a.mjs: etcd (AYES_TEST_DATABASE is sqlite)");
+  t.equal(limited.lastLines[1], "1 skipped: a.mjs: etcd (AYES_TEST_DATABASE is sqlite)");
   const misspelled = runFiles(t, { "a.mjs": code }, { AYES_TEST_DATABASE: "postgre" });
   t.equal(misspelled.status, 1);
   t.match(misspelled.stderr, contains('AYES_TEST_DATABASE is "postgre", but it must be one of postgres, '));
@@ -258,6 +295,6 @@ t.test("a folder stands for its test files, so that no script needs a shell that
 t.test("a file is named by its source path", async (t) => {
   const { status, stdout } = runSuite(ROOT, ["test/actors/value.test.ts"]);
   t.equal(status, 0);
-  t.match(stdout, /^ok 1 - test\/actors\/value\.test\.ts /m);
+  t.match(stdout, /^ok +test\/actors\/value\.test\.ts: /m);
   t.match(runSuite(ROOT, ["test/absent.test.ts"]), { status: 2, stderr: /Not a test file or an option: test\/absent/ });
 });

@@ -1,6 +1,6 @@
 /**
- * Runs test files and reports them as TAP. The closing lines repeat the failures, and name the flaky files and the skipped tests.
- * `selection.ts` selects the files.
+ * Runs test files. The closing lines show the failures, and name the flaky files and the skipped tests. `selection.ts` selects
+ * the files, and `report.ts` has the formats.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
@@ -16,6 +16,7 @@ import { MADE_OF } from "../../runtime/support/entry-files.js";
 import { bundledTest, bundleTests } from "./bundle.js";
 import { type Cost, costLines, leftOutLines, outgrownLines } from "./costs.js";
 import { isExample, runExample } from "./examples.js";
+import { failureLines, READABLE, seconds, TAP } from "./report.js";
 import { isRetried } from "./retries.js";
 import { type Selection, selectionOf, USAGE } from "./selection.js";
 import { type Ended, killPrograms, runFile, type Totals } from "./test-file.js";
@@ -29,8 +30,6 @@ const SOURCES = fileURLToPath(new URL("../../../test/", import.meta.url));
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", import.meta.url));
-/** Each seed runs a third of the configurations of these files. `--turn` selects the third without changing any other sample. */
-const TAKES_TURNS = /(^|\/)test\/(failover|combinations)\//;
 /** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
 const CLOSEST = 30;
 /** Building the shared bundle costs more than it saves for fewer files. Without it, a stack trace names each module. */
@@ -55,22 +54,22 @@ function select(): Selection {
 async function run(file: string): Promise<Ended> {
   if (isExample(file)) return runExample(file);
   const compiled = join(FOLDER, relative(SOURCES, resolve(file))).replace(/\.ts$/, ".js");
-  const onFailure = (line: string): void => void process.stdout.write(`# FAILING: ${file}: ${line}\n`);
+  const onFailure = (line: string): void => remark(`FAILING: ${file}: ${line}`);
   const program = usesBundle ? bundledTest(compiled) : compiled;
-  const variables = { AYES_TEST_SEED: String(TAKES_TURNS.test(file) ? seed + turn : seed) };
-  if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure, variables })), file };
+  if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure })), file };
   // The files outside the bundle test the package and the runner, so their programs start as they do for a user.
   const flags = program === compiled ? [] : CODE_CACHE;
-  return { ...(await runFile(program, { onFailure, variables, flags })), file };
+  return { ...(await runFile(program, { onFailure, flags })), file };
 }
 
 const beganAt = performance.now();
-const { chosen, revision, leftOut, hasStalls, hasLateCommits, showsCosts, takesAll, onlyLists, isSerial, turn } =
+const { chosen, revision, leftOut, hasStalls, hasLateCommits, showsCosts, takesAll, onlyLists, isSerial, printsTap } =
   select();
+const format = printsTap ? TAP : READABLE;
 const files = chosen.map(({ file }) => file);
-const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})\n` : `${file}\n`));
+const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})` : file));
 if (onlyLists) {
-  await new Promise((resolve) => process.stdout.write(listing.join(""), resolve));
+  await new Promise((resolve) => process.stdout.write(listing.map((line) => `${line}\n`).join(""), resolve));
   process.exit(0);
 }
 if (takesAll) process.env[TAKE_ALL] = "1";
@@ -91,18 +90,15 @@ const failedOnce: Ended[] = [];
 const flaky: Ended[] = [];
 const skipped: string[] = [];
 const runs: Cost[] = [];
-let count = 0;
 
-/** As TAP: what the file said is a test below that of the file. */
+function remark(...lines: string[]): void {
+  process.stdout.write(lines.map(format.remark).join(""));
+}
+
 function report(ended: Ended): void {
-  count += 1;
-  const { file, output, passed, tookMs, workedMs } = ended;
+  const { file, passed, tookMs, workedMs } = ended;
   runs.push({ file, tookMs, workedMs });
-  const lines = output.trimEnd().replaceAll(/^(?=.)/gm, "    ");
-  // A run of `--changed` is watched for its first failure, which the lines of passing files would push off the screen.
-  if (!passed || revision === undefined) process.stdout.write(`# Subtest: ${file}\n${lines}\n`);
-  process.stdout.write(`${passed ? "ok" : "not ok"} ${count} - ${file} # time=${Math.round(tookMs)}ms\n`);
-  process.stdout.write(`# processor time=${workedMs}ms\n\n`);
+  process.stdout.write(format.file(ended, runs.length));
   for (const kind of Object.keys(totals) as (keyof Totals)[]) totals[kind] += ended.totals[kind];
   if (!passed) failed.push(ended);
   if (ended.skipped.length > 0) skipped.push(`${file}: ${ended.skipped.join(", ")}`);
@@ -116,8 +112,7 @@ async function runFirstTime(file: string): Promise<void> {
 }
 
 function explain(heading: string, { file, output }: Ended): void {
-  const lines = output.split("\n").filter((line) => line.trim() !== "" && !/^ *ok \d/.test(line));
-  process.stdout.write(`# ${heading}: ${file}\n${lines.map((line) => `#   ${line}\n`).join("")}\n`);
+  remark("", `${heading}: ${file}`, ...failureLines(output).map((line) => `  ${line}`), "");
 }
 
 /** How long the processors had nothing to do so far, and how long they have run. */
@@ -170,13 +165,12 @@ for (const signal of ["SIGTERM", "SIGHUP"] as const) {
   });
 }
 const atFirst = processorTimes();
-process.stdout.write(`TAP version 14\n1..${files.length}\n# AYES_TEST_SEED=${seed}\n`);
+process.stdout.write(format.opening(files.length));
+remark(`Running ${files.length} test files on Node ${process.versions.node}, with AYES_TEST_SEED=${seed}.`);
 if (revision === undefined) await runAll(files);
 else {
-  process.stdout.write(
-    `# The changes since ${revision} can affect ${files.length} files, the most closely related first:\n`,
-  );
-  for (const line of listing) process.stdout.write(`#   ${line}`);
+  remark(`The changes since ${revision} can affect these files, the most closely related first:`);
+  remark(...listing.map((line) => `  ${line}`));
   await runAll(files.slice(0, CLOSEST));
   await runAll(files.slice(CLOSEST));
 }
@@ -191,18 +185,15 @@ if (showsCosts) {
   const atLast = processorTimes();
   const idle = Math.round((100 * (atLast.idle - atFirst.idle)) / (atLast.all - atFirst.all));
   const lines = [...costLines([...runs, ...failedOnce]), ...outgrownLines(runs), ...leftOutLines(leftOut)];
-  for (const line of [...lines, `the processors were idle for ${idle} % of the time`])
-    process.stdout.write(`# ${line}\n`);
+  remark(...lines, `the processors were idle for ${idle} % of the time`);
 }
-const counted = Object.entries(totals).filter(([kind, number]) => number > 0 || kind === "total" || kind === "pass");
-process.stdout.write(`# { ${counted.map(([kind, number]) => `${kind}: ${number}`).join(", ")} }\n`);
-process.stdout.write(`# time=${Math.round(performance.now() - beganAt)}ms\n`);
-process.stdout.write(`# AYES_TEST_SEED=${seed}\n`);
-if (turn > 0) process.stdout.write(`# failover/ and combinations/ had the seed ${seed + turn}\n`);
-if (flaky.length > 0) process.stdout.write(`# ${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}\n`);
+remark(`The run took ${seconds(performance.now() - beganAt)}, with AYES_TEST_SEED=${seed}.`);
+if (leftOut.length > 0)
+  remark(`This was the short suite. \`npm run test:all\` also runs ${leftOut.length} other files.`);
+if (flaky.length > 0) remark(`${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}`);
 // Without database servers, the names of the short suite's skipped tests would fill the screen.
 const namesSkipped = skipped.length > 0 && (leftOut.length === 0 || showsCosts);
-process.stdout.write(`# ${totals.skip} skipped${namesSkipped ? `: ${skipped.join("; ")}` : ""}\n`);
-if (leftOut.length > 0)
-  process.stdout.write(`# This was the short suite. \`npm run test:all\` also runs ${leftOut.length} other files.\n`);
+remark(`${totals.skip} skipped${namesSkipped ? `: ${skipped.join("; ")}` : ""}`);
+remark(...failed.map(({ file }) => `failed: ${file}`));
+process.stdout.write(format.closing(totals));
 process.exitCode = failed.length > 0 ? 1 : 0;

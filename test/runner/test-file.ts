@@ -36,8 +36,8 @@ export type Ended = {
   output: string;
 };
 type Run = Pick<Ended, "tookMs" | "workedMs" | "output"> & { code: number | null; signal: string | null };
-type RunOptions = { cwd?: string; variables?: NodeJS.ProcessEnv | undefined; onLine?: (line: string) => void };
-type FileOptions = Pick<RunOptions, "variables"> & {
+type RunOptions = { cwd?: string; onLine?: (line: string) => void };
+type FileOptions = {
   /** Receives the first line that shows a failure, while the file is still running. */
   onFailure?: (line: string) => void;
   /** Further flags for Node. */
@@ -59,7 +59,7 @@ function takeWorkedMs(): number {
   return countedMs - before;
 }
 
-export async function runFile(file: string, { onFailure, flags = [], variables }: FileOptions = {}): Promise<Ended> {
+export async function runFile(file: string, { onFailure, flags = [] }: FileOptions = {}): Promise<Ended> {
   let hasFailed = false;
   const onLine = (line: string): void => {
     if (hasFailed || !(NOT_OK.test(line) || WARNING.test(line))) return;
@@ -67,7 +67,7 @@ export async function runFile(file: string, { onFailure, flags = [], variables }
     onFailure?.(line.trim());
   };
   const limitS = process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S;
-  const run = await runProgram([...flags, ...process.execArgv, file], limitS, { variables, onLine });
+  const run = await runProgram([...flags, ...process.execArgv, file], limitS, { onLine });
   const output = run.output.replace(/^TAP version 14\n/, "");
   const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
   return endedWith(file, { ...run, output }, findings);
@@ -79,15 +79,11 @@ export function killPrograms(): void {
 }
 
 /** Runs Node with these arguments, and kills it if it exceeds the time limit. */
-export async function runProgram(
-  words: readonly string[],
-  limitS: number,
-  { cwd, variables, onLine }: RunOptions,
-): Promise<Run> {
+export async function runProgram(words: readonly string[], limitS: number, { cwd, onLine }: RunOptions): Promise<Run> {
   const beganAt = performance.now();
   // Authorities would be read by each of a thousand processes, and nothing here asks anybody elsewhere.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _authorities, ...rest } = process.env;
-  const env = { ...rest, ...variables, TAP_TIMEOUT: String(limitS) };
+  const env = { ...rest, TAP_TIMEOUT: String(limitS) };
   const child = spawn(process.execPath, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   let workedMs = 0;
   running.add(child);

@@ -1,0 +1,73 @@
+/** Decides which files `.ci/run` runs, and with which versions of Node and PostgreSQL. README.md states the rules. */
+
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { TURN_FILE, TURNS } from "../turn.js";
+import { SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
+
+/** The supported major versions, oldest first. Their count must share no factor with `TURNS`, so that each meets every turn. */
+export const NODES: readonly number[] = [20, 22, 24, 26];
+/** From this version of Node on, a pass has the newest PostgreSQL instead of Debian's. */
+const NEWEST_POSTGRES_FROM = 24;
+/** These files run in every gate, because they have found most faults or guard a promise to our users. */
+const ALWAYS = [
+  /^test\/cli\/prove\/(simulation|exploration)\//,
+  /^test\/(golden|storage|differential|formats|machines\/advice)\//,
+  /^test\/workload\/(cluster|postgres)\./,
+  /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
+];
+const EXPENSIVE = /\.long\.test\.ts$|^test\/examples\/projects\//;
+/** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
+const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
+
+export type Pass = { node: number; postgres: "debian" | "newest"; options: string[]; files: string[] };
+/** `changed` holds the paths that have changed since the number was raised. `runsAll` is the depth of `.ci/run --all`. */
+type Depth = { turn: number; changed: ReadonlySet<string>; runsAll: boolean };
+
+/** All paths are relative to the root of the project. */
+export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }: Depth): Pass[] {
+  const chosen = allFiles.filter((file) => runsAll || changed.has(file) || isDue(file, turn));
+  const [oldest = 0, newest] = [NODES[0], NODES.at(-1)];
+  const isOn = (node: number, file: string): boolean => {
+    const isOldestOrNewest = node === oldest || node === newest;
+    if (SHORT_SUITE.has(file) && (runsAll || isOldestOrNewest)) return true;
+    if (!VERSIONED.test(file)) return node === oldest;
+    return runsAll ? isOldestOrNewest : node === NODES[turn % NODES.length];
+  };
+  const byVersion = NODES.map(
+    (node): Pass => ({
+      node,
+      postgres: node >= NEWEST_POSTGRES_FROM ? "newest" : "debian",
+      options: [],
+      files: chosen.filter((file) => isOn(node, file)),
+    }),
+  );
+  const late: Pass = { node: oldest, postgres: "debian", options: ["--late-commits"], files: [...SHORT_CLUSTER_FILES] };
+  return [...byVersion.filter(({ files }) => files.length > 0), late];
+}
+
+/** A hash of the path keeps a file in its turn when other files are added, so any `TURNS` consecutive numbers reach it. */
+function isDue(file: string, turn: number): boolean {
+  if (SHORT_SUITE.has(file) || !EXPENSIVE.test(file) || ALWAYS.some((pattern) => pattern.test(file))) return true;
+  return createHash("sha256").update(file).digest().readUInt32BE() % TURNS === turn % TURNS;
+}
+
+/**
+ * Returns the paths that have changed since the number was last raised, including untracked files. The commit that raised the
+ * number counts, so committing changes nothing in the result. Throws if the history does not reach back that far.
+ */
+export function changedSinceRaise(root: string): Set<string> {
+  const git = (...words: string[]): string[] =>
+    execFileSync("git", words, { cwd: root, encoding: "utf8", stdio: "pipe" })
+      .split(/[\0\n]/)
+      .filter(Boolean);
+  const isUncommitted = git("status", "--porcelain", "--", TURN_FILE).length > 0;
+  const [parents] = isUncommitted ? ["HEAD"] : git("log", "-1", "--format=%P", "--", TURN_FILE);
+  const base = parents?.split(" ")[0];
+  if (!base)
+    throw new Error(
+      `The history ends before the last change of ${TURN_FILE}. Run "git fetch --unshallow", or use --all.`,
+    );
+  const untracked = git("ls-files", "-z", "--others", "--exclude-standard");
+  return new Set([...git("diff", "-z", "--name-only", base, "--"), ...untracked]);
+}
