@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../../cli/terminal/polling.js";
+import { poll, until } from "../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../runtime/api/cluster/recording.js";
 import { historyOfFolder } from "../../runtime/engines/cluster/history/folder-history.js";
 import { historyOfRecording } from "../../runtime/engines/cluster/history/recorded-history.js";
@@ -65,8 +65,11 @@ if (browser) {
     t.same((await visit.texts(".compared td:nth-child(2)")).sort(), ["1", "not there"]);
     await visit.press("One commit on");
     await visit.see("output", "commit 2 of 3");
+    const keys = () => visit.texts(".compared tbody th");
+    t.same((await keys()).sort(), [HOSTILE, "a"]);
     await visit.page.locator("input[type=search]").fill("a");
-    await visit.see(".compared tr", "1");
+    t.same(await poll(keys, ({ length }) => length === 1), ["a"]);
+    t.same(await visit.texts(".compared td:nth-child(2)"), ["1"]);
     await visit.page.goto(`${visit.url}#/transactions`);
     await visit.see("[data-txn]", "undecided");
     await visit.page.locator(`[data-txn="${blocked}"]`).click();

@@ -7,6 +7,7 @@ import { connectLink } from "../../runtime/connect-link.js";
 import { dialPatiently } from "../../runtime/network/connection.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { open } from "../fixture.js";
+import { timeLimit } from "../limits.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -69,14 +70,24 @@ t.test("files that come and go while a participant verifies itself are no damage
   const link = await connectLink(running.get("C")?.url ?? "");
   t.teardown(() => link.close());
   let isOver = false;
+  let commits = 0;
   const changing = async (path: string) => {
-    for (let version = 0; !isOver; version += 1) await cluster.files.write(path, Buffer.alloc(100_000, version));
+    for (let version = 0; !isOver; version += 1) {
+      const { outcome } = await cluster.files.write(path, Buffer.alloc(100_000, version));
+      if (outcome === "committed") commits += 1;
+    }
   };
   const changes = ["x", "y", "z"].map(changing);
   const found = [];
-  for (let check = 0; check < 3; check += 1) found.push(...(await link.verify()).nodes);
+  const inTime = timeLimit("files have committed during three checks");
+  for (let overlaps = 0; overlaps < 3 && inTime(); ) {
+    const before = commits;
+    found.push(...(await link.verify()).nodes);
+    if (commits > before) overlaps += 1;
+  }
   isOver = true;
   await Promise.all(changes);
+  t.ok(found.length >= 3, "each check has reported on the participant");
   t.same(
     found.flatMap(({ damages }) => damages),
     [],

@@ -4,6 +4,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { defaultDeadlines, serve } from "../../fixture.js";
+import { withGrowingDeadline } from "../../limits.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
 
@@ -294,7 +295,6 @@ t.test("a source that never ends does not keep its function, nor goes on after i
   const waiting = new Promise<void>((resolve) => {
     goOn = resolve;
   });
-  // On a slow machine, the deadline can pass before a source is read at all.
   const running = new Set<string>();
   async function* stuck(name: string) {
     running.add(name);
@@ -306,11 +306,16 @@ t.test("a source that never ends does not keep its function, nor goes on after i
       running.delete(name);
     }
   }
-  const writes = [
-    cluster.transaction((t) => t.files.write("stuck", stuck("file")), { deadlineMs: 500 }),
-    cluster.transaction((t) => t.folder("stuck").write("stuck", stuck("folder")), { deadlineMs: 500 }),
-  ];
-  for (const result of await Promise.all(writes)) {
+  for (const place of ["file", "folder"]) {
+    // On a slow machine, the deadline can pass before a source is read at all.
+    const result = await withGrowingDeadline(500, async (deadlineMs) => {
+      const name = `${place} ${deadlineMs}`;
+      const result = await cluster.transaction(
+        (t) => (place === "file" ? t.files : t.folder("stuck")).write("stuck", stuck(name)),
+        { deadlineMs },
+      );
+      return running.has(name) ? result : undefined;
+    });
     t.match(result, { outcome: "aborted", why: { code: "abandoned", detail: /deadlineMs/ } });
   }
   goOn();

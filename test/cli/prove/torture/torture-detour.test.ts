@@ -2,12 +2,13 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { type Damage, Detour } from "../../../../cli/prove/torture/proxy.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { SocketTransport } from "../../../../runtime/nodes/transport/socket.js";
 import { envelope, Inbox } from "../../../contract/links.js";
 import { type Exchange, transportContract } from "../../../contract/transport.js";
+import { timeLimit } from "../../../limits.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -89,18 +90,30 @@ for (const damage of ["cut", "flip", "drop"] satisfies Damage[]) {
 }
 
 t.test("delay: everything arrives, in order, but later", async (t) => {
-  const { detour, one, other } = await pair(t);
-  const before = other.envelopes.length;
+  const { detour, one, two, inbox, other } = await pair(t);
   detour.set(ONE_TO_TWO, "delay");
+  // The undelayed direction is the clock, because a busy machine slows both directions alike.
+  let [probe, reply] = [2000, 0];
+  await until("twenty replies in a row have overtaken one message", async () => {
+    probe += 1;
+    one.send(envelope("n1", "n2", probe));
+    const inTime = timeLimit("the replies have arrived");
+    for (const last = reply + 20; reply < last; ) {
+      reply += 1;
+      two.send(envelope("n2", "n1", reply));
+      while (inbox.seqs("n2").length < reply && inTime()) await nextTurn();
+    }
+    return !other.seqs("n1").includes(probe);
+  });
+  await until("that message has arrived", () => other.seqs("n1").includes(probe));
+  const before = other.envelopes.length;
   const wanted = Array.from({ length: 40 }, (_, index) => 1000 + index);
-  const began = performance.now();
   for (const seq of wanted) {
     one.send(envelope("n1", "n2", seq));
     // Those after the first come in parts of their own.
     await new Promise((resolve) => setImmediate(resolve));
   }
   await until("all have arrived", () => other.envelopes.length - before === wanted.length);
-  t.ok(performance.now() - began > 20, "by chance, none of them later than this");
   t.same(other.seqs("n1").slice(before), wanted);
 });
 

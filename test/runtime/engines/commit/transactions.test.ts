@@ -4,9 +4,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/terminal/polling.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
 import { AyesError, type ThrowingCluster } from "../../../../runtime/client.js";
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { connect, open, serve } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
@@ -328,17 +330,24 @@ t.test("a token for some keys cannot coordinate stores", async (t) => {
 
 t.test("a function that overran changes nothing later", async (t) => {
   const { shop, orders } = await embedded(t);
-  let late: Promise<unknown> = Promise.resolve();
-  const overrun = shop.transaction(
-    async (tx) => {
-      const mine = await tx.join("orders");
-      late = new Promise((resolve) => setTimeout(resolve, 200)).then(() => mine.set("late", 1));
-      await late;
-    },
-    { deadlineMs: 50 },
-  );
-  await t.rejects(overrun, { code: "abandoned" });
-  await late;
+  const { promise: isOver, resolve: goOn } = deferred();
+  const { late } = await withGrowingDeadline(50, async (deadlineMs) => {
+    let late: Promise<Map<string, unknown>> | undefined;
+    const overrun = shop.transaction(
+      async (tx) => {
+        const mine = await tx.join("orders");
+        late = isOver.then(() => mine.set("late", 1));
+        await late;
+      },
+      { deadlineMs },
+    );
+    await t.rejects(overrun, { code: "abandoned" });
+    return late && { late };
+  });
+  goOn();
+  t.equal((await late).get("late"), 1, "the function has gone on to its write");
+  await until("every branch has ended", () => orders.ends.length === orders.begun);
+  await shop.transaction(async (tx) => void (await tx.join("orders")));
   t.equal(orders.committed.size + orders.promises.size, 0);
 });
 

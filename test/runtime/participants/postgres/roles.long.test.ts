@@ -7,6 +7,7 @@ import { newId } from "../../../../runtime/encoding/ids.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
 import { kyselyClient, pgClient, postgresJsClient, prismaClient } from "../../../combinations/postgres-clients.js";
 import { join } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { skipWithout } from "../../../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { t } from "../../../tap.js";
@@ -69,17 +70,23 @@ t.test("roles", { skip }, async (t) => {
       t.teardown(() => client.close());
       await using app = await join({ shop: client.store() }, { log });
       await app.put("warm", 1, OPTIONS);
-      let attempts = 0;
+      let [attempts, sleeps] = [0, 0];
       const sleepAfter = (setting: string) => async (t: { join(name: "shop"): Promise<unknown> }) => {
         attempts += 1;
         const tx = await t.join("shop");
         await client.run(tx, setting);
+        sleeps += 1;
         await client.run(tx, "select 1 from pg_sleep(100)");
       };
       const own = app.transaction(sleepAfter("set local statement_timeout = 200"), OPTIONS);
       await t.rejects(own, { message: /statement timeout/ });
       t.equal(attempts, 1);
-      t.match(await app.transaction(sleepAfter("select 1"), { deadlineMs: 700 }), { outcome: "aborted" });
+      const overrun = await withGrowingDeadline(700, async (deadlineMs) => {
+        const before = sleeps;
+        const result = await app.transaction(sleepAfter("select 1"), { deadlineMs });
+        return sleeps > before ? result : undefined;
+      });
+      t.match(overrun, { outcome: "aborted" });
     });
 
     await t.test(`${name}: read committed holds after the session's default level has changed`, async (t) => {

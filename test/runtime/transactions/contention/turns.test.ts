@@ -191,8 +191,9 @@ t.test("functions get through beside a loop that writes their key without a paus
     await cluster.close();
   });
   let isOver = false;
+  let writes = 0;
   const writing = (async () => {
-    while (!isOver) await cluster.put("hot", 0);
+    while (!isOver) if ((await cluster.put("hot", 0)).outcome === "committed") writes += 1;
   })();
   const outcomes: unknown[] = [];
   for (const program of programs) {
@@ -211,6 +212,7 @@ t.test("functions get through beside a loop that writes their key without a paus
   isOver = true;
   await writing;
   t.same(new Set(outcomes), new Set(["committed"]));
+  t.ok(writes > 1, `the other writer has committed ${writes} times meanwhile`);
 });
 
 t.test("many count on one key, in three programs", async (t) => {

@@ -2,6 +2,7 @@
 
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { open } from "../../../fixture.js";
+import { withGrowingDeadline } from "../../../limits.js";
 import { t } from "../../../tap.js";
 
 const app = await open({ temporary: true, replicas: 2, hosts: "processes", chaos: true });
@@ -19,11 +20,21 @@ t.test("a write whose turn does not come is aborted, and those behind it still w
 });
 
 t.test("a burst that outlasts its deadline never ends with an older value", async (t) => {
-  const results = await Promise.all(
-    Array.from({ length: 2000 }, (_, step) => app.put("burst", step, { deadlineMs: 1500 })),
-  );
+  const { key, results } = await withGrowingDeadline(1500, async (deadlineMs) => {
+    const key = `burst-${deadlineMs}`;
+    const burst = (first: number) =>
+      Array.from({ length: 1000 }, (_, step) => app.put(key, first + step, { deadlineMs }));
+    const early = burst(0);
+    const hasBegun = (await early[0])?.outcome === "committed";
+    // The pause makes the later writes outlast their deadline, however fast the machine is.
+    await app.pause("n2");
+    const results = await Promise.all([...early, ...burst(1000)]);
+    await app.resume("n2");
+    return hasBegun ? { key, results } : undefined;
+  });
   const latest = results.map(({ outcome }) => outcome).lastIndexOf("committed");
-  const { value = -1 } = await app.get<number>("burst");
+  t.ok(latest >= 0 && latest < 1000, `write ${latest} is the last one that has committed in time`);
+  const { value = -1 } = await app.get<number>(key);
   t.ok(value === latest || (value > latest && results[value]?.outcome === "unknown"), `${value} after ${latest}`);
 });
 

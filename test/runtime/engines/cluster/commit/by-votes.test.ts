@@ -94,10 +94,12 @@ t.test("beside programs that write their keys without a pause, others get them t
   const cluster = await opened(t, { temporary: true, replicas: 3 });
   await cluster.put("busy/0", 1);
   let isOver = false;
+  const committers = new Set<number>();
   const busy = Array.from({ length: 4 }, async (_, index) => {
-    while (!isOver) await cluster.put(`busy/${index}`, 1);
+    while (!isOver) if ((await cluster.put(`busy/${index}`, 1)).outcome === "committed") committers.add(index);
   });
   try {
+    await until("every busy writer commits", () => committers.size === 4);
     t.match(await cluster.get("busy/0"), { value: 1 });
     const commits = async (asked: Promise<Result>) => (await asked).outcome === "committed";
     await until("a single key is written", () => commits(cluster.put("busy/0", 2)));

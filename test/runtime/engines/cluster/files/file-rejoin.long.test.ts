@@ -3,6 +3,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { timeLimit } from "../../../../limits.js";
 import { t } from "../../../../tap.js";
 import { bytesOf, clusterOfFiles, isWhole, stagedIn, untilWhole } from "./stored-files.js";
 
@@ -10,14 +11,19 @@ t.test("files that come and go while verify looks are no damage", async (t) => {
   const { cluster } = await clusterOfFiles(t);
   const contents = [bytesOf(30), bytesOf(31)];
   let done = false;
+  let commits = 0;
   const writer = (async () => {
     for (let turn = 0; !done; turn += 1) {
-      await cluster.files.write("same", contents[turn % 2] as Buffer);
+      const { outcome } = await cluster.files.write("same", contents[turn % 2] as Buffer);
+      if (outcome === "committed") commits += 1;
       if (turn % 3 === 0) await cluster.files.delete("same");
     }
   })();
-  for (let round = 0; round < 3; round += 1) {
+  const inTime = timeLimit("files have committed during three checks");
+  for (let overlaps = 0; overlaps < 3 && inTime(); ) {
+    const before = commits;
     const { whole, nodes } = await cluster.verify();
+    if (commits > before) overlaps += 1;
     t.ok(whole, JSON.stringify(nodes.flatMap(({ damages }) => damages)));
     t.same(
       nodes.flatMap(({ orphans = [] }) => orphans),
