@@ -83,6 +83,8 @@ export type Ask = {
   settle: boolean;
   /** VOTE2. Why its client, which has counted the votes, will not commit it. */
   gaveUp?: Why;
+  /** VOTE12. The coordinator's epoch when that client began the vote. */
+  epoch?: number;
 };
 
 /** The answer to `begin` and `ask`. */

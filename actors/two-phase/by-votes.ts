@@ -59,8 +59,11 @@ export class SettlingCoordinator extends CarefulCoordinator {
     if (!ask.gaveUp || !isOpen) return super.onAsk(state, client, ask, env);
     const lack = objectionToDeciding(env);
     if (lack) return still(state, say.refused(state, client, lack, env));
-    const about = { phase: "gathering", attempt: COUNTED, clients: [...clients, client], at: env.now } as const;
-    return abort(changed(state, about), ask.gaveUp, true);
+    const waiting = changed(state, { clients: [...clients, client] });
+    // VOTE12. An earlier epoch may have committed the transaction, on a disk that has gone back in time since.
+    if (ask.epoch !== undefined && ask.epoch !== env.epoch)
+      return phase === "gathering" ? still(waiting) : this.askAgain(this.asking(waiting, env), ask.gaveUp, env);
+    return abort(changed(waiting, { phase: "gathering", attempt: COUNTED, at: env.now }), ask.gaveUp, true);
   }
 
   protected override onVote(state: CoordinatorState, voter: NodeId, ballot: VoteReport, env: Env): Step {

@@ -41,8 +41,9 @@ export class PlaygroundClient {
       replicas: recorder.nodes.filter((node) => node !== COORDINATOR),
       clock: { now: () => this.#nowMs },
       post: (target, body) => this.#outbox.push({ target, body }),
-      giveUp: (txn, gaveUp, _withinMs, onEnd) => {
-        this.#givingUp = { body: { kind: "ask", request: 1, txn, protocol: "2pc", settle: true, gaveUp }, onEnd };
+      epochOf: (node) => supervisor.children().find(({ spec }) => spec.self === node)?.epoch ?? 0,
+      giveUp: (givenUp, _withinMs, onEnd) => {
+        this.#givingUp = { body: { kind: "ask", request: 1, protocol: "2pc", settle: true, ...givenUp }, onEnd };
         this.#outbox.push({ target: COORDINATOR, body: this.#givingUp.body });
       },
     });

@@ -10,6 +10,7 @@
  * - `lose`, `copy`, `keep` with the same words: a message is lost, arrives twice, or waits
  * - `crash NODE [at POINT [targets n1,n2] [hit N]] [unnoticed]`, `restart NODE`: a node dies; `unnoticed`: the others learn of it by
  *   `hear NODE PEER down`
+ * - `snapshot NODE`, `restore NODE`: a node's disk is copied, and is put back while the node is down
  * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `hold NODE KEY`: time, and each node's own clock; `date MS`: the client's date
  * - `validator NODE RULE`, `verdict NODE TXN yes`, `force NODE TXN committed WHY`, `forget NODE TXN`: votes and orders from outside
  * - `stage LETTER [NODES]`, `unstage`, `refuse NODE [durable]`: contents of files (a letter each); the next commit of a store fails
@@ -60,6 +61,8 @@ class Player {
   #stage: Stage | undefined;
   #request = 0;
   readonly #reader = new Reader();
+  /** VOTE12. For each transaction whose votes the client counts, the epoch of its coordinator when the vote began. */
+  readonly #epochs = new Map<TxnId, number>();
   #protocol: ProtocolName = "2pc";
   /** The phases that clients ask for. */
   #phases = "two";
@@ -166,7 +169,9 @@ class Player {
   /** Asks all replicas for their votes. */
   #count(asked: Counted): string[] {
     const { coordinators, replicas } = this.stage;
-    const prepare = requestOf(asked, replicas, homeOf(asked.txn, coordinators), 0);
+    const settler = homeOf(asked.txn, coordinators);
+    const prepare = requestOf(asked, replicas, settler, 0);
+    this.#epochs.set(asked.txn, this.stage.epochOf(settler));
     for (const node of replicas) this.stage.send("client", node, prepare);
     return [];
   }
@@ -217,7 +222,7 @@ class Player {
       this.stage.send("client", REGISTER, claim);
       return [];
     }
-    const about = { txn, protocol: "2pc", settle: true, gaveUp: GIVEN_UP } as const;
+    const about = { txn, protocol: "2pc", settle: true, gaveUp: GIVEN_UP, epoch: this.#epochs.get(txn) ?? 0 } as const;
     if (verb === "give-up") {
       this.#send(settler, { kind: "ask", request: this.#next(), ...about });
       return [];
@@ -288,6 +293,7 @@ class Player {
     else if (verb === "crash")
       this.stage.crash(node, plan(rest), { unnoticed, flush: rest.includes("flushed"), empty: rest.includes("empty") });
     else if (verb === "restart") this.stage.start(node, unnoticed);
+    else if (verb === "snapshot" || verb === "restore") this.stage[verb](node);
     else if (verb === "hold") this.stage.hold(node, about);
     else if (verb === "hear") this.stage.hear(node, about, how === "up");
     else if (verb === "alarm" || verb === "flush") this.stage.ring(node);

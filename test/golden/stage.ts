@@ -38,6 +38,7 @@ export class Stage {
   readonly #settings: Settings;
   readonly #roles: Partial<Roles>;
   readonly #disks = new Map<NodeId, MemoryDisk>();
+  readonly #snapshots = new Map<NodeId, MemoryDisk>();
   readonly #contents = new Map<NodeId, MemoryContents>();
   readonly #actors = new Map<NodeId, Actor>();
   #flights: Flight[] = [];
@@ -132,6 +133,19 @@ export class Stage {
     this.#die(node, unnoticed);
     if (empty) this.#disks.delete(node) && this.#contents.delete(node);
     this.settle();
+  }
+
+  epochOf(node: NodeId): number {
+    return this.#epochs.get(node) ?? 0;
+  }
+
+  snapshot(node: NodeId): void {
+    this.#snapshots.set(node, (this.#disks.get(node) as MemoryDisk).copy());
+  }
+
+  /** Puts the disk of a node that is down back to its snapshot. */
+  restore(node: NodeId): void {
+    this.#disks.set(node, this.#snapshots.get(node) as MemoryDisk);
   }
 
   /** The next commit of a node fails. `durable`: it is on disk all the same. */

@@ -12,7 +12,7 @@ import {
 } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/vote-count.js";
-import { VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
+import { type GivenUp, VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
 import { SimulatedServer } from "./connections.js";
@@ -43,7 +43,7 @@ export class SimulatedClient {
   readonly #questions: Questions;
   #requests: Request[];
   /** Asked for but not told. */
-  readonly #unknown = new Map<TxnId, Pick<Ask, "protocol" | "gaveUp"> & { isAtStore?: true }>();
+  readonly #unknown = new Map<TxnId, Pick<Ask, "protocol" | "gaveUp" | "epoch"> & { isAtStore?: true }>();
   readonly #counter: VoteCounter;
   #leader: NodeId | undefined;
   #settling = false;
@@ -64,7 +64,8 @@ export class SimulatedClient {
       replicas: cluster.replicas,
       clock: { now: () => cluster.agenda.now },
       post: (node, body) => this.#questions.send(node, body),
-      giveUp: (txn, gaveUp, _withinMs, end) => this.#giveUp(txn, gaveUp, end),
+      epochOf: (node) => cluster.actor(node).epoch,
+      giveUp: (givenUp, _withinMs, end) => this.#giveUp(givenUp, end),
     });
     cluster.gate.counters.push(this.#counter);
     this.#next();
@@ -206,9 +207,10 @@ export class SimulatedClient {
     if (request.joined) return this.#join(request, then);
     const { txn, insists } = request;
     const deadlineMs = this.#deadlineMs;
-    this.#unknown.set(txn, { protocol: "2pc", gaveUp: GIVEN_UP });
+    const coordinator = homeOf(txn, this.#cluster.coordinators);
+    this.#unknown.set(txn, { protocol: "2pc", gaveUp: GIVEN_UP, epoch: this.#cluster.actor(coordinator).epoch });
     this.#questions.wait();
-    this.#counter.run({ ...request, deadlineMs }, homeOf(txn, this.#cluster.coordinators), (end) => {
+    this.#counter.run({ ...request, deadlineMs }, coordinator, (end) => {
       if (end === "read") this.#begin({ ...request, isLed: true }, then);
       else if (end) this.#onOutcome(txn, { kind: "outcome", request: 0, txn, ...end }, then);
       else if (insists === "no" && !this.#settling) then(undefined);
@@ -249,10 +251,10 @@ export class SimulatedClient {
   }
 
   /** VOTE2. */
-  #giveUp(txn: TxnId, gaveUp: Why, end: Then): void {
-    const ask = { kind: "ask", txn, protocol: "2pc", settle: true, gaveUp } as const;
+  #giveUp(givenUp: GivenUp, end: Then): void {
+    const ask = { kind: "ask", protocol: "2pc", settle: true, ...givenUp } as const;
     this.#questions.ask<OutcomeReport>(
-      homeOf(txn, this.#cluster.coordinators),
+      homeOf(ask.txn, this.#cluster.coordinators),
       (request) => ({ ...ask, request }),
       end,
       () => end(undefined),

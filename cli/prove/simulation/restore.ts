@@ -106,7 +106,13 @@ export class Restore {
       ({ node: other, epoch }) => !down.includes(other) && this.#cluster.actor(other).storage?.epoch === epoch,
     );
     const votes = this.#lost.flatMap((record) => this.#votesIn(record)).filter((txn) => !this.#kept.has(txn));
-    const proof = votes.find((txn) => reachable.some(({ outcomes }) => outcomes.get(txn) === "committed"));
+    // VOUCH3. Only the outcome's record says who has led a commit. A witness that has forgotten it excuses nothing else.
+    const canTell = (witness: NodeId, txn: TxnId): boolean =>
+      this.#cluster.replicas.includes(node) ||
+      this.#cluster.actor(witness).core?.recollection.evidenceOf(txn).says !== "forgotten";
+    const proof = votes.find((txn) =>
+      reachable.some((witness) => witness.outcomes.get(txn) === "committed" && canTell(witness.node, txn)),
+    );
     // An in-sync replica may act in order to catch up.
     if (proof !== undefined && this.#cluster.actor(node).core?.serves)
       this.#miss(`${node} acts, although it has lost its vote on ${proof}`);
@@ -143,13 +149,8 @@ export class Restore {
       evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
     const isCommitLost = this.#unseen.some(isCommitted);
     const isPositionLost = this.#phase === "acting" && this.#lost.some(({ kind }) => kind === "prepared");
-    // VOUCH3. No replica knows whether a coordinator has decided a transaction whose client counts the votes.
-    const settled = this.#lost.flatMap((record) =>
-      record.kind === "decided" && record.attempt === 0 ? record.txn : [],
-    );
-    const exposed = this.#phase === "acting" ? [...this.#unseen, ...settled] : [];
     return found.filter(({ promise, says }) => {
-      if (says.split(/[^\w.-]+/).some((word) => exposed.includes(word))) return false;
+      if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
       // A replica that has lost no commit may still have lost a position that a watch has passed.
       if (isPositionLost && says.startsWith("follower-")) return false;
       return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || evidence.differences().includes(says)));

@@ -285,8 +285,8 @@ export class Assembly {
       },
       start: this.#startOf(ports !== undefined),
       router: ROUTER,
-      peer: (node, up) => {
-        this.router.peer(node, up);
+      peer: (node, up, epoch) => {
+        this.router.peer(node, up, epoch);
         this.validators.ballots.peer(node, up);
         if (up) this.files.attend(node);
         if (up) this.#expirer.onNodeUp(node);

@@ -29,8 +29,8 @@ import type { Effect, Event, Failure } from "./lifecycle.js";
 
 export type SupervisorOptions = {
   start: StartHost;
-  /** Called when a node begins or ceases to serve. */
-  peer(node: NodeId, up: boolean): void;
+  /** Called when a node begins or ceases to serve. A node that begins to serve comes with its epoch. */
+  peer(node: NodeId, up: boolean, epoch?: number): void;
   /** Makes a link between a node and the router; absent where links are dialled. */
   linkRouter?(node: NodeId): MessagePort;
   router: string;
@@ -298,7 +298,7 @@ export class Supervisor {
       if (isRunning(other)) this.#detector.introduce(child, other);
       else this.#detector.report(host, other, false);
     }
-    this.#options.peer(spec.self, true);
+    this.#options.peer(spec.self, true, child.epoch);
   }
 
   async #disarm(child: ChildRecord): Promise<void> {

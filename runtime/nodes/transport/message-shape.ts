@@ -150,7 +150,7 @@ const KINDS: Kinds = {
     after: optional(texts),
     date: optional(isNumber),
   },
-  ask: { request: isCount, txn: isText, protocol: isProtocol, settle: isFlag, gaveUp: isWhy },
+  ask: { request: isCount, txn: isText, protocol: isProtocol, settle: isFlag, gaveUp: isWhy, epoch: optional(isCount) },
   outcome: { request: isCount, txn: isText, standing: isStanding, refused: isWhy, tentative: isMark },
   read: {
     request: isCount,

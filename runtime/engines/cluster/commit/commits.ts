@@ -31,8 +31,9 @@ export class Commits implements RouterListener {
       replicas: router.members.replicas,
       clock: router.clock,
       post: (node, body) => router.tell(node, body),
-      giveUp: (txn, gaveUp, withinMs, then) =>
-        void askCoordinator(router, { txn, settle: true, gaveUp }, withinMs).then(then),
+      epochOf: (node) => router.epochOf(node),
+      giveUp: (givenUp, withinMs, then) =>
+        void askCoordinator(router, { ...givenUp, settle: true }, withinMs).then(then),
       onVoted: (txn, beganAt, endedAt) => spans.add([{ txn, phase: "vote", beganAt, endedAt }], "client"),
     });
     const reported = new ReportedOutcomes();

@@ -2,7 +2,7 @@
 
 import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
 import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
-import type { Key, Millis, TxnId, Why } from "../../../../actors/transaction.js";
+import type { Key, Millis, Why } from "../../../../actors/transaction.js";
 import { jointOf, standingOf } from "../../../../actors/two-phase/vote-count.js";
 import type { Result } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
@@ -11,7 +11,7 @@ import type { Commits, Ending } from "../key-queues/additions.js";
 import { askCoordinator } from "../routing/outcomes.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { COUNTER } from "./reported-outcomes.js";
-import type { End } from "./vote-counter.js";
+import type { End, GivenUp } from "./vote-counter.js";
 import { type Client, countedOf, resultFor, type Write } from "./write.js";
 
 /** Characters of a transaction that joins others: a large one would hold them up. */
@@ -22,8 +22,8 @@ const GIVEN_UP: Why = { code: "abandoned", detail: "the votes of the replicas di
 export class JointCommits implements Commits<Write> {
   readonly #dispatcher: Dispatcher;
   readonly #client: Client;
-  /** The id of the batch for each part whose batch has an unknown outcome. */
-  readonly #unsettled = new Bounded<TxnId>(UNSETTLED_MOST);
+  /** The batch of each part whose batch has an unknown outcome. */
+  readonly #unsettled = new Bounded<GivenUp>(UNSETTLED_MOST);
   /** Writes with the caller's own id that their coordinator has neither seen nor forgotten. */
   readonly #unseen = new WeakSet<Write>();
 
@@ -42,12 +42,12 @@ export class JointCommits implements Commits<Write> {
   }
 
   /** JOINT4. A replica that refuses the part keeps no record of that, and could still prepare the batch. */
-  async #afterBatch(write: Write, batch: TxnId): Promise<Result> {
+  async #afterBatch(write: Write, batch: GivenUp): Promise<Result> {
     const { router } = this.#client;
     const { deadlineMs } = write.deadline;
-    const report = await askCoordinator(router, { txn: batch, settle: true, gaveUp: GIVEN_UP }, deadlineMs);
+    const report = await askCoordinator(router, { ...batch, settle: true }, deadlineMs);
     if (report && !report.refused) return this.#dispatcher.commit(write);
-    return resultFor(this.#client, write, router.coordinators.homeOf(batch), undefined);
+    return resultFor(this.#client, write, router.coordinators.homeOf(batch.txn), undefined);
   }
 
   async together(writes: readonly Write[]): Promise<readonly Ending[]> {
@@ -55,10 +55,12 @@ export class JointCommits implements Commits<Write> {
     const txn = newId();
     const batch = jointOf(txn, writes, Math.min(...writes.map(({ deadline }) => deadline.deadlineMs)));
     batch.date = router.expiryClock.now();
-    const end = await counter.count(reported.mark(COUNTER, batch), router.coordinators.homeOf(txn));
+    const coordinator = router.coordinators.homeOf(txn);
+    const epoch = router.epochOf(coordinator);
+    const end = await counter.count(reported.mark(COUNTER, batch), coordinator);
     if (end === "read") return writes.map(() => undefined);
     reported.note(COUNTER, txn, end);
-    if (!end || end.refused) for (const part of writes) this.#unsettled.set(part.txn, txn);
+    if (!end || end.refused) for (const part of writes) this.#unsettled.set(part.txn, { txn, gaveUp: GIVEN_UP, epoch });
     return writes.map((write, place) =>
       this.#endingOf(write, end && { ...end, standing: standingOf(end.standing, writes.length, place) }),
     );

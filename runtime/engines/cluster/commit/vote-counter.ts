@@ -4,7 +4,7 @@
  */
 
 import { PassingMap } from "../../../../actors/collections/passing-map.js";
-import type { Decide, Message, OutcomeReport, Unfit, VoteReport } from "../../../../actors/message.js";
+import type { Ask, Decide, Message, OutcomeReport, Unfit, VoteReport } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId, Why } from "../../../../actors/transaction.js";
 import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import {
@@ -23,12 +23,17 @@ export type End = (Pick<OutcomeReport, "standing" | "refused"> & Pick<VoteReport
 /** `read`: there was nothing to write, so nobody has a record of it. A coordinator has to run it. */
 type Then = (end: End | "read") => void;
 
+/** What a client tells the coordinator about a transaction that it will not commit. */
+export type GivenUp = Required<Pick<Ask, "txn" | "gaveUp" | "epoch">>;
+
 export type VoteCounterOptions = {
   replicas: readonly NodeId[];
   clock: Pick<Clock, "now">;
   post(node: NodeId, body: Message): void;
+  /** VOTE12. The latest epoch of a coordinator that this client knows of. */
+  epochOf(node: NodeId): number;
   /** VOTE2. Has the coordinator of this id record an abort, unless it has found a commit. */
-  giveUp(txn: TxnId, why: Why, withinMs: Millis, then: (end: End) => void): void;
+  giveUp(givenUp: GivenUp, withinMs: Millis, then: (end: End) => void): void;
   /** Is called when the voting on a transaction has ended. */
   onVoted?(txn: TxnId, beganAt: Millis, endedAt: Millis): void;
 };
@@ -36,6 +41,8 @@ export type VoteCounterOptions = {
 type Counting = {
   count: Count;
   settler: NodeId;
+  /** The epoch of `settler` when the vote began. */
+  epoch: number;
   at: Millis;
   until: Millis;
   then: Then;
@@ -95,7 +102,8 @@ export class VoteCounter {
     const at = this.#options.clock.now();
     const count = { txn, silent, yes: [], position: 0 };
     const isAtStore = decider !== undefined;
-    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore, preparing: silent };
+    const epoch = this.#options.epochOf(settler);
+    const counting = { count, settler, epoch, at, until: at + deadlineMs, then, isAtStore, preparing: silent };
     this.#open.set(txn, counting);
     return counting;
   }
@@ -176,7 +184,7 @@ export class VoteCounter {
     }
     // It cannot commit any more, so the keys are freed at once. The program hears of it when the abort is on disk.
     if (isRefused) this.#abort(counting, why);
-    giveUp(txn, why, Math.max(0, counting.until - clock.now()), (end) => {
+    giveUp({ txn, gaveUp: why, epoch: counting.epoch }, Math.max(0, counting.until - clock.now()), (end) => {
       const finish = (result: End): void => {
         if (this.#open.delete(txn)) counting.then(result && unfit ? { ...result, unfit: [...unfit] } : result);
       };

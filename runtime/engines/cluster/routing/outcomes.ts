@@ -62,7 +62,7 @@ async function reportOf(node: NodeId, exchange: Exchange, txn: TxnId, protocol: 
  */
 export async function askCoordinator(
   router: Router,
-  question: Pick<Ask, "txn" | "settle" | "gaveUp">,
+  question: Pick<Ask, "txn" | "settle" | "gaveUp" | "epoch">,
   deadlineMs: Millis,
 ): Promise<OutcomeReport | undefined> {
   const coordinator = router.coordinators.homeOf(question.txn);

@@ -55,6 +55,7 @@ export class Router {
   /** The latest position of a commit that a client knows of. */
   acknowledged: Position = 0;
   readonly #up = new Set<NodeId>();
+  readonly #epochs = new Map<NodeId, number>();
   readonly #outbox: Outbox;
   readonly #exchanges: Exchanges;
   readonly #listeners: RouterListener[] = [];
@@ -86,6 +87,11 @@ export class Router {
 
   isUp(node: NodeId): boolean {
     return this.#up.has(node);
+  }
+
+  /** The epoch in which the node was last reported up. It is 0, which no node has, before the first report. */
+  epochOf(node: NodeId): number {
+    return this.#epochs.get(node) ?? 0;
   }
 
   /** Whether a node is up and has not stopped answering. */
@@ -123,12 +129,13 @@ export class Router {
   }
 
   /** Takes a report of the failure detector. */
-  peer(node: NodeId, isUp: boolean): void {
+  peer(node: NodeId, isUp: boolean, epoch = 0): void {
     this.#heard(node);
     if (isUp) {
       // From now on the process lives until `close`, because a call may wait while all nodes are down.
       this.#sweeper.ref();
       this.#up.add(node);
+      this.#epochs.set(node, epoch);
     } else {
       this.#up.delete(node);
       this.diskLag.forget(node);

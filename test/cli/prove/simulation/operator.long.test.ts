@@ -58,9 +58,18 @@ t.test("EXP7: a read that has waited for a catch-up shows no expired key next to
   t.same(simulate(planOf(304063, "3pc", { membership: "up-set", operator: true })).violations, []);
 });
 
+t.test("VOTE12: a coordinator that has lost its commit does not report it as aborted", async (t) => {
+  t.match(simulate(planOf(27, "2pc", { restore: true })), { restore: "harmless", violations: [] });
+});
+
+t.test("VOUCH3: a coordinator that has lost only forgotten commits breaks no guarantee", async (t) => {
+  for (const seed of [440, 761])
+    t.match(simulate(planOf(seed, "2pc", { restore: true })), { restore: "harmless", violations: [] });
+});
+
 t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
-  const plan = planOf(27, "2pc", { restore: true });
-  t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a decision unseen");
+  const plan = planOf(20, "2pc", { restore: true });
+  t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a record unseen");
   const planted = { promise: "truth to clients", says: "other was reported as aborted, but it took effect" } as const;
   const { unexcused } = Restore.prototype;
   t.teardown(() => Object.assign(Restore.prototype, { unexcused }));

@@ -37,7 +37,7 @@ t.test("a part that is sent again begins only when the batch is settled", async 
   t.teardown(() => {
     for (const part of [router, client, coordinator]) part.close();
   });
-  for (const node of ["c1", "n1", "n2"]) router.peer(node, true);
+  for (const node of ["c1", "n1", "n2"]) router.peer(node, true, 7);
   const { dispatcher } = new Commits({
     router,
     hotKeys: new HotKeys(),
@@ -53,7 +53,10 @@ t.test("a part that is sent again begins only when the batch is settled", async 
   const asks = () => received.filter((body) => body.kind === "ask");
 
   t.ok(commits.mayJoin(write("t1", 1, true)));
-  const endings = await commits.together([write("t1", 1, true), write("t2", 1, true)]);
+  const together = commits.together([write("t1", 1, true), write("t2", 1, true)]);
+  router.peer("c1", false);
+  router.peer("c1", true, 8);
+  const endings = await together;
   t.match(await Promise.all(endings), [{ outcome: "unknown" }, { outcome: "unknown" }]);
   t.notOk(commits.mayJoin(write("t1", 1, true)));
 
@@ -64,6 +67,7 @@ t.test("a part that is sent again begins only when the batch is settled", async 
   t.same(begun(), ["t3"], "another write begins at once, and the part does not");
   const { request, txn, gaveUp } = asks().at(-1) ?? {};
   t.match(gaveUp, { code: "abandoned" });
+  t.match(asks(), [{ epoch: 7 }, { epoch: 7 }], "VOTE12: both requests name the epoch in which the vote began");
 
   const standing = { state: "aborted", why: { code: "abandoned" } } as const;
   const bodies: Message[] = [{ kind: "outcome", request: request ?? 0, txn: txn ?? "", standing }];

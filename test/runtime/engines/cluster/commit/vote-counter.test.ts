@@ -18,7 +18,8 @@ function begun(given?: (why: Why) => End, more = {}) {
     replicas: ["n1", "n2"],
     clock,
     post: (node, body) => sent.push([node, body]),
-    giveUp: (_txn, why, _withinMs, then) => {
+    epochOf: () => 1,
+    giveUp: ({ gaveUp: why }, _withinMs, then) => {
       gaveUp.push(why);
       answer = () => then(given ? given(why) : { standing: { state: "aborted", why } });
     },
