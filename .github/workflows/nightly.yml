@@ -13,7 +13,7 @@ jobs:
     uses: ./.github/workflows/shards.yml
     with:
       # Run numbers are consecutive, so the nights reach every sampled case. A repeated run keeps its number.
-      command: .ci/run --seed ${{ github.run_number }}
+      command: .ci/run --all --seed ${{ github.run_number }}
   mutants:
     uses: ./.github/workflows/shards.yml
     with:
