@@ -11,7 +11,7 @@ import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
 import { setEpoch } from "../../../storage/memory-copy.js";
 import type { MemoryDisk } from "../../../storage/memory-disk.js";
-import type { RunRecord, Violation } from "./checks/judge.js";
+import { type RunRecord, unexpired, type Violation } from "./checks/judge.js";
 import type { SimulatedCluster } from "./cluster.js";
 import type { Fault } from "./misfortune.js";
 
@@ -149,11 +149,13 @@ export class Restore {
       evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
     const isCommitLost = this.#unseen.some(isCommitted);
     const isPositionLost = this.#phase === "acting" && this.#lost.some(({ kind }) => kind === "prepared");
+    // The expirer reads one replica, so it misses an expiry that only the replicas with the lost commit have.
+    const differences = [...evidence.differences(), ...unexpired(this.#cluster)];
     return found.filter(({ promise, says }) => {
       if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
       // A replica that has lost no commit may still have lost a position that a watch has passed.
       if (isPositionLost && says.startsWith("follower-")) return false;
-      return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || evidence.differences().includes(says)));
+      return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || differences.includes(says)));
     });
   }
 

@@ -155,7 +155,7 @@ function leftOver(replica: NodeId, cluster: SimulatedCluster, model: Model): str
 }
 
 /** Checks that no expired key is left in the end: then everything was due, and an expirer was there. */
-function unexpired(cluster: SimulatedCluster): string[] {
+export function unexpired(cluster: SimulatedCluster): string[] {
   return cluster.replicas.flatMap((node) => {
     const [row] = cluster.actor(node).storage?.scan(EXPIRIES, 1) ?? [];
     return row ? [`${expiryIn(row.key).key} has expired, but is not removed at ${node}`] : [];
