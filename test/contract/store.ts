@@ -1,6 +1,6 @@
 /** What every `Store` promises, wherever its keys are. */
 
-import type { AyesError, Transaction } from "../../runtime/client.js";
+import type { AyesError, Check, Transaction } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import type { Tried } from "../runtime/jobs/shops.js";
@@ -149,6 +149,36 @@ rule("a repeated request runs once", async (t, [shop, other]) => {
   await called();
   await called();
   t.equal((await shop.get("once")).value, 2);
+});
+
+rule("another request under a used id is refused, whichever of its checks fails", async (t, [shop, other]) => {
+  await shop.transact([
+    { op: "put", key: "reused/text", value: "no number" },
+    { op: "writeFile", path: "reused/file", content: "text" },
+  ]);
+  const id = "order 18";
+  const first = (store: typeof shop) =>
+    store.transact([{ op: "writeFile", path: "reused/first", content: new Uint8Array(1000) }], {
+      id,
+      checks: [{ path: "reused/first", is: "absent" }],
+    });
+  t.match(await first(shop), { outcome: "committed" });
+  const checked = (check: Check) => other.put("reused/new", 1, { id, checks: [check] });
+  const requests = {
+    "an absent key": () => checked({ key: "reused/text", is: "absent" }),
+    "a value": () => checked({ key: "reused/text", is: "equals", value: 1 }),
+    "a version": () => checked({ key: "reused/text", is: "version", version: "another" }),
+    "an existing file": () => checked({ path: "reused/none", is: "exists" }),
+    "a sum": () => other.transact([{ op: "add", key: "reused/text", delta: 1 }], { id }),
+    "a rename": () => other.files.rename("reused/none", "reused/new", { id }),
+    "a copy": () => other.transact([{ op: "copyFile", path: "reused/new", source: "reused/none" }], { id }),
+    "a deletion": () => other.files.delete("reused/none", { id }),
+    "a path below a file": () => other.files.write("reused/file/below", "text", { id }),
+  };
+  for (const [name, request] of Object.entries(requests))
+    t.match(await request().catch((error: AyesError) => error), { why: { code: "id-reused" } }, name);
+  t.match(await first(other), { outcome: "committed" }, "a repetition succeeds, although its check fails by now");
+  t.equal((await shop.get("reused/new")).value, undefined);
 });
 
 rule("a key with a time to live goes", async (t, [shop, other]) => {

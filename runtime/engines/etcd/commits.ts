@@ -13,7 +13,6 @@ import { shownWhy } from "../../encoding/user-keys.js";
 import type { Answer, EtcdClient } from "../../network/etcd/client.js";
 import type { Action, Condition, EtcdEntry } from "../../network/etcd/messages.js";
 import { committedText, decisionIn } from "../../participants/database/decision-rows.js";
-import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { FileTransaction } from "../files/vote.js";
 import { etcdRecord, idReused, RETENTION_MS } from "../idempotency.js";
 import { Forgetting } from "./decision-cleanup.js";
@@ -72,7 +71,7 @@ type Named = FileTransaction & {
   /** Whether a request about it may have been lost, in any try or call. */
   doubt: { isLost: boolean };
 };
-type Ending = Pick<Named, "txn" | "begunAt" | "until" | "doubt">;
+type Ending = Pick<Named, "txn" | "operations" | "begunAt" | "until" | "doubt">;
 /** How a try has ended. Undefined: a key that it rests on has changed meanwhile. `refusal`: of the call itself. */
 type Tried = Committed | { why: Why; refusal?: AyesError } | undefined;
 type Committed = { outcome: "committed" } & Moment;
@@ -139,14 +138,14 @@ export class EtcdCommits {
       const { txn } = named;
       const tried = await this.#try({ ...checked, txn, begunAt, digest, leases, until, isAgain: tries > 1, doubt });
       const isLast = performance.now() >= until;
+      const ending = { txn, operations: checked.operations, begunAt, until, doubt };
       if (tried === undefined && !isLast) await sleep(Math.random() * PAUSE_MS);
       else if (tried === undefined || !("why" in tried) || tried.why !== ASLEEP) {
-        return this.#resultOf(checked, tried ?? { why: CONTENDED }, { txn, begunAt, until, doubt });
+        return this.#resultOf(tried ?? { why: CONTENDED }, ending);
       } else {
         await life.renew();
-        const ending = { txn, begunAt, until, doubt };
         if ((checked.id ?? checked.signal?.aborted) || isLast || isForgotten(ending))
-          return this.#resultOf(checked, tried, ending);
+          return this.#resultOf(tried, ending);
         // Nothing has happened under the old id, since its outcome would still be there, or can any more.
         named.txn = life.newTxn();
         doubt.isLost = false;
@@ -154,8 +153,8 @@ export class EtcdCommits {
     }
   }
 
-  async #resultOf({ operations }: CheckedTransaction, tried: NonNullable<Tried>, named: Ending): Promise<Result> {
-    const { txn } = named;
+  async #resultOf(tried: NonNullable<Tried>, named: Ending): Promise<Result> {
+    const { txn, operations } = named;
     const ended = "why" in tried ? await this.#ended(named, tried.why) : tried;
     if (ended.outcome === "aborted" && "refusal" in tried && tried.refusal) throw tried.refusal;
     if ("why" in ended) return { ...ended, txn };
@@ -171,7 +170,10 @@ export class EtcdCommits {
     const { until, doubt } = named;
     if (!doubt.isLost && why.code !== "disk-full") return { outcome: "aborted", why };
     if (why.code === "gateway-lost" && until - performance.now() < SETTLE_MS) return { outcome: "unknown", why };
-    const committed = await this.#settled(named).catch(() => "unknown" as const);
+    const committed = await this.#settled(named).catch((error: unknown) => {
+      if (asAyesError(error).code === "id-reused") throw error;
+      return "unknown" as const;
+    });
     return typeof committed === "object" ? committed : { outcome: committed ?? "aborted", why };
   }
 
@@ -182,7 +184,7 @@ export class EtcdCommits {
     for (;;) {
       const { found } = await this.#parts.etcd.transact({ do: [{ get: decisionOf(txn) }] }, how);
       const [said] = found[0]?.entries ?? [];
-      if (said) return committedIn(txn, said);
+      if (said) return committedIn(ending, said);
       if (!doubt.isLost) return undefined;
       if (isForgotten(ending)) throw new AyesError("expired");
       await this.#ruleOut(txn);
@@ -301,10 +303,12 @@ function restOf(until: number): number {
   return Math.max(1, until - performance.now());
 }
 
-function committedIn(txn: string, { value, created }: EtcdEntry): Committed | undefined {
-  return decisionIn(txn, value).outcome === "committed"
-    ? { outcome: "committed", revision: created, mark: "" }
-    : undefined;
+/** Returns undefined for an abort. Throws `id-reused` if the commit is that of another request. */
+function committedIn({ txn, operations }: Ending, { value, created }: EtcdEntry): Committed | undefined {
+  if (decisionIn(txn, value).outcome !== "committed") return undefined;
+  const [, , earlier] = value.split(" ");
+  if (!etcdRecord.matches(earlier, operations)) throw idReused(txn);
+  return { outcome: "committed", revision: created, mark: "" };
 }
 
 /** Whether a commit may have been forgotten meanwhile: this program has slept for longer than outcomes are kept. */
@@ -313,12 +317,8 @@ function isForgotten({ begunAt, doubt }: Ending): boolean {
 }
 
 /** Why etcd has not committed. Undefined: a condition does not hold. */
-function refusalIn({ txn, operations }: Named, { found }: Answer, isOurs: boolean): Tried {
+function refusalIn(named: Named, { found }: Answer, isOurs: boolean): Tried {
   const [said, beginner] = found.map(({ entries }) => entries[0]);
   if (!said) return beginner ? undefined : { why: ASLEEP };
-  const committed = committedIn(txn, said);
-  if (!committed) return { why: isOurs ? RULED_OUT : REPEATED };
-  const [, , earlier] = said.value.split(" ");
-  if (etcdRecord.matches(earlier, operations)) return committed;
-  throw idReused(txn);
+  return committedIn(named, said) ?? { why: isOurs ? RULED_OUT : REPEATED };
 }
