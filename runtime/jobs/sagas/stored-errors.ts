@@ -46,5 +46,15 @@ export function restoredError({ name, message, fields, why, cause, response }: S
   const Type = BUILT_IN.find((type) => type.name === name) ?? Error;
   const error = why ? new AyesError(why.code, why.detail) : new Type(message);
   if (cause) Object.defineProperty(error, "cause", { value: restoredError(cause), writable: true, configurable: true });
-  return Object.assign(error, fields, { name, message }, response && { response: { ...response } });
+  return Object.assign(error, fields, { name, message }, response && { response: restoredResponse(response) });
+}
+
+/**
+ * A handler that finds a response reads on, as in `error.response?.data.message`. So the response has an empty body and empty headers.
+ * They are not enumerable, which keeps them out of what a handler logs or stores.
+ */
+function restoredResponse(codes: StoredError["fields"]): object {
+  const hidden = (value: unknown): PropertyDescriptor => ({ value, writable: true, configurable: true });
+  const headers = Object.defineProperties({}, { get: hidden(() => undefined), has: hidden(() => false) });
+  return Object.defineProperties({ ...codes }, { data: hidden({}), headers: hidden(headers) });
 }

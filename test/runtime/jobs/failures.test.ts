@@ -129,7 +129,27 @@ const storedCauses: Tried = async (t, [shop]) => {
   t.strictSame(seen, Array(2).fill(["23505", undefined, { status: 409 }]), "in the first run and in the replay");
 };
 
+const storedResponses: Tried = async (t, [shop]) => {
+  const response = { status: 503, headers: { "retry-after": "7" }, data: { message: "private" } };
+  const [receipts, seen] = [shop.queue("receipts"), [] as unknown[]];
+  await receipts.send(null);
+  await receipts.drain(
+    async (job) => {
+      const fail = () => Promise.reject(Object.assign(new Error("refused"), { response }));
+      await job.call("mail", fail, { retry: { maxAttempts: 1 } }).catch(({ response: stored }) => {
+        const headers = [stored?.headers["retry-after"], stored?.headers.get("retry-after")];
+        seen.push([stored?.status, stored?.data.message, ...headers, JSON.stringify(stored)]);
+      });
+      await job.sleep("pack", 60_000);
+    },
+    { skipDelays: true, maxAttempts: 1 },
+  );
+  const expected = [503, undefined, undefined, undefined, '{"status":503}'];
+  t.strictSame(seen, [expected, expected], "in the first run and in the replay");
+};
+
 everywhere(t, "failed attempts", async (t, programs) => {
+  await t.test("a handler can look into the response of a stored error", (t) => storedResponses(t, programs));
   await t.test("a text that is cut inside an emoji fails no job", (t) => shortenedTexts(t, programs));
   await t.test("a stored error keeps the code of its cause and its status", (t) => storedCauses(t, programs));
   await t.test("any thrown value is recorded", (t) => anyThrownValue(t, programs));
