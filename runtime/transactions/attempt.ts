@@ -40,15 +40,16 @@ import { DraftCollection } from "./collections.js";
 import { Enlisted } from "./enlisted.js";
 import type { Stagings } from "./files/stagings.js";
 import { AttemptFiles, type Rows } from "./files/transaction-files.js";
-import { PendingCalls, returnedBefore } from "./pending-calls.js";
-import { NOTHING, Reads, readsTooMuch, together, type Wanted } from "./read-set.js";
+import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
+import { NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
 export type Look = (query: SnapshotQuery, replica: string | undefined) => Promise<Snapshot>;
 
-type Wish = Wanted & { resolve(): void; reject(error: unknown): void };
+/** The pages of a read with `peeked` go into that list, and the commit does not check them. */
+type Wish = Wanted & { peeked: ScanPage[] | undefined; resolve(): void; reject(error: unknown): void };
 
 export class Attempt implements Transaction {
   readonly #stagings: Stagings;
@@ -127,7 +128,15 @@ export class Attempt implements Transaction {
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return DraftCollection.of(this, this.#calls, about, schema);
+    return DraftCollection.of(this, this.#calls, (query) => this.#peek(query), about, schema);
+  }
+
+  async #peek(query: ScanQuery): Promise<KeyPage> {
+    this.#requireOpen();
+    const asked = checkScan({ ...query, values: false });
+    const pages: ScanPage[] = [];
+    await this.#wish({ keys: [], scans: [scanOf(asked)] }, pages);
+    return keyPageOf(this.#draft.overlay(pages[0] as ScanPage, asked));
   }
 
   folder(name: string): TransactionFolder {
@@ -322,10 +331,10 @@ export class Attempt implements Transaction {
    * Asks for reads of the same moment together, and otherwise one after the other: each has to include the earlier
    * ones.
    */
-  #wish(wanted: Wanted): Promise<void> {
+  #wish(wanted: Wanted, peeked?: ScanPage[]): Promise<void> {
     if (this.#reads.size + wanted.keys.length + wanted.scans.length > LIMITS.checks) throw readsTooMuch();
     const reading = new Promise<void>((resolve, reject) => {
-      this.#wishes.push({ ...wanted, resolve, reject });
+      this.#wishes.push({ ...wanted, peeked, resolve, reject });
       if (this.#asking) return;
       this.#asking = true;
       queueMicrotask(() => void this.#ask());
@@ -334,19 +343,8 @@ export class Attempt implements Transaction {
   }
 
   async #ask(): Promise<void> {
-    for (let batch = this.#batch(); batch.length > 0; batch = this.#batch()) await this.#fulfil(batch);
+    while (this.#wishes.length > 0) await this.#fulfil(takeBatch(this.#wishes));
     this.#asking = false;
-  }
-
-  #batch(): Wish[] {
-    let keys = 0;
-    let scans = 0;
-    const end = this.#wishes.findIndex((wish, index) => {
-      keys += wish.keys.length;
-      scans += wish.scans.length;
-      return index > 0 && (keys > LIMITS.readKeys || scans > LIMITS.readScans);
-    });
-    return this.#wishes.splice(0, end < 0 ? this.#wishes.length : end);
   }
 
   async #fulfil(batch: readonly Wish[]): Promise<void> {
@@ -357,7 +355,8 @@ export class Attempt implements Transaction {
       this.#reads.take(wanted, snapshot);
       for (const wish of batch) {
         for (const key of wish.keys) this.#reads.key(key);
-        for (const query of wish.scans) this.#reads.page(query);
+        if (wish.peeked) wish.peeked.push(...wish.scans.flatMap((query) => this.#reads.peek(query) ?? []));
+        else for (const query of wish.scans) this.#reads.page(query);
         wish.resolve();
       }
     } catch (error) {
@@ -390,10 +389,3 @@ export class Attempt implements Transaction {
 }
 
 const OWN = { replica: "", read: "linearizable", waited: false } as const;
-
-function isOver(): AyesError {
-  return new AyesError(
-    "invalid",
-    "the transaction has already ended, because its function returned or its deadline passed. Use `t` only inside the transaction function, and await every call",
-  );
-}

@@ -19,11 +19,23 @@ type Writing = Pick<Transaction, "keys" | "del">;
 type Part = ScanQuery & { limit: number };
 /** Whether a key of the range is one to delete: longer keys than its own may stand within a collection. */
 type Choice = (key: Key) => boolean;
+/** `inspect` gets all keys with the prefix before any key is deleted, and throws to refuse the deletion. */
+type Survey = { prefix: string; inspect(keys: readonly Key[]): void };
+export type Selection = { has: Choice; survey?: Survey };
+/** Lists keys in a transaction function without making its commit depend on them. */
+export type Peek = (query: ScanQuery) => Promise<KeyPage>;
 
-const ANY: Choice = () => true;
+const ALL: Selection = { has: () => true };
 
-export async function clearIn(t: Writing, query: ClearQuery, options: unknown, isMeant = ANY): Promise<number> {
+export async function clearIn(
+  t: Writing,
+  query: ClearQuery,
+  options: unknown,
+  { has: isMeant, survey }: Selection = ALL,
+  peek: Peek = (page) => t.keys(page),
+): Promise<number> {
   requireNoSecondFilter(options);
+  if (survey) await runSurvey(survey, async (page) => ({ outcome: "committed", value: await peek(page), attempts: 1 }));
   let deleted = 0;
   const most = query.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery | undefined = boundedBy(query); rest && deleted < most; ) {
@@ -39,13 +51,15 @@ export async function clear(
   { run, awaitEarlier }: Clearing,
   query: ClearQuery,
   options?: ClearOptions,
-  isMeant = ANY,
+  { has: isMeant, survey }: Selection = ALL,
 ): Promise<FunctionResult<number>> {
   requireNoBareFilter("clear", options);
   // An earlier write of this process that committed later would bring its key back.
   const waiting = awaitEarlier(checkScan({ ...boundedBy(query), limit: 1 }).range, options);
   const why = waiting && (await waiting);
   if (why) return { outcome: "aborted", why, attempts: 0 };
+  const failure = survey && (await runSurvey(survey, (page) => run((t) => t.keys(page), options)));
+  if (failure) return failure;
   let [deleted, attempts] = [0, 0];
   const most = query.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery = { ...boundedBy(query), limit: LIMITS.lightOperations }; ; ) {
@@ -65,6 +79,20 @@ export async function clear(
     if (next === undefined || deleted >= most) return { ...ended, value: deleted, attempts };
     rest = next;
   }
+}
+
+/** Resolves with the result of a read that has failed. */
+async function runSurvey(
+  { prefix, inspect }: Survey,
+  list: (page: ScanQuery) => Promise<FunctionResult<KeyPage>>,
+): Promise<FunctionResult<never> | undefined> {
+  for (let rest: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations }; rest; ) {
+    const read = await list(rest);
+    if (read.outcome !== "committed") return read;
+    inspect(read.value.keys);
+    rest = read.value.next;
+  }
+  return undefined;
 }
 
 /** etcd takes fewer operations than a cluster. The next part is then as small. */

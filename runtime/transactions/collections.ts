@@ -32,7 +32,8 @@ import { checkCollectionClear } from "../validation/deletions.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
-import { type Clearing, clear, clearIn } from "./clear.js";
+import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
+import { numericSelection } from "./numeric-bounds.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
 
@@ -77,6 +78,10 @@ class Layout<T, Input> {
   }
 
   readonly has = (key: Key): boolean => this.idOf(key) !== undefined;
+
+  selection(query: CollectionQuery): Selection {
+    return (typeof this.#name === "string" && numericSelection(this.#name, query)) || { has: this.has };
+  }
 
   /** No query leaves the collection, so one that comes from a client can be passed on. */
   range({ start, end, after, limit, reverse }: CollectionQuery): ScanQuery {
@@ -229,7 +234,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.has);
+    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.selection(query));
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
@@ -264,22 +269,25 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   readonly #t: Writing;
   readonly #layout: Layout<T, Input>;
   readonly #calls: PendingCalls;
+  readonly #peek: Peek | undefined;
 
-  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls()) {
+  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls(), peek?: Peek) {
     this.#t = t;
     this.#layout = layout;
     this.#calls = calls;
+    this.#peek = peek;
   }
 
   /** Takes the name and schema from a collection that the program has, or as they are given. */
   static of<T, Input>(
     t: Transaction,
     calls: PendingCalls,
+    peek: Peek,
     about: CollectionName | AnyCollection<T, Input>,
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return new DraftCollection(t, layout, calls);
+    return new DraftCollection(t, layout, calls, peek);
   }
 
   key(id: CollectionId): Key {
@@ -318,7 +326,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
 
   clear(query: CollectionQuery = {}, options?: unknown): Promise<number> {
     const range = this.#layout.range(checkCollectionClear(query));
-    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.has));
+    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.selection(query), this.#peek));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {

@@ -83,3 +83,10 @@ export function returnedBefore(call: string): AyesError {
   const detail = `the transaction function returned before ${call}() had finished. Nothing was written. Await the call`;
   return new AyesError("invalid", detail);
 }
+
+export function isOver(): AyesError {
+  return new AyesError(
+    "invalid",
+    "the transaction has already ended, because its function returned or its deadline passed. Use `t` only inside the transaction function, and await every call",
+  );
+}

@@ -33,6 +33,12 @@ export class Reads {
     return this.#pages.get(name)?.page;
   }
 
+  /** Like `page`, but the page does not count as read. */
+  peek(query: SnapshotScan): ScanPage | undefined {
+    const name = JSON.stringify(query);
+    return this.#ahead.pages.get(name) ?? this.#pages.get(name)?.page;
+  }
+
   /** Drops reads in advance: the next call is of another moment. */
   forgetAhead(): void {
     this.#ahead = { keys: new Map(), pages: new Map() };
@@ -87,4 +93,16 @@ export function readsTooMuch(): AyesError {
     next: "read large numbers of keys with t.scan or t.scanAll",
     ...because("too-many-reads"),
   });
+}
+
+/** Removes and returns the first reads of the list, as many as one snapshot allows. */
+export function takeBatch<Read extends Wanted>(waiting: Read[]): Read[] {
+  let keys = 0;
+  let scans = 0;
+  const end = waiting.findIndex((read, index) => {
+    keys += read.keys.length;
+    scans += read.scans.length;
+    return index > 0 && (keys > LIMITS.readKeys || scans > LIMITS.readScans);
+  });
+  return waiting.splice(0, end < 0 ? waiting.length : end);
 }
