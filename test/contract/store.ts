@@ -151,6 +151,13 @@ rule("a repeated request runs once", async (t, [shop, other]) => {
   t.equal((await shop.get("once")).value, 2);
 });
 
+rule("checks of ranges can overlap", async (t, [shop, other]) => {
+  await shop.transact([1, 2, 3].map((n) => ({ op: "put", key: `overlap/${n}`, value: n })));
+  const { pages } = await shop.snapshot({ scans: [{ prefix: "overlap/2" }, { prefix: "overlap/" }] });
+  const checks = pages.map(({ range, version }): Check => ({ range, is: "rangeUnchanged", version }));
+  t.match(await other.put("overlapped", 1, { checks }), { outcome: "committed" });
+});
+
 rule("another request under a used id is refused, whichever of its checks fails", async (t, [shop, other]) => {
   await shop.transact([
     { op: "put", key: "reused/text", value: "no number" },

@@ -76,7 +76,9 @@ export class Moments {
     if (!look) throw new AyesError("unavailable", "etcd returned no result for the read");
     const { answer, lists } = look;
     const values = new Map(checked.map((key, index) => [key, answer.values[keys.length + index]]));
-    const known = lists.slice(ranges.length).flat();
+    // The ranges of the checks can overlap, and a version counts each key once and in order.
+    const byKey = new Map(lists.slice(ranges.length).flatMap((list) => list.map((entry) => [entry.key, entry])));
+    const known = [...byKey.values()].sort((one, other) => compareKeys(one.key, other.key));
     const scan = (range: KeyRange, limit: number) => known.filter(({ key }) => isWithin(key, range)).slice(0, limit);
     const flaw = flawIn(checks, { read: (key) => values.get(key), scan });
     return {
