@@ -48,18 +48,23 @@ class Lender {
 
   lend<Form extends object>(form: Form, ignored: readonly PropertyKey[]): Form {
     const { forms } = this.#options;
-    return new Proxy(form, {
+    const lent: Form = new Proxy(form, {
       // Methods run on the driver's own object, since private fields are not found on a proxy.
       get: (_, key) => {
         if (key === IS_LENT) return true;
         const value: unknown = Reflect.get(form, key, form);
         if (ignored.includes(key)) return ignore;
         if (typeof value === "function" && key !== "constructor") {
-          return (...given: unknown[]) => this.#call(form, key, given);
+          return (...given: unknown[]) => {
+            const answer = this.#call(form, key, given);
+            // Methods such as `on` return their object.
+            return answer === form ? lent : answer;
+          };
         }
         return forms.includes(key) ? this.#lent(value, ignored) : value;
       },
     });
+    return lent;
   }
 
   #call(form: object, key: PropertyKey, given: readonly unknown[]): unknown {

@@ -13,6 +13,8 @@ import { UndoLog } from "./undo-log.js";
 
 const OVER = "the statement was not sent, because the transaction of this connection has already ended";
 const AWAIT = "await every statement inside the transaction function";
+/** Stands for the values between the pieces of a template. */
+const VALUE = "\0";
 
 export class Gate {
   readonly undoLog: UndoLog;
@@ -186,6 +188,20 @@ export class Gate {
   async idle(): Promise<void> {
     await Promise.allSettled(this.#underWay);
   }
+}
+
+/** Passes the pieces of a tagged template as one statement. */
+export function passPieces<Pieces extends readonly string[]>(pieces: Pieces, gate: Gate): Pieces | string[] {
+  const [text, passed] = [pieces.join(VALUE), gate.pass(pieces.join(VALUE))];
+  if (passed === text) return pieces;
+  const rewritten = passed.split(VALUE);
+  return Object.assign(rewritten, { raw: rewritten });
+}
+
+/** The error for a method of a driver that would discard the transaction, after which later statements would commit by themselves. */
+export function endsTransaction(method: PropertyKey): AyesError {
+  const detail = `${String(method)}() would end the database transaction early, so it was not called`;
+  return new AyesError("invalid", detail, { next: "call it on another connection, outside the transaction function" });
 }
 
 /** A promise that rejects, and ends no program that does not wait for it. */

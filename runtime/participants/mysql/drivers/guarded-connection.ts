@@ -4,17 +4,21 @@
  */
 
 import { errorMonitor } from "node:events";
+import { readFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { reasonOf } from "../../../api/errors.js";
 import { noticing } from "../../../async/noticing-promise.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
-import { Gate, refused } from "../../database/statement-gate.js";
+import { endsTransaction, Gate, refused } from "../../database/statement-gate.js";
 import { TOKENS } from "../dialect.js";
 import { explain, noteBeforeDeadline } from "../errors.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
-/** By which mysql2 gives the same connection with callbacks, or with promises. */
-const FORMS = ["connection", "promise"];
+/** By which mysql2 gives the same connection or statement with callbacks, or with promises. */
+const FORMS = ["connection", "promise", "statement"];
+/** The server rolls back when it resets a session. */
+const RESETS: readonly PropertyKey[] = ["reset", "changeUser"];
 /** By which the drivers give a statement that runs later. */
 const STATEMENTS = ["prepare"];
 const QUERIES: readonly PropertyKey[] = ["query", "execute"];
@@ -84,8 +88,7 @@ export class GuardedConnection {
     const verb = Object.hasOwn(VERBS, method) ? VERBS[method] : undefined;
     const [asked, ...more] = verb === undefined ? given : [verb, ...given];
     const isQuery = verb !== undefined || QUERIES.includes(method);
-    const text = textOf(asked);
-    if (text !== undefined && SENDS.includes(method) && !VERB.test(text)) this.#examine?.(text);
+    this.#requireHarmless(method, asked);
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
     const passed = isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given;
@@ -95,6 +98,15 @@ export class GuardedConnection {
     this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
     return noticing(answer, this.gate.failedStatements);
   };
+
+  /** Throws for a call that would end the transaction. Only `query` and `execute` turn a verb into a savepoint. */
+  #requireHarmless(method: PropertyKey, asked: unknown): void {
+    if (RESETS.includes(method)) throw endsTransaction(method);
+    // The driver itself reports a file that cannot be read.
+    if (method === "importFile") this.#examine?.(tryOr("", () => readFileSync(Object(asked).file, "utf8")));
+    const text = SENDS.includes(method) ? textOf(asked) : undefined;
+    if (text !== undefined && !(QUERIES.includes(method) && VERB.test(text))) this.#examine?.(text);
+  }
 
   /** mariadb answers with a stream, and mysql2 with a query that can become one. */
   #withStreams(method: PropertyKey, answer: unknown): unknown {

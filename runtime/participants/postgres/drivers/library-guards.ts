@@ -8,22 +8,12 @@ import { deferred } from "../../../async/deferred.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { call, propertyAt } from "../../database/library-objects.js";
 import { KYSELY_EXECUTOR, requireMembers } from "../../database/private-members.js";
-import { type Gate, refused, refusing } from "../../database/statement-gate.js";
+import { type Gate, passPieces, refused, refusing } from "../../database/statement-gate.js";
 import { showsSavepoints } from "./drizzle.js";
 import { guardCursor, guardKyselyStream, reportCursorFailure } from "./library-streams.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
 export type Guard = (tx: object, gate: Gate) => object;
-
-/** Stands for the values between the pieces of a template. */
-const VALUE = "\0";
-
-export function passPieces<Pieces extends readonly string[]>(pieces: Pieces, gate: Gate): Pieces | string[] {
-  const [text, passed] = [pieces.join(VALUE), gate.pass(pieces.join(VALUE))];
-  if (passed === text) return pieces;
-  const rewritten = passed.split(VALUE);
-  return Object.assign(rewritten, { raw: rewritten });
-}
 
 /** Drizzle has a session over the object of a driver. In version 1, the constructor takes the relations instead of the schema. */
 export const guardDrizzle: Guard = (tx, gate) => {
@@ -133,7 +123,6 @@ type Send = (query: Query) => unknown;
 
 export const guardPostgresJs: Guard = (sql, gate) => {
   const own: Readonly<Record<PropertyKey, Sql>> = {
-    prepare: () => refusing(() => gate.requireOpen()) ?? gate.pass("prepare transaction"),
     rollback: () => refusing(() => call(sql, "unsafe", gate.pass("rollback"))),
   };
   return guardScope(sql, gate, own);
@@ -160,11 +149,17 @@ function guardScope(sql: object, gate: Gate, own: Readonly<Record<PropertyKey, S
       const value: unknown = Reflect.get(sql, key);
       if (typeof value !== "function") return value;
       if (Object.hasOwn(own, key)) return own[key];
+      if (key === "prepare") return () => lateRefusal(gate) ?? gate.pass("prepare transaction");
+      if (key === "notify") return (...given: unknown[]) => lateRefusal(gate) ?? Reflect.apply(value, sql, given);
       if (key === "savepoint" || key === "begin") return begin(value as Sql);
       if (key === "file") return (...given: unknown[]) => fileQuery(sql, gate, given);
       return Object.assign((...given: unknown[]) => guardQuery(Reflect.apply(value, sql, given), gate), value);
     },
   });
+}
+
+function lateRefusal(gate: Gate): unknown {
+  return refusing(() => gate.requireOpen());
 }
 
 /** After `sql.rollback()`, a savepoint of postgres.js can end without an error. */
@@ -174,7 +169,7 @@ function guardSavepoint(sql: object, gate: Gate): object {
     undo();
     return call(sql, "rollback");
   };
-  return guardScope(sql, gate, { rollback });
+  return guardScope(sql, gate, { rollback: () => lateRefusal(gate) ?? rollback() });
 }
 
 function guardQuery(made: unknown, gate: Gate): unknown {

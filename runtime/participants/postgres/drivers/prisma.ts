@@ -2,9 +2,8 @@
 
 import type { BranchOptions } from "../../../api/participants.js";
 import { call, objectAt, propertyAt } from "../../database/library-objects.js";
-import type { Gate } from "../../database/statement-gate.js";
+import { type Gate, passPieces } from "../../database/statement-gate.js";
 import { LONGEST_MS } from "../connection.js";
-import { passPieces } from "./library-guards.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { extendLast } from "./prisma-extensions.js";
 
