@@ -22,6 +22,7 @@ import type { ParticipantOptions } from "./engines/with-participants.js";
 import { withParticipants } from "./engines/with-participants.js";
 import { isEtcd } from "./network/etcd/address.js";
 import { dashboardHandler } from "./server/dashboard-handler.js";
+import { copyOfArgument } from "./support/copied-arguments.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
 import { publicStore } from "./transactions/public-store.js";
 import type { StoreOptions } from "./transactions/store.js";
@@ -115,7 +116,7 @@ export function open({
   ...options
 }: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Store | ThrowingCluster> {
   warnOfOptions("open", { aborts, ...options }, OPEN_RULES, options.log);
-  return handedOut(publicStore(() => embed(withGuardedLog(options)), aborts));
+  return handedOut(publicStore(() => embed(taken(options)), aborts));
 }
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
@@ -172,7 +173,7 @@ export function connect(
   { aborts, ...options }: ConnectOptions | ThrowingOptions<ConnectOptions> = {},
 ): Promise<Cluster | ThrowingCluster | Store | ThrowingStore> {
   warnOfOptions("connect", { aborts, ...options }, CONNECT_RULES, options.log);
-  const guarded = withGuardedLog(options);
+  const guarded = taken(options);
   return handedOut(publicStore(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
 }
 
@@ -222,10 +223,17 @@ export function join<Joined extends Stores>(
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
   const { log } = withGuardedLog(options);
-  const opening = async () => new EngineStore(await openSqlEngine(stores, { log }), forApplications(log));
+  const opening = async () =>
+    new EngineStore(await openSqlEngine(copyOfArgument(stores, 1), { log }), forApplications(log));
   return handedOut(publicStore(opening, aborts)) as Promise<Group<Joined>>;
 }
 
 function withGuardedLog<Options extends { log?: Log | undefined }>(options: Options): Options {
   return typeof options.log === "function" ? { ...options, log: guardLog(options.log) } : options;
+}
+
+/** The participants are live objects, so only the record of their names is copied. */
+function taken<Options extends Pick<ConnectOptions, "log" | "stores">>(options: Options): Options {
+  const copy = copyOfArgument({ ...options, stores: undefined });
+  return withGuardedLog({ ...copy, stores: copyOfArgument(options.stores, 1) } as Options);
 }

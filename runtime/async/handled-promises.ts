@@ -24,13 +24,19 @@ export function handedOut<T>(promise: Promise<T>): Promise<T> {
 
 /**
  * Returns a view of an object for the application, whose methods return handled promises. `wrappers` are called in place of the
- * methods that they wrap. The object itself is not changed, so calls among its own methods cost nothing more.
+ * methods that they wrap, and `take` can replace the arguments. The object itself is not changed, so calls among its own methods cost
+ * nothing more.
  */
-export function facadeOf<Owner extends object>(owner: Owner, wrappers: Methods = {}, handle = handedOut): Owner {
+export function facadeOf<Owner extends object>(
+  owner: Owner,
+  wrappers: Methods = {},
+  handle = handedOut,
+  take = (_method: string | symbol, asked: unknown[]): unknown[] => asked,
+): Owner {
   const facade = Object.create(owner) as Owner;
   for (const [name, method] of methodsOf(owner)) {
     const call = wrappers[name] ?? method;
-    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, asked), handle));
+    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, take(name, asked)), handle));
   }
   return facade;
 }

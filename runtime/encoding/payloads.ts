@@ -9,6 +9,7 @@ import type { Value as Encoded } from "../../actors/transaction.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import { describe, isPlain, isWellFormed, NESTING_LIMIT, pathTo, toWellFormed } from "../support/json-shape.js";
+import { tryOr } from "../support/thrown-values.js";
 import { decodeValue, encodeValue, refusal } from "./values.js";
 
 const DATE = "ayes:date";
@@ -31,6 +32,12 @@ export function decodePayload(encoded: Encoded): unknown {
 /** Returns a copy that can be the value of a key. */
 export function withTags(payload: unknown, subject: string): Value {
   return decodeValue(encodePayload(payload, subject));
+}
+
+/** Returns a copy that is stored as the payload would be now. A payload that cannot be stored is returned, to be refused later. */
+export function copyOfPayload(payload: unknown): unknown {
+  if (typeof payload !== "object" || payload === null) return payload;
+  return tryOr(payload, () => decodePayload(encodePayload(payload, "the payload")));
 }
 
 /** The reverse of `withTags`. An object that only resembles a tag is the application's own data. */

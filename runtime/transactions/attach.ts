@@ -11,6 +11,7 @@ import { readUnlessAborted } from "../async/abort-signals.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
 import { DirectReads } from "../engines/cluster/reads/direct-reads.js";
 import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharing.js";
+import { copying } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { checkSnapshot } from "../validation/reads.js";
 import { checkReadOptions } from "../validation/requests.js";
@@ -91,5 +92,5 @@ export class AttachedCluster extends ReadMethods {
 
 /** Attaches a worker thread to a cluster, for reading. Pass the result of `share()`. Anything else throws `invalid`. */
 export function attach(shared: SharedCluster): AttachedCluster {
-  return facadeOf(new AttachedCluster(shared), {}, handled);
+  return facadeOf(new AttachedCluster(shared), {}, handled, copying());
 }

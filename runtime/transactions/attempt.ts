@@ -30,6 +30,7 @@ import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
 import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
+import { copying, copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
 import { warnIfIgnored, warnOfOptions } from "../validation/options.js";
@@ -81,7 +82,7 @@ export class Attempt implements Transaction {
   }
 
   get files(): TransactionFiles {
-    this.#files ??= facadeOf(new AttemptFiles(this.#rows(), this.#stagings), {}, handled);
+    this.#files ??= facadeOf(new AttemptFiles(this.#rows(), this.#stagings), {}, handled, copying({ write: [1] }));
     return this.#files;
   }
 
@@ -123,7 +124,7 @@ export class Attempt implements Transaction {
   }
 
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>> {
-    return facadeOf(entriesInGrowingPages(query, (page) => this.scan(page))) as AsyncIterable<Entry<T>>;
+    return facadeOf(entriesInGrowingPages(copyOfArgument(query), (page) => this.scan(page))) as AsyncIterable<Entry<T>>;
   }
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
@@ -160,7 +161,7 @@ export class Attempt implements Transaction {
   join(name: string, options?: JoinOptions): Promise<never> {
     const joining = refusing(() => {
       this.#requireOpen();
-      return this.#enlisted.join(name, options) as Promise<never>;
+      return this.#enlisted.join(name, copyOfArgument(options)) as Promise<never>;
     });
     return this.#calls.track(joining);
   }
@@ -190,7 +191,7 @@ export class Attempt implements Transaction {
   }
 
   clear(query: ClearQuery, options?: unknown): Promise<number> {
-    return this.#calls.write("t.clear", clearIn(this, query, options));
+    return this.#calls.write("t.clear", clearIn(this, copyOfArgument(query), options));
   }
 
   add(key: Key, delta: number, options?: unknown): void {

@@ -26,6 +26,7 @@ import type { ClearOptions, FunctionOptions, Transaction } from "../api/transact
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
+import { copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
 import { checkCollectionClear } from "../validation/deletions.js";
@@ -330,10 +331,10 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {
-    return this.#calls.track(this.#layout.page(query, (range) => this.#t.scan(range)));
+    return this.#calls.track(this.#layout.page(copyOfArgument(query), (range) => this.#t.scan(range)));
   }
 
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {
-    return facadeOf(entriesOf(query, (rest) => this.scan(rest)));
+    return facadeOf(entriesOf(copyOfArgument(query), (rest) => this.scan(rest)));
   }
 }

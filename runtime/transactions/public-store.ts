@@ -15,8 +15,9 @@ import type { FunctionResult } from "../api/transactions.js";
 import type { UploadStorage } from "../api/uploads.js";
 import { facadeOf, handedOut, handled, type Method, type Methods } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
+import { copying, copyOfArgument, type Uncopied } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
-import { messageOf } from "../support/thrown-values.js";
+import { messageOf, propertyOf, tryOr } from "../support/thrown-values.js";
 import { ClusterStore } from "./cluster-store.js";
 import { Overlooked } from "./overlooked-aborts.js";
 import type { EngineStore } from "./store.js";
@@ -55,6 +56,15 @@ const OF_QUEUE = { send: true, trySend: true, sendMany: true, schedule: true, un
 const OF_FILES: Record<CommitsOf<Files>, true> = { write: true, delete: true, copy: true, rename: true };
 const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
+/** Writes encode their values at the call, a `Source` takes over the content of a file, and a schema is no data. */
+const UNCOPIED = {
+  store: { put: [1, 2], transact: [0, 1], send: [1], collection: [1], queue: [1] },
+  collection: { put: [1] },
+  queue: { send: [0], trySend: [0], sendMany: [0], notify: [2] },
+  files: { write: [1], stage: [0] },
+  uploads: { write: [1] },
+} satisfies Record<string, Uncopied>;
+
 const ADVICE =
   'The application did not check this result. Check the `outcome` of every result, or pass { aborts: "throw" } to open, connect or join';
 
@@ -72,39 +82,45 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
   };
   const collection: Method = (name, schema) => {
     const made = store.collection(name as CollectionName, schema as Schema);
-    return facadeOf(made, commits.of(made, OF_COLLECTION, `${name}.`));
+    return viewOf(made, commits.of(made, OF_COLLECTION, `${name}.`), UNCOPIED.collection);
   };
   const work: Method = (queue, handler, options) =>
     store.work(queue as string, publicHandler(handler, commits), options as WorkOptions);
   const queue: Method = (name, schema) => {
     const made = store.queue(name as string, schema as Schema);
-    return facadeOf(made, {
+    const wrappers: Methods = {
       ...commits.of(made, OF_QUEUE, `queue ${name}: `),
       work: (handler, options) => made.work(publicHandler(handler, commits), options as WorkOptions),
       drain: (handler, options) => made.drain(publicHandler(handler, commits), options as WorkOptions),
-    });
+    };
+    return viewOf(made, wrappers, UNCOPIED.queue);
   };
   const uploads: Method = (name, storage, settings) => {
     const made = store.uploads(name as string, storage as UploadStorage, settings as object);
-    return facadeOf(made, {
+    const wrappers: Methods = {
       keep: (key, options) => commits.watched("uploads.keep", made.keep(key as string, options as object)),
       replace: (before, after, options) =>
         commits.watched("uploads.replace", made.replace(before as string, after as string, options as object)),
       delete: (key, options) => commits.watched("uploads.delete", made.delete(key as string, options as object)),
-    });
+    };
+    return viewOf(made, wrappers, UNCOPIED.uploads);
   };
   const isCluster = store instanceof ClusterStore;
   const writes = isCluster ? commits.of(store, OF_CLUSTER) : commits.of(store, OF_STORE);
   const parts = {
-    ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, facadeOf(store[name])]))),
-    doubt: facadeOf(store.doubt),
-    files: facadeOf(store.files, commits.of(store.files, OF_FILES, "files.")),
-    folders: facadeOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
+    ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, viewOf(store[name])]))),
+    doubt: viewOf(store.doubt),
+    files: viewOf(store.files, commits.of(store.files, OF_FILES, "files."), UNCOPIED.files),
+    folders: viewOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
   };
   return Object.assign(
-    facadeOf(store, { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close }),
+    viewOf(store, { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close }, UNCOPIED.store),
     parts,
   );
+}
+
+function viewOf<Part extends object>(part: Part, wrappers?: Methods, uncopied?: Uncopied): Part {
+  return facadeOf(part, wrappers, handedOut, copying(uncopied));
 }
 
 /** Anything but a function is passed on, so that the worker refuses it. */
@@ -132,9 +148,9 @@ function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, u
     sleep: outside(job.sleep),
     waitFor: outside(job.waitFor),
     child: outside(job.child),
-    transaction: (...args: unknown[]) => {
+    transaction: (work: unknown, options?: unknown) => {
       const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
-      return handled(transaction(...args) as Promise<unknown>);
+      return handled(transaction(work, copyOfArgument(options)) as Promise<unknown>);
     },
     get signal() {
       return job.signal;
@@ -187,7 +203,8 @@ class Commits {
 
   #hand(call: string, said: unknown, ending: Promise<Ended>): Promise<unknown> {
     // The first argument of a queue's call is the data of a job, which a warning must not show.
-    const about = () => (call.startsWith("queue ") ? call : `${call}${subjectIn(said)}`);
+    const subject = call.startsWith("queue ") ? undefined : subjectIn(said);
+    const about = (): string => `${call}${textOf(subject)}`;
     const read = (result: Ended) => this.#answerOf(result, about);
     const says = (error: unknown): string =>
       `${about()} failed, and its promise was never awaited: ${messageOf(error)}`;
@@ -208,14 +225,13 @@ class Commits {
 }
 
 /** The key or path that a call begins with, or that of its first operation. */
-function subjectIn(said: unknown): string {
-  if (typeof said === "function") return "";
-  try {
-    const [first] = Array.isArray(said) ? said : [];
-    const { key, path } = Object(first) as { key?: unknown; path?: unknown };
-    return ` ${JSON.stringify(key ?? path ?? said)}`;
-  } catch {
-    // The call may have failed because its argument is not JSON, such as a bigint or an object with a cycle.
-    return "";
-  }
+function subjectIn(said: unknown): unknown {
+  if (typeof said === "function") return undefined;
+  const first = Array.isArray(said) ? propertyOf(said, "0") : undefined;
+  return copyOfArgument(propertyOf(first, "key")) ?? propertyOf(first, "path") ?? said;
+}
+
+/** The call may have failed because its argument is not JSON, such as a bigint or an object with a cycle. */
+function textOf(subject: unknown): string {
+  return subject === undefined ? "" : tryOr("", () => ` ${JSON.stringify(subject)}`);
 }

@@ -3,6 +3,7 @@
 import type * as Sdk from "@aws-sdk/client-s3";
 import { AyesError } from "../api/errors.js";
 import type { S3ClientLike, S3Options, UploadStorage } from "../api/uploads.js";
+import { copyOfArgument } from "../support/copied-arguments.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";
@@ -26,7 +27,7 @@ export function s3(client: S3ClientLike, options: S3Options): UploadStorage {
     throw new AyesError("invalid", "the first argument of s3() must be an S3Client of the package @aws-sdk/client-s3");
   const { bucket, id, parameters = {} } = requireObject(options, "the options of s3()", ["bucket", "id", "parameters"]);
   if (typeof bucket !== "string" || bucket === "") throw mustBe("bucket", "the name of a bucket", bucket);
-  const given = { ...requireObject(parameters, "parameters") };
+  const given = copyOfArgument({ ...requireObject(parameters, "parameters") });
   refuseReserved(given, "s3()");
   return new S3Storage(client as Sdk.S3Client, bucket, given, id === undefined ? undefined : checkStorageId(id));
 }

@@ -4,7 +4,9 @@ import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import type { CallContext } from "../../api/sagas.js";
 import type { StoreFunction, StoreFunctionOptions } from "../../api/store.js";
-import { encodePayload, withTags } from "../../encoding/payloads.js";
+import { copyOfPayload, encodePayload, withTags } from "../../encoding/payloads.js";
+import { copyOfArgument } from "../../support/copied-arguments.js";
+import { propertyOf } from "../../support/thrown-values.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { checkId, requireObject } from "../../validation/transactions.js";
@@ -40,6 +42,15 @@ export function checkStepName(given: unknown, used: Set<string>): string {
   throw new AyesError("invalid", `the step name "${name}" is used twice in one job. The second step did not run`, {
     next: "give each step its own name. In a loop, add the index or the item's id",
   });
+}
+
+/** A step is checked only when the journal shows that it must run, which is some time after its call. */
+export function copyOfOptions(given: unknown): unknown {
+  const options = copyOfArgument(given);
+  const [undo, original] = [propertyOf(options, "undo"), propertyOf(given, "undo")];
+  if (options !== given && undo !== original)
+    Object.assign(Object(undo), { data: copyOfPayload(propertyOf(original, "data")) });
+  return options;
 }
 
 export async function checkStep(work: unknown, given: unknown = {}): Promise<Step> {

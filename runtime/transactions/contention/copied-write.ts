@@ -4,6 +4,7 @@ import { isUint8Array } from "node:util/types";
 import { LIMITS } from "../../api/limits.js";
 import type { Check, Operation, TransactOptions } from "../../api/operations.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { copyOfArgument } from "../../support/copied-arguments.js";
 
 export type Write = { operations: Operation[]; options: TransactOptions };
 
@@ -17,12 +18,13 @@ export function copiedWrite(operations: readonly Operation[], options: TransactO
     return isUint8Array(encoded) ? encoded : decodeValue(encoded);
   };
   const copy = <Entry extends Operation | Check>(entry: Entry): Entry => {
-    const { key, value, content } = entry as { key?: unknown; value?: unknown; content?: unknown };
+    const { key, value, content, range } = entry as Record<string, unknown>;
     return {
       ...entry,
       ...(Array.isArray(key) && { key: [...key] }),
       ...(typeof value === "object" && value !== null && { value: copyOfValue(value) }),
-      ...(isUint8Array(content) && { content: copyOfValue(content) }),
+      ...(content !== undefined && { content: isUint8Array(content) ? copyOfValue(content) : copyOfArgument(content) }),
+      ...(range !== undefined && { range: copyOfArgument(range) }),
     };
   };
   try {

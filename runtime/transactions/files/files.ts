@@ -23,6 +23,7 @@ import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage, uploadLost } from "../../encoding/file-sources.js";
 import { Source } from "../../encoding/source.js";
+import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnIfIgnored, warnOfOptions } from "../../validation/options.js";
 import { asArgument, checkOperations, OPTION_FIELDS, requireFields } from "../../validation/transactions.js";
@@ -53,7 +54,7 @@ export class ClusterFiles implements Files {
     source: FileSource | StagedContent,
     options: WriteFileOptions & TransactOptions = {},
   ): Promise<Result> {
-    const taken = isStaged(source) ? source : Source.of(source);
+    const taken = isStaged(source) ? copyOfArgument(source) : Source.of(source);
     let sending: Promise<Sent> | undefined;
     let sent: Sent | undefined;
     try {

@@ -18,6 +18,7 @@ import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
 import { facadeOf, handled } from "../../async/handled-promises.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
+import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
 import type { PendingCalls } from "../pending-calls.js";
@@ -57,7 +58,7 @@ export class AttemptFiles implements TransactionFiles {
 
   async #write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
     const isDeclared = (options?.size ?? options?.digest) !== undefined;
-    const taken = isStaged(source) ? source : this.#stagings.sources.take(source, { path, isDeclared });
+    const taken = isStaged(source) ? copyOfArgument(source) : this.#stagings.sources.take(source, { path, isDeclared });
     warnOfOptions("t.files.write", options, WRITE_FILE_RULES);
     const { path: checked } = rowKey(path);
     const description = describedBy(options);

@@ -12,7 +12,7 @@ import { attach, disk, type Uploads } from "../../../runtime/client.js";
 type Calls<Part> = {
   [Name in MethodsOf<Part>]: (part: Part, dir: string) => unknown;
 };
-type MethodsOf<Part> = {
+export type MethodsOf<Part> = {
   [Name in keyof Part]: Part[Name] extends (...asked: never[]) => unknown ? Name : never;
 }[keyof Part] &
   string;

@@ -2,12 +2,21 @@
 
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
+import { copyOfPayload } from "../../../encoding/payloads.js";
 import { propertyOf } from "../../../support/thrown-values.js";
 import type { NewJob } from "../../job-store.js";
 import { hasFailed, keptFailures, missedFailures, type SeenFailures } from "../failures.js";
 import { childId, type StepRow } from "../layout.js";
 import { type KnownSteps, withSteps } from "../sagas.js";
-import { checkCall, checkChild, checkSleep, checkStep, checkStepName, checkWait } from "../validation.js";
+import {
+  checkCall,
+  checkChild,
+  checkSleep,
+  checkStep,
+  checkStepName,
+  checkWait,
+  copyOfOptions,
+} from "../validation.js";
 import { Actions } from "./actions.js";
 import { type Call, enclosingCall, requireOutsideCall } from "./call.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
@@ -50,12 +59,14 @@ export class Steps implements KnownSteps {
     withSteps.set(host.job, this);
   }
 
-  step(name: unknown, work: unknown, options: unknown): Promise<unknown> {
+  step(name: unknown, work: unknown, given: unknown): Promise<unknown> {
+    const options = copyOfOptions(given);
     const run: Run = async (reached) => this.#actions.step(reached, await checkStep(work, options));
     return this.#begin(name, "step", run, { retries: propertyOf(options, "retry") !== undefined });
   }
 
-  call(name: unknown, work: unknown, options: unknown): Promise<unknown> {
+  call(name: unknown, work: unknown, given: unknown): Promise<unknown> {
+    const options = copyOfOptions(given);
     const run: Run = async (reached) => this.#actions.call(reached, await checkCall(work, options));
     return this.#begin(name, "call", run, { retries: propertyOf(options, "retry") !== undefined });
   }
@@ -64,11 +75,13 @@ export class Steps implements KnownSteps {
     return this.#begin(name, "sleep", (reached) => this.#wait(reached, reached.isNew ? checkSleep(ms) : undefined));
   }
 
-  waitFor(name: unknown, options: unknown): Promise<unknown> {
+  waitFor(name: unknown, given: unknown): Promise<unknown> {
+    const options = copyOfOptions(given);
     return this.#begin(name, "wait", (reached) => this.#wait(reached, checkWait(options)));
   }
 
-  child(name: unknown, queue: unknown, data: unknown, options: unknown): Promise<unknown> {
+  child(name: unknown, queue: unknown, payload: unknown, given: unknown): Promise<unknown> {
+    const [data, options] = [copyOfPayload(payload), copyOfOptions(given)];
     const sent = deferred();
     const run: Run = async (reached) => {
       const id = childId({ run: this.#journal.run, order: reached.row.order });
