@@ -63,7 +63,7 @@ t.test("the oldest and the newest Node run the short suite, and all take turns a
   for (const turn of NUMBERS) {
     const passes = gate(turn);
     const runsOnBoth = (file: string) => [20, 26].every((node) => nodesOf(passes, file).includes(node));
-    t.ok([...SHORT_SUITE.keys()].every(runsOnBoth));
+    t.ok([...SHORT_SUITE.keys(), "test/runtime/participants/database/lent-methods.test.ts"].every(runsOnBoth));
   }
   for (const file of FILES.filter((file) => /^test\/(contract|package)\//.test(file))) {
     const nodes = new Set(NUMBERS.flatMap((turn) => nodesOf(gate(turn), file)));

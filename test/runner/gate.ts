@@ -19,6 +19,8 @@ const ALWAYS = [
 const EXPENSIVE = /\.long\.test\.ts$|^test\/examples\/projects\//;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
+/** This file lists the methods of the SQLite drivers, and neither version of Node loads all of those drivers. */
+const ON_OLDEST_AND_NEWEST = "test/runtime/participants/database/lent-methods.test.ts";
 
 export type Pass = { node: number; postgres: "debian" | "newest"; options: string[]; files: string[] };
 /** `changed` holds the paths that have changed since the number was raised. `runsAll` is the depth of `.ci/run --all`. */
@@ -31,6 +33,7 @@ export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }
   const isOn = (node: number, file: string): boolean => {
     const isOldestOrNewest = node === oldest || node === newest;
     if (SHORT_SUITE.has(file) && (runsAll || isOldestOrNewest)) return true;
+    if (file === ON_OLDEST_AND_NEWEST) return isOldestOrNewest;
     if (!VERSIONED.test(file)) return node === oldest;
     return runsAll ? isOldestOrNewest : node === NODES[turn % NODES.length];
   };
