@@ -111,7 +111,8 @@ export interface Doubts {
    * turns out to differ, the mismatch is reported until you call `forget()`.
    *
    * With `stores`, this also resolves transactions that another cluster or group has prepared in those databases. Do
-   * that only if the other decision log is permanently lost, and force the same outcome in every database.
+   * that only if the other decision log is permanently lost, and force the same outcome in every database. It also
+   * resolves a transaction in a MariaDB or MySQL database that has been renamed, but only as the decision log says.
    */
   resolve(txn: string, order: Order, options: ResolveOptions): Promise<Doubt>;
   /**

@@ -58,6 +58,11 @@ export type PreparedBranch = BranchId & {
    * Otherwise recovery may wait, because the process that owns the branch could be about to commit it.
    */
   isHeld?: boolean;
+  /**
+   * `true` if the branch is in another database of the same server than the one that this participant was given. Recovery never
+   * resolves such a branch, because a copy of an installation has the scope of its original. It is only shown to operators.
+   */
+  isElsewhere?: boolean;
   /** The process, host or user that prepared the branch. It is shown to operators. */
   owner?: string;
   /** What the branch has locked, such as the names of tables. It is shown to operators. */
@@ -126,7 +131,10 @@ export interface Participant<Handle> extends ParticipantMethods<Handle, Branch<H
 
 /** What `postgres`, `mysql` and `pglite` return. It is both a `CustomParticipant` and a `Participant`. */
 export interface DatabaseParticipant<Handle> extends ParticipantMethods<Handle, DatabaseBranch<Handle>> {
-  /** Lists the transactions that Ayes has prepared in this database, for this scope or for all scopes. */
+  /**
+   * Lists the transactions that Ayes has prepared in this database, for this scope or for all scopes. MariaDB and MySQL
+   * also list those of the server's other databases, with `isElsewhere`.
+   */
   prepared(scope?: string): Promise<PreparedBranch[]>;
   /** @deprecated Use `prepared`. */
   promised(scope?: string): Promise<PreparedBranch[]>;

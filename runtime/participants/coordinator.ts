@@ -140,7 +140,7 @@ export class Coordinator {
   /** Forces the outcome of a transaction whose decision log is lost. Resolves with undefined if there is no such transaction. */
   async resolveLost(...order: Parameters<Doubts["resolve"]>): Promise<Doubt | undefined> {
     const { log } = this.#options;
-    const resolved = await endLost({ members: this.members, scopes: this.#recovery.scopes, log }, ...order);
+    const resolved = await endLost({ members: this.members, judges: this.#recovery.judges, log }, ...order);
     if (resolved) this.#recovery.lookForAll();
     return resolved;
   }

@@ -54,8 +54,9 @@ async function forgetRemovedStores(
     const removed = stores.filter((name) => !reports.some(({ store }) => store === name));
     if (removed.length === 0) continue;
     requireNamed(id, removed, options?.removed ?? []);
-    const unfinished = reports.find(({ store, problem, promised }) => {
-      return problem === undefined ? promised.some((branch) => branch.txn === id) : stores.includes(store);
+    const unfinished = reports.find(({ store, problem, promised, strange = [] }) => {
+      const isPrepared = [...promised, ...strange].some((branch) => branch.txn === id);
+      return problem === undefined ? isPrepared : stores.includes(store);
     });
     if (unfinished) {
       const database = `database ${JSON.stringify(unfinished.store)}`;

@@ -17,6 +17,7 @@ const RELEASES = {
   "0.4.0": "47ff66fc",
   "0.5.0": "bf009ca4",
   "0.6.0": "22de41df",
+  "0.7.0": "ef0491f2",
 } as const;
 export type Release = keyof typeof RELEASES;
 /** The releases that run next to this checkout in the tests of rolling deployments. The older ones take turns. */

@@ -19,8 +19,11 @@ export type StoreReport = {
   promised: readonly LeftBranch[];
   /** Transactions that were prepared under an earlier name of the participant, and resolved since the last report. */
   renamed?: readonly PromisedBranch[];
-  /** Prepared transactions of another cluster or group whose process has ended. Their decision log may be lost. */
-  strange?: readonly PromisedBranch[];
+  /**
+   * Prepared transactions of another cluster or group whose process has ended. Their decision log may be lost. Those with a `problem`
+   * have our scope, but are in a database that this process was not given.
+   */
+  strange?: readonly LeftBranch[];
   /** Why the participant is unavailable. */
   problem?: string;
   /** How many prepared transactions recovery has committed and rolled back since the last report. */

@@ -3,6 +3,7 @@
 import { AyesError, reasonOf } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
+import { tagOf } from "../database/branch-name.js";
 import type { Statement } from "../database/fragment.js";
 import { withinText } from "../error-labels.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";
@@ -13,6 +14,8 @@ export type Connection = DriverConnection &
   Product & {
     /** The default database of the pool. A transaction function can change that of its connection with USE. */
     readonly database: string | undefined;
+    /** Tells the branches of this pool from those of a copy on the same server. It never changes, whatever a session does. */
+    readonly databaseTag: string;
     /** Sends statements in one round trip where the server takes a block of them: MariaDB does, MySQL does not. */
     send(statements: readonly Statement[]): Promise<readonly Row[]>;
   };
@@ -30,6 +33,7 @@ export class Server {
   readonly #pool: DriverPool;
   #isMariadb: boolean | undefined;
   #database: string | undefined;
+  #databaseTag = "";
 
   constructor(pool: DriverPool) {
     this.#pool = pool;
@@ -85,6 +89,8 @@ export class Server {
       const [[version, database] = []] = await connection.ask("select version(), database() limit 1");
       this.#isMariadb ??= /mariadb/i.test(String(version));
       if (typeof database === "string") this.#database ??= database;
+      // The pool's option comes first, because the application may have run USE on this connection.
+      this.#databaseTag ||= tagOf(connection.configuredDatabase() ?? this.#database ?? "");
     }
     const product = await this.productOf(connection);
     const ask = naming(connection);
@@ -92,6 +98,7 @@ export class Server {
       ...connection,
       ...product,
       database: this.#database,
+      databaseTag: this.#databaseTag,
       ask: (text) => askOne(ask, product, text),
       send: (statements) => send(ask, product, statements),
     };

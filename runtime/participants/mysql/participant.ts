@@ -25,7 +25,7 @@ export class MysqlParticipant extends AdapterParticipant<object> implements Prep
 
   begin(id: BranchId, options: BranchOptions): Promise<MysqlBranch> {
     return this.#server.open(options.deadlineMs, async (connection) => {
-      const named = { ...id, owner: connection.owner };
+      const named = { ...id, owner: connection.owner, databaseTag: connection.databaseTag };
       await begin(connection, named, options);
       const endElsewhere = (ending: Ending) => this.endAcknowledged(id, ending);
       return new MysqlBranch({ connection, id: named, lost: this.#lost, endElsewhere });

@@ -4,6 +4,7 @@ import type { LeftBranch } from "../../api/cluster/decisions.js";
 import type { Doubt, DoubtEvidence } from "../../api/in-doubt.js";
 import type { Decision } from "../../api/participants.js";
 import { timeOf } from "../../encoding/ids.js";
+import { FOR_OTHER_DATABASE } from "./other-databases.js";
 import { laneOf, type StoreSeen } from "./reports.js";
 
 /** What a store, or a folder, has promised. */
@@ -38,8 +39,7 @@ export function withStoreDoubts(
   for (const txn of new Set(promised.map(({ branch }) => branch.txn))) {
     const found = promised.filter(({ branch }) => branch.txn === txn);
     const isDecided = decisions.some((decision) => decision.txn === txn);
-    const isStrange = found.some((one) => one.isStrange);
-    const objection = isStrange ? STRANGE : objectionOf(found, ifGone ?? BY_ITSELF);
+    const objection = objectionOf(found, ifGone ?? BY_ITSELF);
     const doubt = known.get(txn) ?? ofStores(txn, isDecided ? "ending" : "undecided", objection);
     const branches = found.map(({ branch }) => branch);
     known.set(txn, {
@@ -72,6 +72,8 @@ function ifRemoved(txn: string): string {
 
 /** Why nobody has to force an outcome, or why that would not help. */
 function objectionOf(held: readonly Held[], ifGone: string): string {
+  const strange = held.find(({ isStrange }) => isStrange)?.branch;
+  if (strange) return strange.problem === undefined ? STRANGE : `${strange.problem}. ${FOR_OTHER_DATABASE}`;
   const problem = held.find(({ branch }) => branch.problem !== undefined)?.branch.problem;
   if (problem !== undefined) return `${STUCK}${problem}`;
   return held.every(({ isGone }) => isGone) ? ifGone : BY_ITSELF;
@@ -107,7 +109,7 @@ function evidenceOf({ branch, problem, isStrange, ...known }: Held): DoubtEviden
   const whose = owner === undefined ? "" : `, owned by ${owner}`;
   const held = isHeld === false ? ", and the process that prepared it has disconnected" : "";
   const locked = locks.length > 0 ? `. It locks ${locks.join(", ")}` : "";
-  const whom = isStrange ? ` for another cluster or group (${branch.scope})` : "";
+  const whom = isStrange && refusal === undefined ? ` for another cluster or group (${branch.scope})` : "";
   const stuck = refusal === undefined ? "" : `. Recovery cannot resolve it: ${refusal}`;
   const proves = `has prepared the transaction${whom}${whose}${held}${locked}${stuck}`;
   return { node: nameOf(known), isUp: problem === undefined, proves };

@@ -3,18 +3,19 @@
 import { AyesError } from "../../api/errors.js";
 import type { Doubt, Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
-import type { AnyParticipant, PreparedBranch } from "../../api/participants.js";
+import type { AnyParticipant, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { checkOrder } from "../../validation/heuristic-decisions.js";
 import { checkId } from "../../validation/transactions.js";
 import type { Member } from "../member.js";
 import { listPrepared } from "../method-names.js";
 import { withStoreDoubts } from "./in-doubt-list.js";
+import { isInOtherDatabase } from "./other-databases.js";
 import { laneOf } from "./reports.js";
 
 export type LostOptions = {
   members: readonly Member[];
-  /** Promises of these scopes end by themselves. */
-  scopes: ReadonlySet<string>;
+  /** The decision logs by scope. Recovery resolves their transactions, except in databases that this process was not given. */
+  judges: ReadonlyMap<string, Judge>;
   log: Log | undefined;
 };
 
@@ -22,19 +23,21 @@ type Lost = { store: string; label: string; participant: AnyParticipant<unknown>
 
 /** Ends all promises of this transaction to other deciders. Undefined when there are none. */
 export async function endLost(
-  { members, scopes, log }: LostOptions,
+  { members, judges, log }: LostOptions,
   ...[txn, order, options]: Parameters<Doubts["resolve"]>
 ): Promise<Doubt | undefined> {
   const id = checkId(txn);
   const { outcome, reason, by } = checkOrder(order, options);
-  const found = await Promise.all(members.map((member) => promisedIn(member, id)));
-  const lost = found.flat().filter(({ branch }) => !scopes.has(branch.scope));
+  const found = (await Promise.all(members.map((member) => promisedIn(member, id)))).flat();
+  const all = found.map(({ branch }) => branch);
+  const lost = found.filter(({ branch }) => !judges.has(branch.scope) || isInOtherDatabase(branch, all));
   if (lost.length === 0) return undefined;
   const held = lost.find(({ branch }) => branch.isHeld === true);
   if (held) {
     const detail = `cannot force transaction ${id} to ${order}, because the process that prepared it is still connected to ${held.label}`;
     throw new AyesError("contradicted", detail, { next: "stop that process first, or let it finish the transaction" });
   }
+  for (const { branch } of lost) await requireDecided(judges.get(branch.scope), id, outcome);
   for (const { participant, branch } of lost) {
     await participant.end({ scope: branch.scope, txn: branch.txn, store: branch.store }, outcome);
   }
@@ -45,6 +48,14 @@ export async function endLost(
   const [doubt] = withStoreDoubts([], seen, []) as [Doubt];
   const forced = lanes.map((node) => ({ node, outcome, reason, by, at: Date.now() }));
   return { ...doubt, state: "forced", waitingFor: [], forced };
+}
+
+async function requireDecided(judge: Judge | undefined, txn: string, outcome: Ending): Promise<void> {
+  const decided = (await judge?.verdict(txn)) ?? outcome;
+  if (decided === outcome) return;
+  const detail = `transaction ${txn} has ${decided} according to the decision log of this installation, so nothing was forced`;
+  const next = `if this installation is a copy, leave the transaction to the original. Otherwise resolve it with "${decided === "committed" ? "commit" : "abort"}"`;
+  throw new AyesError("contradicted", detail, { next });
 }
 
 async function promisedIn({ name: store, label, participant }: Member, txn: string): Promise<Lost[]> {

@@ -4,6 +4,7 @@ import type { StoreReport } from "../../api/cluster/decisions.js";
 import type { Log } from "../../api/log.js";
 import { type LoopHealth, Outages } from "../../diagnostics/outages.js";
 import { unavailable } from "../error-labels.js";
+import { FOR_OTHER_DATABASE, OTHER_DATABASE } from "./other-databases.js";
 
 /** How long a promise may resist: its decider may just be busy. */
 const STUCK_MS = 5000;
@@ -25,7 +26,7 @@ export class StoreLog {
   }
 
   take(reports: readonly StoreReport[]): void {
-    for (const { store, promised, problem } of reports) {
+    for (const { store, promised, strange = [], problem } of reports) {
       if (problem !== undefined) this.noteAway(store, problem);
       else if (this.#away.delete(store)) {
         this.#log?.({
@@ -37,7 +38,7 @@ export class StoreLog {
       }
       this.#noteStuck(
         store,
-        promised.find((branch) => branch.problem !== undefined),
+        [...promised, ...strange].find((branch) => branch.problem !== undefined),
       );
     }
   }
@@ -65,7 +66,8 @@ export class StoreLog {
     if (stuck.isLogged || performance.now() - stuck.since < STUCK_MS) return;
     stuck.isLogged = true;
     const { txn, problem } = branch;
-    const says = `prepared transaction ${txn} in ${this.#labelOf(store)} cannot be resolved and still holds its locks: ${problem}. Ayes retries every second`;
+    const next = problem === OTHER_DATABASE ? FOR_OTHER_DATABASE : "Ayes retries every second";
+    const says = `prepared transaction ${txn} in ${this.#labelOf(store)} cannot be resolved and still holds its locks: ${problem}. ${next}`;
     this.#log?.({ level: "warn", event: "store-stuck", says, store, txn });
   }
 }

@@ -16,6 +16,7 @@ import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js
 import { factsOf, withinText } from "../error-labels.js";
 import type { Member } from "../member.js";
 import { listPrepared } from "../method-names.js";
+import { isInOtherDatabase, OTHER_DATABASE } from "./other-databases.js";
 
 /**
  * How often to look, also when all is quiet: a store may promise long after nobody waits for it any more, and after a crash a
@@ -73,7 +74,9 @@ type Kept = Decision & { judge: Judge };
 type Visit = { kept: readonly Kept[]; problem?: string };
 
 /** A report that is being written. */
-type Seen = StoreReport & { promised: LeftBranch[]; renamed: PreparedBranch[]; strange: PreparedBranch[] };
+type Seen = StoreReport & { promised: LeftBranch[]; renamed: PreparedBranch[]; strange: LeftBranch[] };
+/** What a scan knows so far: when earlier scans first saw each transaction, and what each participant has listed. */
+type Scan = { before: ReadonlyMap<string, number>; listed: Map<string, readonly PreparedBranch[]> };
 
 export class Recovery {
   readonly #options: RecoveryOptions;
@@ -148,20 +151,15 @@ export class Recovery {
   }
 
   /** Those that can say how a transaction has ended, by the scope under which it was promised. */
-  get #judges(): ReadonlyMap<string, Judge> {
+  get judges(): ReadonlyMap<string, Judge> {
     const { members, scope, judge } = this.#options;
     const judges = new Map<string, Judge>();
     for (const { scope, decider } of members) if (scope !== undefined && decider) judges.set(scope, decider);
     return scope !== undefined && judge ? judges.set(scope, judge) : judges;
   }
 
-  /** The scopes whose promises end here by themselves. */
-  get scopes(): ReadonlySet<string> {
-    return new Set(this.#judges.keys());
-  }
-
   async decisions(): Promise<Decision[]> {
-    return (await Promise.all([...this.#judges.values()].map((judge) => judge.decisions()))).flat();
+    return (await Promise.all([...this.judges.values()].map((judge) => judge.decisions()))).flat();
   }
 
   /** A single database without a cluster commits in one phase, so no instance with the same databases leaves a prepared transaction. */
@@ -173,18 +171,17 @@ export class Recovery {
 
   async #look(): Promise<readonly StoreReport[]> {
     const { members, judge } = this.#options;
-    const before = this.#firstSeen;
+    const scan: Scan = { before: this.#firstSeen, listed: new Map() };
     this.#firstSeen = new Map();
     const isTime = performance.now() - this.#lookedForRestsAt >= SELDOM_MS;
     // Read first: a commit that is known now has promised already, so a store that lists no promise has ended it.
     const ofCluster = isTime && judge ? await keptBy(judge).catch(() => []) : [];
     const visits = await Promise.all(members.map((member) => this.#visit(member, isTime)));
     const old = [ofCluster, ...visits.map(({ kept }) => kept)].flat().filter(({ txn }) => !this.#options.isLive(txn));
-    const seen = await Promise.all(
-      members.map((member, index) => this.#examine(member, visits[index]?.problem, before)),
-    );
+    const seen = await Promise.all(members.map((member, index) => this.#examine(member, visits[index]?.problem, scan)));
     if (isTime) this.#lookedForRestsAt = performance.now();
-    const held = new Set(seen.flatMap(({ promised }) => promised.map(({ txn }) => txn)));
+    const elsewhere = seen.flatMap((one) => this.#noteElsewhere(one, scan));
+    const held = new Set([...seen.flatMap(({ promised }) => promised), ...elsewhere].map(({ txn }) => txn));
     const answering = new Set(seen.filter(({ problem }) => problem === undefined).map(({ store }) => store));
     await this.#forget(old.filter((commit) => !held.has(commit.txn) && this.#isOver(commit, answering)));
     await this.#report(seen);
@@ -258,15 +255,17 @@ export class Recovery {
     throw new AyesError("store-away", `no response ${withinText(ANSWER_MS)}`);
   }
 
-  async #examine(member: Member, problem: string | undefined, before: ReadonlyMap<string, number>): Promise<Seen> {
+  async #examine(member: Member, problem: string | undefined, { before, listed }: Scan): Promise<Seen> {
     const { name: store, participant, scope } = member;
     const recovered = { committed: 0, aborted: 0 };
     const seen = { store, promised: [], renamed: [], strange: [], recovered, ...compact({ scope, problem }) };
     if (!participant || problem !== undefined) return seen;
     try {
-      const promised = await this.#answerOf(store, () => listPrepared(participant));
-      const orphans = await this.#orphansAmong(promised);
-      for (const branch of promised) {
+      const all = await this.#answerOf(store, () => listPrepared(participant));
+      listed.set(store, all);
+      const own = all.filter(({ isElsewhere }) => !isElsewhere);
+      const orphans = await this.#orphansAmong(own);
+      for (const branch of own) {
         const isHeld = orphans?.has(branch.txn) ? false : branch.isHeld;
         await this.#treat(participant, branch, this.#isLeft(branch, isHeld, before), seen);
       }
@@ -276,6 +275,15 @@ export class Recovery {
     }
   }
 
+  /** Reports the branches in databases that this process was not given. Returns them all, because their decisions must stay. */
+  #noteElsewhere({ store, strange }: Seen, { listed }: Scan): PreparedBranch[] {
+    const all = [...listed.values()].flat();
+    const found = (listed.get(store) ?? []).filter((branch) => isInOtherDatabase(branch, all));
+    for (const branch of found.filter(isLost))
+      strange.push(this.judges.has(branch.scope) ? { ...branch, problem: OTHER_DATABASE } : branch);
+    return found;
+  }
+
   /** Ends a promise that was left behind, if somebody here can say how, and notes what became of it. */
   async #treat(
     participant: AnyParticipant<unknown>,
@@ -283,7 +291,7 @@ export class Recovery {
     isLeft: boolean,
     seen: Seen,
   ): Promise<void> {
-    const judge = this.#judges.get(branch.scope);
+    const judge = this.judges.get(branch.scope);
     if (!judge) {
       const silent = this.#options.members.find(({ decides }) => decides === undefined);
       if (silent)
@@ -356,7 +364,7 @@ export class Recovery {
 
   /** Asks the store for its decision, which replicas of the cluster wait for. It is asked again when it cannot say. */
   async #answer({ txn, scope }: Claim): Promise<void> {
-    const judge = this.#judges.get(scope);
+    const judge = this.judges.get(scope);
     if (!judge || this.#options.isLive(txn)) return;
     await within(ANSWER_MS, this.#noted("sending a decision to the cluster", this.#decide(txn, judge)));
   }

@@ -3,7 +3,7 @@
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { Row } from "../../database/adapter.js";
-import { call, objectAt, propertyAt } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import {
   type Abandoned,
   cut,
@@ -102,6 +102,13 @@ function coreOf(driven: object): object {
   });
   call(driven, "on", "error", ignore);
   return Object(core);
+}
+
+/** A wrapper of a connection may show no options. */
+export function databaseOptionOf(driven: object): string | undefined {
+  const core = hasAll(driven, ["on"]) ? coreOf(driven) : {};
+  const database = propertyAt(core, "config", "database") ?? propertyAt(core, "opts", "database");
+  return typeof database === "string" && database !== "" ? database : undefined;
 }
 
 function socketOf(core: object): unknown {

@@ -9,7 +9,7 @@ import { requireMembers } from "../../database/private-members.js";
 import { type Closable, type SpareSource, sparing } from "../../database/reserved-connection.js";
 import type { Abandoned } from "../../database/watchdog.js";
 import { GuardedConnection } from "./guarded-connection.js";
-import { copyOf, MysqlWatchdog } from "./mysql-watchdog.js";
+import { copyOf, databaseOptionOf, MysqlWatchdog } from "./mysql-watchdog.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
 export type MysqlPool =
@@ -30,6 +30,8 @@ export type DriverConnection = {
   readonly guarded: GuardedConnection;
   /** Runs a text of ours. Resolves with the rows of its first result. */
   ask(text: string): Promise<readonly Row[]>;
+  /** The `database` option with which the connection was opened. */
+  configuredDatabase(): string | undefined;
   /** Gives it back to its pool. */
   release(): void;
   /** Sends nothing more, and closes the connection by the rules of the `Watchdog`. */
@@ -173,7 +175,13 @@ function lent(connection: DriverConnection): Spare {
 function ofMysql2(driven: Driven, hasCallbacks: boolean, watchdog: MysqlWatchdog): DriverConnection {
   const own = (hasCallbacks ? driven.connection : driven) ?? driven;
   const { cutOff, ...watched } = watchdog.watch(driven, (sql) => askMysql2(driven, sql));
-  return { owner: ownerOf(driven.connection ?? driven), guarded: new GuardedConnection(own, cutOff), ...watched };
+  const guarded = new GuardedConnection(own, cutOff);
+  return {
+    owner: ownerOf(driven.connection ?? driven),
+    guarded,
+    configuredDatabase: () => databaseOptionOf(driven),
+    ...watched,
+  };
 }
 
 async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
@@ -182,7 +190,13 @@ async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
 
 function ofMariadb(driven: Driven, watchdog: MysqlWatchdog): DriverConnection {
   const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => rowsIn(await driven.query({ ...FORM, sql })));
-  return { owner: ownerOf(driven.info ?? driven), guarded: new GuardedConnection(driven, cutOff), ...watched };
+  const guarded = new GuardedConnection(driven, cutOff);
+  return {
+    owner: ownerOf(driven.info ?? driven),
+    guarded,
+    configuredDatabase: () => databaseOptionOf(driven),
+    ...watched,
+  };
 }
 
 const owners = new WeakMap<object, string>();

@@ -7,6 +7,7 @@ import { backoffMs } from "../../../async/backoff.js";
 import { timeOf } from "../../../encoding/ids.js";
 import { compact } from "../../../support/defined-properties.js";
 import { branchIn, type NamedBranch } from "../../database/branch-name.js";
+import type { Connection } from "../connection.js";
 import type { DriverConnection } from "../drivers/pools.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { end, FORMAT_ID, lockOf } from "../prepared-transactions.js";
@@ -14,16 +15,18 @@ import { end, FORMAT_ID, lockOf } from "../prepared-transactions.js";
 /** How long a server may take to let go of a branch whose connection was closed. */
 const PATIENCE_MS = 5000;
 
-export async function preparedIn(connection: DriverConnection, scope?: string): Promise<PreparedBranch[]> {
+/** XA RECOVER lists the whole server. A name of 0.7.0 or earlier has no tag, and counts as that of every database. */
+export async function preparedIn(connection: Connection, scope?: string): Promise<PreparedBranch[]> {
   const branches = await listed(connection, scope);
   const holders = await holdersOf(connection, branches);
-  return branches.map(({ owner, ...branch }) => {
+  return branches.map(({ owner, databaseTag = connection.databaseTag, ...branch }) => {
     const holder = holders.get(owner);
     return {
       ...branch,
       since: timeOf(branch.txn) ?? 0,
       isHeld: holder !== undefined,
       ...compact({ owner: holder?.owner }),
+      ...(databaseTag !== connection.databaseTag && { isElsewhere: true }),
     };
   });
 }
