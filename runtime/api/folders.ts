@@ -81,6 +81,7 @@ export interface Folders {
   /**
    * Attaches a folder under a name of 1 to 64 letters, digits, `.`, `_` or `-`. Rejects with `invalid` if `dir` is
    * missing, is not a folder, is a symbolic link, is not writable, overlaps the data folder, or is already attached.
+   * In a copy of a data folder, it replaces the original's folder of this name.
    */
   attach(name: string, dir: string): Promise<FolderStatus>;
   /** Detaches a folder and discards its undo data. Its files stay. Rejects with `unavailable` while it is in doubt. */

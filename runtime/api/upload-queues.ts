@@ -15,3 +15,6 @@ export function isWithdrawable(
 ): boolean {
   return job.state === "waiting" && (Object(data).reason === "requested" || (job.dueAt ?? 0) <= now);
 }
+
+/** The first part of the hidden keys that list the databases in which a queue of deletions has run. */
+export const FINGERPRINTS = "fingerprints";

@@ -8,6 +8,7 @@
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { Operation } from "../api/operations.js";
 import type { StoreTransaction } from "../api/store.js";
+import { FINGERPRINTS } from "../api/upload-queues.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { commit } from "../jobs/key-requests.js";
@@ -15,8 +16,6 @@ import { pauseKey } from "../jobs/keys/layout.js";
 import { isUploadQueue } from "../jobs/validation.js";
 import type { Fingerprint } from "../participants/database/jobs/job-tables.js";
 import { reportHeld } from "./deletions.js";
-
-const FINGERPRINTS = "fingerprints";
 
 export class CopyGuard {
   /** The option `detectCopies`. Without it the fingerprints are still stored, so that turning it on again pauses nothing. */

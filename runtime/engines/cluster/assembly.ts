@@ -41,6 +41,7 @@ import { mayBeOverruled, OutdatedCoordinator } from "./machines/outdated-coordin
 import { scheduleScrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { resumeInSync, stopInSync } from "./maintenance/last-in-sync.js";
+import { noteLocation, originalOf } from "./maintenance/location.js";
 import { nodesOf } from "./maintenance/members.js";
 import { NodeService } from "./maintenance/membership-changes.js";
 import { finishPlacements } from "./maintenance/placement.js";
@@ -349,7 +350,12 @@ export class Assembly {
     await drain(this, RECOVERED_WITHIN_MS);
     const isNews = !shape.complete || shape.version !== VERSION;
     if (isNews) writeNews(folder, { ...shape, version: VERSION, complete: true });
-    await this.folders.begin();
+    const original = originalOf(this.#parts);
+    await this.folders.begin(original);
+    await noteLocation(this.#parts, original, {
+      ask: (question) => this.#reads.read(question),
+      run: (transaction) => this.#whole.run(transaction),
+    });
     this.monitor.begin();
     this.#scrubTimer = scheduleScrub(this.supervisor, this.#examiners);
     await this.#expirer.begin();

@@ -47,6 +47,8 @@ export class AttachedFolder {
   readonly name: string;
   readonly layout: Layout;
   readonly mark: Mark;
+  /** The data folder that owns the folder, if this cluster is a copy of it. A copy neither reads nor writes the folder. */
+  readonly original: string | undefined;
   readonly order = new CommitOrder();
   readonly #row: FolderRow;
   /** The version of the row; `null` without a row, undefined when it must be read first. */
@@ -65,10 +67,11 @@ export class AttachedFolder {
   });
   #isClosed = false;
 
-  constructor(name: string, layout: Layout, mark: Mark, ground: RowGround) {
+  constructor(name: string, layout: Layout, mark: Mark, ground: RowGround, original?: string) {
     this.name = name;
     this.layout = layout;
     this.mark = mark;
+    this.original = original;
     this.#row = new FolderRow(mark.id, ground);
   }
 
@@ -207,6 +210,7 @@ export class AttachedFolder {
   }
 
   async #requireMark(): Promise<void> {
+    if (this.original !== undefined) throw attachedToOriginal("unavailable", this);
     const owner = await AttachedFolder.owner(this.layout).catch(unreadable);
     if (owner?.cluster === this.mark.cluster && owner.id === this.mark.id) return;
     const state = owner ? "was replaced by another folder" : "is missing, or has lost its .ayes folder";
@@ -245,6 +249,15 @@ export class AttachedFolder {
     this.#reason = reason;
     this.#rounds.wake(AGAIN_MS);
   }
+}
+
+export function attachedToOriginal(
+  code: "invalid" | "unavailable",
+  { name, layout, original }: AttachedFolder,
+): AyesError {
+  const detail = `folder ${JSON.stringify(name)} (${layout.dir}) is attached to the cluster in ${original}, of which this cluster is a copy. Nothing was written to it`;
+  const next = `attach another folder under this name. If this copy replaces the original, rename or delete ${original}, and attach the folder again`;
+  return new AyesError(code, detail, { next });
 }
 
 /** Refuses a folder that is gone or that we may not read. */

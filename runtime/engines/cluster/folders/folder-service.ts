@@ -9,7 +9,7 @@ import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
 import { ofFreshId } from "../../../encoding/results.js";
-import { AttachedFolder } from "../../../participants/folder/attached-folder.js";
+import { AttachedFolder, attachedToOriginal } from "../../../participants/folder/attached-folder.js";
 import { FolderBranch } from "../../../participants/folder/branch.js";
 import { FolderDraft } from "../../../participants/folder/draft.js";
 import { keptFile, undoable } from "../../../participants/folder/intent.js";
@@ -24,6 +24,7 @@ import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
 import { commitWithFolders } from "../../commit/folders-only.js";
 import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engine.js";
+import { holdsCluster, isSameFolder } from "../maintenance/location.js";
 import { takeTurn } from "./folder-turn.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
 
@@ -46,9 +47,20 @@ export class FolderService implements Folders, AttachedFolders {
     this.#options = options;
   }
 
-  /** When the nodes serve: carries out what was promised before a crash, as far as that can be known now. */
-  async begin(): Promise<void> {
-    for (const known of readFolders(this.#options.data)) this.#folders.set(known.name, this.#folderOf(known));
+  /**
+   * Resolves the transactions that were prepared before a crash, if their outcomes are known. The nodes must be serving. In a copy, the
+   * folders stay attached to the data folder `copiedFrom`.
+   */
+  async begin(copiedFrom: string | undefined): Promise<void> {
+    const { data } = this.#options;
+    const stored = readFolders(data);
+    for (const { original = copiedFrom, ...known } of stored) {
+      // A copy that has taken the place of its original is the original.
+      const isOwn = original === undefined || isSameFolder(original, data);
+      this.#folders.set(known.name, this.#folderOf(isOwn ? known : { ...known, original }));
+    }
+    if (stored.some(({ name, original }) => original !== this.of(name).original))
+      writeFolders(data, this.#registered());
     await Promise.all([...this.#folders.values()].map((folder) => folder.open()));
   }
 
@@ -68,18 +80,22 @@ export class FolderService implements Folders, AttachedFolders {
     return this.#inOrder(async () => {
       const { data, cluster } = this.#options;
       checkName(name, "folder");
-      const place = checkPlace(dir, name, data, this.#registered());
+      // A copy replaces the folder that it has inherited under this name.
+      const others = this.#registered().filter((one) => one.name !== name || one.original === undefined);
+      const place = checkPlace(dir, name, data, others);
       const known = this.#folders.get(name);
-      if (known) return known.status();
+      if (known && known.original === undefined) return known.status();
+      if (known?.original && known.layout.dir === place && holdsCluster(known.original, cluster))
+        throw attachedToOriginal("invalid", known);
       const layout = new Layout(place);
       const owner = await AttachedFolder.owner(layout);
-      this.#requireFree(owner, place);
+      this.#requireFree(owner, place, others);
       const id = owner?.id ?? newId();
       await AttachedFolder.claim(layout, { cluster, id }).catch((error: Error) => {
         throw new AyesError("invalid", `cannot write to ${place}: ${error.message}`);
       });
       const folder = this.#folderOf({ name, id, dir: place });
-      writeFolders(data, [...this.#registered(), { name, id, dir: place }]);
+      writeFolders(data, [...others, { name, id, dir: place }]);
       this.#folders.set(name, folder);
       await folder.open();
       return folder.status();
@@ -191,27 +207,32 @@ export class FolderService implements Folders, AttachedFolders {
     };
   }
 
-  #requireFree(owner: { cluster: string; id: string } | undefined, place: string): void {
+  #requireFree(owner: { cluster: string; id: string } | undefined, place: string, others: readonly Registered[]): void {
     if (!owner) return;
     const { cluster } = this.#options;
     if (owner.cluster !== cluster) {
       const help = `detach it from that cluster, or delete ${join(place, ".ayes")} if that cluster no longer exists`;
       throw new AyesError("invalid", `${place} is attached to another cluster (${owner.cluster})`, { next: help });
     }
-    const other = [...this.#folders.values()].find(({ mark }) => mark.id === owner.id);
+    const other = others.find(({ id }) => id === owner.id);
     if (!other) return;
     const help = `if it is a copy of that folder, delete ${join(place, ".ayes")}`;
-    throw new AyesError("invalid", `${place} has the same id as the attached folder ${other.layout.dir}`, {
+    throw new AyesError("invalid", `${place} has the same id as the attached folder ${other.dir}`, {
       next: help,
     });
   }
 
   #registered(): Registered[] {
-    return [...this.#folders.values()].map(({ name, mark, layout }) => ({ name, id: mark.id, dir: layout.dir }));
+    return [...this.#folders.values()].map(({ name, mark, layout, original }) => ({
+      name,
+      id: mark.id,
+      dir: layout.dir,
+      original,
+    }));
   }
 
-  #folderOf({ name, id, dir }: Registered): AttachedFolder {
-    return new AttachedFolder(name, new Layout(dir), { cluster: this.#options.cluster, id }, this.#options);
+  #folderOf({ name, id, dir, original }: Registered): AttachedFolder {
+    return new AttachedFolder(name, new Layout(dir), { cluster: this.#options.cluster, id }, this.#options, original);
   }
 
   #requireOpen(): void {

@@ -9,7 +9,13 @@ import { mustBe } from "../../../validation/expectations.js";
 import { writeBeside } from "../data-folder/cluster-file.js";
 
 /** A folder as it is remembered. Its id is a name that no other folder has, and that its row in the cluster has. */
-export type Registered = { name: string; id: string; dir: string };
+export type Registered = {
+  name: string;
+  id: string;
+  dir: string;
+  /** In a copy of a data folder: the data folder that the folder is attached to. */
+  original?: string | undefined;
+};
 
 const FILE = "folders.json";
 const FORMAT = 1;
