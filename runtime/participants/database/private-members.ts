@@ -65,9 +65,11 @@ export const PRIVATE_MEMBERS = {
     ],
   },
   "mysql2 pool": { required: ["config.connectionConfig", "_freeConnections", "_connectionQueue", "_closed"] },
-  "mysql2 connection": { optional: under("connection", "stream config") },
+  "mysql2 connection": { optional: under("connection", "stream config config.database") },
   "mariadb connection": { optional: ["info"] },
-  "mariadb inner connection": { optional: ["socket", "opts", "opts._events", "threadId", "connect", "query"] },
+  "mariadb inner connection": {
+    optional: ["socket", "opts", "opts._events", "opts.database", "threadId", "connect", "query"],
+  },
 } satisfies Record<string, Members>;
 
 const paths = new Map<string, PropertyKey[][]>();

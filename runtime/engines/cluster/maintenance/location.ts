@@ -1,5 +1,5 @@
 /**
- * Tells a copied data folder from a moved one. The file `location` has the path at which the folder was last opened. If that path leads
+ * Tells a copied data folder from a moved one. The file `opened-at` has the path at which the folder was last opened. If that path leads
  * to another folder with the same cluster, this folder is a copy. A copy that cannot see its original is not detected.
  */
 
@@ -17,7 +17,7 @@ import { SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 import type { Parts } from "../parts.js";
 import { rowPages } from "../reads/row-pages.js";
 
-const LOCATION_FILE = "location";
+const LOCATION_FILE = "opened-at";
 const PAGE = 100;
 
 /** Returns the path of the original if this folder is a copy that has not been opened at its present path. */

@@ -235,7 +235,7 @@ t.test("the libraries", { skip: NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB 
     database: new URL(url).pathname.slice(1),
   };
   const user = new URL((await mariadb.database()).url).username;
-  const ofMysql = { socketPath: `${mariadb.process.folder}/socket`, user, connectTimeout: 60_000 };
+  const ofMysql = { socketPath: `${mariadb.process.folder}/socket`, user, database: "test", connectTimeout: 60_000 };
   for (const [version, folder] of Object.entries(VERSIONS)) {
     await t.test(version, async (t) => {
       const load = createRequire(`${ROOT}/${folder}/package.json`);
