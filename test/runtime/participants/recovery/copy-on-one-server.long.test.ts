@@ -6,6 +6,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { type Decider, mysql, type Participant } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { listPrepared, prepareBranch } from "../../../../runtime/participants/method-names.js";
 import { connect, generous, join, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import type { MariadbServer } from "../../../servers/mariadb-server.js";
@@ -37,9 +38,9 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
       const branch = await stock.begin({ scope, txn, store: "stock" }, { deadlineMs: 60_000 });
       await branch.handle.query(`use ${use}`);
       await branch.handle.query(`insert into shop2.sold values ('${txn}')`);
-      await branch.promise();
+      await prepareBranch(branch);
       await branch.end("unknown");
-      await until("its session has ended", async () => !(await stock.promised()).some(({ isHeld }) => isHeld));
+      await until("its session has ended", async () => !(await listPrepared(stock)).some(({ isHeld }) => isHeld));
       return txn;
     }
 
@@ -71,7 +72,7 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
         const [pool, restarted] = [poolOf(), poolOf()];
         t.teardown(() => Promise.all([pool.end(), restarted.end()]));
         const stock = mysql(pool) as Participant<Handle>;
-        await stock.promised();
+        await listPrepared(stock);
         await (pool as Handle).query("use shop3");
         const txn = await leave(stock);
         await commit(txn);
