@@ -34,12 +34,22 @@ export const functionRecord = {
     stored instanceof Uint8Array ? stored : withoutTags((stored as { value?: unknown }).value),
 };
 
+export type Request = Pick<CheckedTransaction, "operations" | "checks">;
+
 /** The record of `transact` in an SQL database. */
 export const sqlRecord = {
   keyOf: (id: string): string => hiddenKey(["id", id]),
-  encode: ({ operations, checks }: Pick<CheckedTransaction, "operations" | "checks">): string =>
-    JSON.stringify(fingerprint(operations, checks)),
+  encode: ({ operations, checks }: Request): string => JSON.stringify(fingerprint(operations, checks)),
 };
+
+/** Adds the idempotency record to a transaction in an SQL database. */
+export function onceOf(
+  id: string,
+  request: Request,
+): Pick<Request, "operations"> & { once: { key: string; value: string } } {
+  const once = { key: sqlRecord.keyOf(id), value: sqlRecord.encode(request) };
+  return { once, operations: [...request.operations, { op: "put", ...once, ttlMs: RETENTION_MS }] };
+}
 
 /** The fingerprint in the record of `transact` in etcd. */
 export const etcdRecord = {

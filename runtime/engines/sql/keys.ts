@@ -24,12 +24,11 @@ import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import type { WriteKeysIn } from "../../participants/voter.js";
 import { compact } from "../../support/defined-properties.js";
-import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { CheckedChanges } from "../../validation/watches.js";
 import { commitDecidedByDatabase } from "../commit/database-decides.js";
 import type { CopiedEntry } from "../engine.js";
 import type { FileTransaction } from "../files/vote.js";
-import { idReused, RETENTION_MS, sqlRecord } from "../idempotency.js";
+import { idReused, onceOf, type Request, sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
 import { KeyChanges } from "./change-feed.js";
 import { KeyMaintenance } from "./expiry.js";
@@ -71,6 +70,8 @@ export class SqlKeys {
   readonly #running = new Set<string>();
   /** The attempts whose outcome is unknown, by the same ids. */
   readonly #unknown = new Map<string, string[]>();
+  /** The fingerprints of those that had no `id`, until they are known to have aborted. */
+  readonly #unnamed = new Map<string, string>();
 
   constructor(coordinator: Coordinator, homes: KeyHomes, jobs: JobCommits) {
     this.#jobs = jobs;
@@ -167,7 +168,7 @@ export class SqlKeys {
 
   async #transact({ id, deadlineMs, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
     const until = performance.now() + deadlineMs;
-    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id);
+    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked);
     if (earlier) return earlier;
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
@@ -175,7 +176,7 @@ export class SqlKeys {
       const txn = id ?? own;
       named.txn = txn;
       const keys = await this.#keysOf({ txn, ...checked, ...once });
-      const result = await this.#commit(own, keys, () => until - performance.now(), txn);
+      const result = await this.#commit(own, keys, () => until - performance.now(), id, checked);
       if (result.outcome === "committed") return { ...result, txn };
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
       if (result.outcome === "aborted" && result.why.code === "id-reused") throw idReused(txn);
@@ -186,11 +187,15 @@ export class SqlKeys {
   }
 
   /** A write without an `id` leaves no idempotency record. So if it ended as unknown, a repetition under its id asks for the outcome. */
-  async #earlierUnnamed(txn: string): Promise<Result | undefined> {
-    if (!this.#unknown.get(txn)?.includes(txn)) return undefined;
+  async #earlierUnnamed(txn: string, request: Request): Promise<Result | undefined> {
+    if (!this.#unnamed.has(txn)) return undefined;
     const { outcome } = await this.outcome(txn);
     if (outcome === "expired") return { outcome: "unknown", txn, why: { code: "expired" } };
-    return outcome === "committed" ? { outcome, txn } : undefined;
+    // After an abort, the id belongs to the first request that commits its record.
+    if (outcome === "aborted") this.#unnamed.delete(txn);
+    if (outcome !== "committed" || !this.#unnamed.has(txn)) return undefined;
+    if (this.#unnamed.get(txn) !== sqlRecord.encode(request)) throw idReused(txn);
+    return { outcome, txn };
   }
 
   /** Commits the keys and the jobs of a transaction function together with the rows of its branches. */
@@ -287,12 +292,13 @@ export class SqlKeys {
   }
 
   /** `id` is the id that the caller knows, which can be an idempotency key. */
-  async #commit(txn: string, keys: KeyCommit, leftMs: () => number, id = txn): Promise<Result> {
+  async #commit(txn: string, keys: KeyCommit, leftMs: () => number, id = txn, request?: Request): Promise<Result> {
     const branches = new Branches(this.#coordinator, txn, leftMs);
     this.#running.add(id);
     try {
       const result = withPosition(await commitDecidedByDatabase(branches, keys), keys);
       if (result.outcome === "unknown") this.#unknown.set(id, [...(this.#unknown.get(id) ?? []), txn]);
+      if (result.outcome === "unknown" && request && id === txn) this.#unnamed.set(txn, sqlRecord.encode(request));
       return result;
     } finally {
       this.#running.delete(id);
@@ -385,10 +391,4 @@ function mayBeWatched(key: Key): boolean {
 
 function withPosition(result: Result, keys: KeyCommit): Result {
   return result.outcome === "committed" ? { ...result, ...compact({ position: keys.committed() }) } : result;
-}
-
-/** Adds the idempotency record to a transaction. */
-function onceOf(id: string, checked: Pick<CheckedTransaction, "operations" | "checks">) {
-  const once = { key: sqlRecord.keyOf(id), value: sqlRecord.encode(checked) };
-  return { once, operations: [...checked.operations, { op: "put", ...once, ttlMs: RETENTION_MS } as const] };
 }

@@ -20,8 +20,11 @@ async function database(t: Test) {
     await server.stop();
   });
   await pool.query("create table orders (item text)");
-  /** Loses the answer to the commit, and keeps the database unreachable until `write` has ended. */
-  function withLostAnswer<T extends { outcome: string }>(write: (deadlineMs: number) => Promise<T>): Promise<T> {
+  /** Loses the answer to the commit, or the commit itself, and keeps the database unreachable until `write` has ended. */
+  function withLostAnswer<T extends { outcome: string }>(
+    write: (deadlineMs: number) => Promise<T>,
+    moment: Breakpoint["moment"] = "after",
+  ): Promise<T> {
     return withGrowingDeadline(2000, async (deadlineMs) => {
       let wasSent = false;
       const action: Breakpoint["action"] = ({ cut }) => {
@@ -29,9 +32,7 @@ async function database(t: Test) {
         proxy.sequence = new Array(10_000).fill(OUTAGE);
         cut();
       };
-      proxy.sequence = [
-        { statement: /ayes_write_|_ayes_decisions|insert into \S*ayes_decisions/, moment: "after", action },
-      ];
+      proxy.sequence = [{ statement: /ayes_write_|_ayes_decisions|insert into \S*ayes_decisions/, moment, action }];
       const result = await write(deadlineMs).finally(() => proxy.sequence.splice(0));
       return wasSent || result.outcome !== "aborted" ? result : undefined;
     });
@@ -50,10 +51,22 @@ t.test(
     const { outcome, txn } = await withLostAnswer((deadlineMs) => app.transact(operations, { deadlineMs }));
     t.equal(outcome, "unknown");
     t.equal((await app.get("balance")).value, 50);
+    await t.rejects(app.put("balance", 7, { id: txn }), { code: "id-reused" });
     t.match(await app.transact(operations, { id: txn }), { outcome: "committed", txn });
     t.equal((await app.get("balance")).value, 50);
   },
 );
+
+t.test("with join, the generated id of an aborted write belongs to its next user", { skip: NO_POSTGRES }, async (t) => {
+  const { pool, withLostAnswer } = await database(t);
+  await using app = await join({ db: postgres(pool) });
+  await app.put("balance", 0);
+  const { outcome, txn: id } = await withLostAnswer((deadlineMs) => app.put("balance", 1, { deadlineMs }), "before");
+  t.equal(outcome, "unknown");
+  for (const _ of [1, 2]) t.match(await app.put("balance", 2, { id }), { outcome: "committed" });
+  await t.rejects(app.put("balance", 1, { id }), { code: "id-reused" });
+  t.equal((await app.get("balance")).value, 2);
+});
 
 t.test(
   "with join, a commit whose change was deleted is neither denied nor repeated",
