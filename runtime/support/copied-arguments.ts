@@ -1,6 +1,6 @@
 /** Copies the arguments of a public call, because the caller may change them before Ayes reads them. */
 
-import { isDate, isUint8Array } from "node:util/types";
+import { isDate, isProxy, isUint8Array } from "node:util/types";
 import { NESTING_LIMIT } from "./json-shape.js";
 
 /** For each method, the positions of the arguments that it encodes before it returns, or that must keep their identity. */
@@ -51,8 +51,9 @@ function copyList(given: readonly unknown[], depth: number, copies: Map<object, 
   return list;
 }
 
-/** Whether the enumerable fields are all that an object has: no symbols, and no class with methods or getters. */
+/** Whether the enumerable fields are all that an object has: no symbols, no class with methods or getters, and no proxy traps. */
 function isRecord(given: object): boolean {
+  if (isProxy(given)) return false;
   for (let level = Object.getPrototypeOf(given); level && Object.getPrototypeOf(level); ) {
     if (Reflect.ownKeys(level).some((name) => name !== "constructor")) return false;
     level = Object.getPrototypeOf(level);

@@ -58,9 +58,9 @@ const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
 /** Writes encode their values at the call, a `Source` takes over the content of a file, and a schema is no data. */
 const UNCOPIED = {
-  store: { put: [1, 2], transact: [0, 1], send: [1], collection: [1], queue: [1] },
+  store: { put: [1, 2], transact: [0, 1], send: [1], schedule: [2], collection: [1], queue: [1] },
   collection: { put: [1] },
-  queue: { send: [0], trySend: [0], sendMany: [0], notify: [2] },
+  queue: { send: [0], trySend: [0], sendMany: [0], notify: [2], schedule: [1] },
   files: { write: [1], stage: [0] },
   uploads: { write: [1] },
 } satisfies Record<string, Uncopied>;

@@ -1,6 +1,7 @@
 /** The copy of an argument means the same to a call as the original, and live objects keep their identity. */
 
 import { copyOfArgument } from "../../../runtime/support/copied-arguments.js";
+import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 t.test("data is copied with its types", async (t) => {
@@ -41,4 +42,35 @@ t.test("a wrong argument reaches the call, which refuses it", async (t) => {
     },
   };
   for (const wrong of [throwing, new Array(2 ** 32 - 1)]) t.ok(copyOfArgument(wrong) === wrong);
+});
+
+t.test("a copy loses nothing that the original would tell the call", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+
+  await t.test("a proxy can supply fields that it does not list", async (t) => {
+    for (const key of ["old/1", "old/2"]) await app.put(key, 1);
+    const query = new Proxy(
+      { prefix: "old/" },
+      { get: (own, name) => (name === "limit" ? 1 : Reflect.get(own, name)) },
+    );
+    t.match(await app.clear(query), { outcome: "committed", value: 1 });
+  });
+
+  await t.test("the data of a schedule is converted by its own toJSON", async (t) => {
+    class Tags extends Array<string> {
+      toJSON(): string {
+        return this.join();
+      }
+    }
+    const seen: unknown[] = [];
+    const validate = (value: unknown) => {
+      seen.push(value);
+      return { value };
+    };
+    const reports = app.queue("reports", { "~standard": { version: 1, vendor: "test", validate } });
+    await reports.schedule("0 3 * * *", { data: Tags.from(["a", "b"]) });
+    t.same(seen, ["a,b"]);
+    const refused = Object.assign(["a"], { toJSON: () => new Map() });
+    await t.rejects(app.schedule("reports", "0 3 * * *", { data: refused }), { code: "invalid" });
+  });
 });
