@@ -92,18 +92,29 @@ export class GuardedConnection {
     return [method === "prepare" ? this.gate.prepare(text) : this.gate.pass(text), ...more];
   }
 
-  /** A late `next` throws, because a loop would take a silent end for the last row. Inherited helpers such as `map` call it too. */
+  /**
+   * A late `next` throws if rows may be left, because a loop would take a silent end for the last row. Inherited helpers such as `map`
+   * call it too.
+   */
   #rows(rows: Iterator<unknown>, statement: object): object {
     this.#reading.add(rows);
+    let hasEnded = false;
     const lent: object = Object.assign(
       Object.create(Object.getPrototypeOf(rows)),
       "statement" in rows && { statement },
       {
         next: (): unknown => {
+          if (hasEnded && this.gate.isClosed) return { done: true, value: undefined };
           this.gate.requireOpen();
-          return this.#call(() => rows.next());
+          const row = this.#call(() => rows.next()) as IteratorResult<unknown>;
+          hasEnded ||= row.done === true;
+          return row;
         },
-        return: (): unknown => (this.#reading.delete(rows) && rows.return?.()) || { done: true, value: undefined },
+        return: (): unknown => {
+          const end = this.#reading.delete(rows) && rows.return?.();
+          hasEnded ||= Boolean(end);
+          return end || { done: true, value: undefined };
+        },
         [Symbol.iterator]: (): object => lent,
       },
     );

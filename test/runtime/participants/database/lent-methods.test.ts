@@ -135,6 +135,16 @@ for (const [name, load] of Object.entries(SQLITE)) {
       kept.filter(([, object]) => object),
     );
 
+    const ended = await run((db) => {
+      const exhausted = db.prepare("select n from entries").iterate();
+      t.equal([...exhausted].length, 2);
+      const left = db.prepare("select n from entries").iterate();
+      for (const _ of left) break;
+      // An iterator of libsql does not end when a loop leaves it.
+      return name === "libsql" ? [exhausted] : [exhausted, left];
+    });
+    for (const rows of ended) t.same([...rows], [], "an iterator that has ended in its transaction stays ended");
+
     if (name.includes("better")) {
       await run((db) => {
         const insert = db.transaction((n: number) => db.prepare("insert into entries values (?)").run(n).changes);
