@@ -51,10 +51,11 @@ export function restoredError({ name, message, fields, why, cause, response }: S
 
 /**
  * A handler that finds a response reads on, as in `error.response?.data.message`. So the response has an empty body and empty headers.
- * They are not enumerable, which keeps them out of what a handler logs or stores.
+ * Axios names the body `data`, while Got and SuperAgent name it `body`. These fields are not enumerable, which keeps them out of what a
+ * handler logs or stores.
  */
 function restoredResponse(codes: StoredError["fields"]): object {
   const hidden = (value: unknown): PropertyDescriptor => ({ value, writable: true, configurable: true });
   const headers = Object.defineProperties({}, { get: hidden(() => undefined), has: hidden(() => false) });
-  return Object.defineProperties({ ...codes }, { data: hidden({}), headers: hidden(headers) });
+  return Object.defineProperties({ ...codes }, { data: hidden({}), body: hidden({}), headers: hidden(headers) });
 }

@@ -138,13 +138,13 @@ const storedResponses: Tried = async (t, [shop]) => {
       const fail = () => Promise.reject(Object.assign(new Error("refused"), { response }));
       await job.call("mail", fail, { retry: { maxAttempts: 1 } }).catch(({ response: stored }) => {
         const headers = [stored?.headers["retry-after"], stored?.headers.get("retry-after")];
-        seen.push([stored?.status, stored?.data.message, ...headers, JSON.stringify(stored)]);
+        seen.push([stored?.status, stored?.data.message, stored?.body.message, ...headers, JSON.stringify(stored)]);
       });
       await job.sleep("pack", 60_000);
     },
     { skipDelays: true, maxAttempts: 1 },
   );
-  const expected = [503, undefined, undefined, undefined, '{"status":503}'];
+  const expected = [503, undefined, undefined, undefined, undefined, '{"status":503}'];
   t.strictSame(seen, [expected, expected], "in the first run and in the replay");
 };
 
