@@ -64,7 +64,10 @@ export const PRIVATE_MEMBERS = {
       ...under("constructor.Query.prototype", "handleRowDescription handleCommandComplete handleError"),
     ],
   },
-  "mysql2 pool": { required: ["config.connectionConfig", "_freeConnections", "_connectionQueue", "_closed"] },
+  "mysql2 pool": {
+    required: ["config.connectionConfig", "_freeConnections", "_connectionQueue", "_closed"],
+    optional: ["config.connectionConfig.database"],
+  },
   "mysql2 connection": { optional: under("connection", "stream config config.database") },
   "mariadb connection": { optional: ["info"] },
   "mariadb inner connection": {

@@ -86,11 +86,13 @@ export class Server {
 
   async wrap(connection: DriverConnection): Promise<Connection> {
     if (this.#database === undefined) {
-      const [[version, database] = []] = await connection.ask("select version(), database() limit 1");
+      const query = "select version(), database(), @@lower_case_table_names limit 1";
+      const [[version, database, ignoresCase] = []] = await connection.ask(query);
       this.#isMariadb ??= /mariadb/i.test(String(version));
       if (typeof database === "string") this.#database ??= database;
       // The pool's option comes first, because the application may have run USE on this connection.
-      this.#databaseTag ||= tagOf(connection.configuredDatabase() ?? this.#database ?? "");
+      const name = connection.configuredDatabase() ?? this.#database ?? "";
+      this.#databaseTag ||= tagOf(Number(ignoresCase) > 0 ? name.toLowerCase() : name);
     }
     const product = await this.productOf(connection);
     const ask = naming(connection);

@@ -105,8 +105,14 @@ export function driverPoolOf(pool: unknown): DriverPool {
 function mysql2Pool(promising: DrivenPool, pool: NonNullable<DrivenPool["pool"]>, hasCallbacks: boolean): DriverPool {
   // A wrapper can keep any object in its property `pool`.
   if (hasAll(Object(pool), ["promise", "releaseConnection"])) requireMembers("mysql2 pool", pool);
-  const connect = async (): Promise<DriverConnection> =>
-    ofMysql2(await promising.getConnection(), hasCallbacks, watchdog);
+  const connect = async (): Promise<DriverConnection> => {
+    const connection = ofMysql2(await promising.getConnection(), hasCallbacks, watchdog);
+    // `changeUser` overwrites the option of a connection, so the option of the pool comes first.
+    const database = propertyAt(pool, "config", "connectionConfig", "database");
+    return typeof database === "string" && database !== ""
+      ? { ...connection, configuredDatabase: () => database }
+      : connection;
+  };
   const watchdog = new MysqlWatchdog({
     connect,
     idleCount: () => Number(propertyAt(pool, "_freeConnections", "length")),

@@ -68,6 +68,22 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
         t.ok(await isSold(txn));
       });
 
+      // mariadb refuses changeUser on MySQL.
+      if (driver === "mysql2" || kind === "MariaDB")
+        await t.test(`${driver}: the pool's database counts after changeUser`, async (t) => {
+          const pool = poolOf("shop2");
+          t.teardown(() => pool.end());
+          const connection = await pool.getConnection();
+          await connection.changeUser({ database: "shop3" });
+          await connection.release();
+          const txn = await leave(mysql(pool) as Participant<Handle>);
+          await commit(txn);
+          await recoverWith({ stock: staging.store() });
+          t.ok(await isPrepared(txn), "the copy leaves it alone");
+          await recoverWith({ stock: production.store() });
+          t.ok(await isSold(txn));
+        });
+
       await t.test(`${driver}: a pool without a default database recovers its own transactions`, async (t) => {
         const [pool, restarted] = [poolOf(), poolOf()];
         t.teardown(() => Promise.all([pool.end(), restarted.end()]));
@@ -150,4 +166,17 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
       await recoverWith({ stock: production.store() });
       t.ok(await isSold(txn), "and keeps its decision");
     });
+  });
+
+for (const setting of [0, 1])
+  t.test(`names that differ in case, with lower_case_table_names=${setting}`, { skip: SKIP.MariaDB }, async (t) => {
+    const server = await startSqlServer(t, "MariaDB", { lower_case_table_names: setting });
+    const shop = await server.database();
+    await shop.query("create database if not exists SHOP1; create table sold (id int primary key)");
+    const branch = await shop.store().begin({ scope: "scope", txn: newId(), store: "stock" }, { deadlineMs: 60_000 });
+    await branch.handle.query("insert into sold values (1)");
+    await prepareBranch(branch);
+    const listed = await listPrepared(shop.store({ database: "SHOP1" }));
+    await branch.end("aborted");
+    t.match(listed, [{ isElsewhere: setting === 0 ? true : undefined }]);
   });
