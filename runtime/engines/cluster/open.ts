@@ -25,6 +25,7 @@ import { checkParticipants, distanceOf, followCertificates, requireSafe } from "
 import { adoptCluster, isCoordinatorLost, usedShape, withRebuildAdvice } from "./machines/rebuild.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
+import { requireOwnStorage } from "./maintenance/location.js";
 
 export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine> {
   if (options.temporary) return openFolder(options, options.rebuild === true);
@@ -64,6 +65,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     warnOf(folder, options.log);
     const shape = readShape(folder, { ...options, id });
     requireCurrent(shape);
+    requireOwnStorage(folder, shape);
     checkRegister(folder, shape, options);
     requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
     if (register) await prepareRegister(register, shape);

@@ -7,6 +7,7 @@ import { readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { prefixRange } from "../../../../actors/data/key-order.js";
 import type { ClientOperation } from "../../../../actors/transaction.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import { FINGERPRINTS } from "../../../api/upload-queues.js";
@@ -16,14 +17,27 @@ import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 import type { Parts } from "../parts.js";
 import { rowPages } from "../reads/row-pages.js";
+import { nodesOf } from "./members.js";
 
 const LOCATION_FILE = "opened-at";
 const PAGE = 100;
 
 /** Returns the path of the original if this folder is a copy that has not been opened at its present path. */
-export function originalOf({ folder, shape }: Parts): string | undefined {
+export function originalOf({ folder, shape }: Pick<Parts, "folder" | "shape">): string | undefined {
   const last = locationIn(folder);
   return last && !isSameFolder(last, folder) && holdsCluster(last, shape.cluster) ? last : undefined;
+}
+
+/** A node on its own disk is a symbolic link, which `cp` and `rsync` copy as a link. The copy would then write to its original's data. */
+export function requireOwnStorage(folder: string, shape: Shape): void {
+  const original = originalOf({ folder, shape });
+  if (original === undefined) return;
+  const isShared = (node: string): boolean => isSameFolder(join(original, "nodes", node), join(folder, "nodes", node));
+  const shared = nodesOf(shape).filter(isShared);
+  if (shared.length === 0) return;
+  const detail = `${folder} is a copy of ${original}, and both use the same storage for ${shared.join(", ")}. Nothing was written to it`;
+  const next = `copy the folder again with the targets of its links, as \`cp -aL\` does. If this copy replaces the original, rename ${original}`;
+  throw new AyesError("invalid", detail, { next });
 }
 
 /** A link or a bind mount gives one folder several paths. */

@@ -71,6 +71,23 @@ t.test("a link to the data folder is no copy", async (t) => {
   t.match(await status(cluster), { state: "ready" });
 });
 
+t.test("a copy refuses to open while it links to the storage of its original", async (t) => {
+  const { data, other } = await stopped(t);
+  renameSync(join(data, "nodes", "n1"), `${data}-disk`);
+  symlinkSync(`${data}-disk`, join(data, "nodes", "n1"));
+  await (await openAt(data)).close();
+  copy(data, other);
+  const message = /is a copy of .*data, and both use the same storage for n1\. Nothing was written.*cp -aL.*rename /;
+  const openAndClose = async () => (await openAt(other)).close();
+  for (const start of ["first", "second"]) await t.rejects(openAndClose, { code: "invalid", message }, start);
+
+  cpSync(data, `${other}-2`, { recursive: true, dereference: true });
+  await (await openAt(`${other}-2`)).close();
+  renameSync(data, `${data}-old`);
+  await using moved = await openAt(other);
+  t.match(await publish(moved, "moved"), { outcome: "committed" }, "both pieces of advice work");
+});
+
 t.test("a copy replaces its original, by the advice or by taking its place", async (t) => {
   const { data, other, site } = await stopped(t);
   for (const target of [other, `${other}-2`]) copy(data, target);
