@@ -5,6 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseScript, readScripts } from "../../cli/commands/grade/participant/script.js";
 import { runAyes } from "../cli/ayes.js";
+import { skipWithout } from "../requirements.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -12,7 +13,7 @@ import { type Test, t } from "../tap.js";
 const FOLDER = fileURLToPath(new URL("../../../cli/commands/grade/participant/", import.meta.url));
 const EXAMPLE = `${FOLDER}example/participant`;
 const SCRIPTS = `${FOLDER}scripts`;
-const skip = spawnSync("python3", ["--version"]).status === 0 ? "" : "needs python3";
+const skip = skipWithout("python3", spawnSync("python3", ["--version"]).status === 0);
 
 /** Programs like the example, in which a text stands for another one. */
 function classIn(t: Test, mistakes: Readonly<Record<string, readonly [string, string]>>): string {

@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { freePorts } from "../contract/ports.js";
+import { skipWithout } from "../requirements.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { commandsIn, isAsSaid, typeAll } from "./console.js";
@@ -11,8 +12,7 @@ import { textOf } from "./pages.js";
 const missing = ["script", "curl"].filter((name) => spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0);
 
 // Elsewhere `script` takes other words.
-if (process.platform !== "linux") missing.push("Linux");
-const unless = missing.length > 0 ? { skip: `needs ${missing.join(", ")}` } : {};
+const skip = process.platform === "linux" ? skipWithout(missing.join(" or "), missing.length === 0) : "needs Linux";
 
 t.test("what was measured is another number each time, whole or not; all else is as the page says", async (t) => {
   for (const [said, printed] of [
@@ -32,7 +32,7 @@ t.test("what was measured is another number each time, whole or not; all else is
   }
 });
 
-t.test("running a server, backing it up and upgrading it", unless, async (t) => {
+t.test("running a server, backing it up and upgrading it", { skip }, async (t) => {
   const folder = realpathSync(temporaryFolder(t));
   const page = ["server", "backup", "upgrades"]
     .map((name) => textOf(`docs/operations/${name}.md`))

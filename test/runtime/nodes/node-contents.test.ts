@@ -133,6 +133,7 @@ t.test("an abort lets go, at once or at the next start", async (t) => {
     replica.contents.holds(DIGEST);
     replica.locks.acquire("t1", FOOTPRINT);
     replica.contents.after(PROMISED);
+    t.same(replica.kept, [DIGEST], "the prepared transaction keeps it");
     replica.locks.release("t1");
     if (dies) replica.restart();
     else replica.contents.after(ABORTED);
@@ -144,6 +145,7 @@ t.test("what was asked for and refused goes with the same turn", async (t) => {
   const replica = new Replica(t);
   replica.stage();
   t.ok(replica.contents.holds(DIGEST));
+  t.same(replica.kept, [DIGEST], "the request has taken it over");
   replica.contents.after(NOTHING);
   t.same(replica.kept, []);
 });

@@ -30,7 +30,7 @@ t.test("reads, and where a watch begins", async (t) => {
     "over HTTP",
   );
   await t.rejects(
-    cluster.get("a", { replica: "n2", deadlineMs: 1 }),
+    cluster.get("a", { replica: "n2", deadlineMs: 1000 }),
     { code: "timeout" },
     "one that is named is asked",
   );
