@@ -34,6 +34,8 @@ const AFTER_LOST_COMMIT: readonly Violation["promise"][] = [
   "restored disks are found",
 ];
 
+const REFUSED_LATE = "is refused only after it has acted";
+
 export class Restore {
   readonly #cluster: SimulatedCluster;
   readonly #miss: (says: string) => void;
@@ -51,6 +53,8 @@ export class Restore {
   #witnesses: { node: NodeId; epoch: number; outcomes: ReadonlyMap<TxnId, Outcome> }[] = [];
   /** The transactions whose lost records no check could see, by the limits in `docs/concepts/guarantees.md`. */
   #unseen: TxnId[] = [];
+  /** Whether the restored node has served. Only an in-sync replica can act without serving. */
+  #hasServed = false;
 
   constructor(cluster: SimulatedCluster, faults: readonly Fault[], miss: (says: string) => void) {
     this.#cluster = cluster;
@@ -89,6 +93,7 @@ export class Restore {
 
   /** Judges the first turn in which the restored node does more than answer a `committed` read. */
   line({ node, records, messages, inputs }: JournalLine): void {
+    if (node === this.#node && this.#newer && this.#cluster.actor(node).core?.serves) this.#hasServed = true;
     if (node !== this.#node || this.#phase !== "restored") return;
     const isRead = inputs.every(
       (input) => input.kind === "message" && input.body.kind === "read" && input.body.consistency === "committed",
@@ -135,7 +140,7 @@ export class Restore {
     const newer = this.#newer;
     if (node !== this.#node || !newer || this.#phase === "refused") return false;
     // The newer disk lacks what the node has done with the old one, so such a run cannot go on.
-    if (this.#unseen.length > 0) this.#miss(`${node} is refused only after it has acted`);
+    if (this.#unseen.length > 0) this.#miss(`${node} ${REFUSED_LATE}`);
     else {
       this.#phase = "refused";
       this.#mount(node, newer, "its newer disk");
@@ -153,6 +158,8 @@ export class Restore {
     const differences = [...evidence.differences(), ...unexpired(this.#cluster)];
     return found.filter(({ promise, says }) => {
       if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
+      // VOUCH5. An in-sync replica may catch up until it would serve. The run ends there, because neither disk has all its records.
+      if (!this.#hasServed && says.endsWith(REFUSED_LATE)) return false;
       // A replica that has lost no commit may still have lost a position that a watch has passed.
       if (isPositionLost && says.startsWith("follower-")) return false;
       return !(isCommitLost && (AFTER_LOST_COMMIT.includes(promise) || differences.includes(says)));

@@ -67,6 +67,11 @@ t.test("VOUCH3: a coordinator that has lost only forgotten commits breaks no gua
     t.match(simulate(planOf(seed, "2pc", { restore: true })), { restore: "harmless", violations: [] });
 });
 
+t.test("VOUCH5: an in-sync replica may be refused as late as when it would serve", async (t) => {
+  const plan = planOf(1442, "3pc", { membership: "up-set", restore: true });
+  t.match(simulate(plan), { restore: "beyond a limit", violations: [] });
+});
+
 t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
   const plan = planOf(20, "2pc", { restore: true });
   t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a record unseen");
