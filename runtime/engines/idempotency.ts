@@ -51,14 +51,14 @@ export function onceOf(
   return { once, operations: [...request.operations, { op: "put", ...once, ttlMs: RETENTION_MS }] };
 }
 
-/** The fingerprint in the record of `transact` in etcd. */
+/** The fingerprints in the record of `transact` in etcd: that of the operations, a space, and that of the checks. */
 export const etcdRecord = {
-  /** Bytes are hashed as base64, because as JSON a megabyte takes a third of a second. */
-  encode: (operations: CheckedTransaction["operations"]): string => digestOf(operations.map(withBase64)),
+  encode: ({ operations, checks }: Request): string => `${digestOfOperations(operations)} ${fingerprint([], checks)}`,
 
-  /** The first release hashed bytes as JSON. */
-  matches: (stored: string | undefined, operations: CheckedTransaction["operations"]): boolean =>
-    stored === etcdRecord.encode(operations) || stored === digestOf(operations),
+  /** The first release hashed bytes as JSON. Releases up to 0.7.0 neither write nor read the second fingerprint. */
+  matches: ([ofOperations, ofChecks]: readonly string[], { operations, checks }: Request): boolean =>
+    (ofOperations === digestOfOperations(operations) || ofOperations === digestOf(operations)) &&
+    (ofChecks === undefined || ofChecks === String(fingerprint([], checks))),
 };
 
 /** The error for a request that differs from the one in the record of its id. */
@@ -78,6 +78,11 @@ export async function withFunctionRecord(known: OutcomeAnswer, engine: Engine): 
     if (asAyesError(error).code === "blocked") return { outcome: "undecided", txn };
     throw error;
   }
+}
+
+/** Bytes are hashed as base64, because as JSON a megabyte takes a third of a second. */
+function digestOfOperations(operations: Request["operations"]): string {
+  return digestOf(operations.map(withBase64));
 }
 
 function digestOf(operations: unknown): string {

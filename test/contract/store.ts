@@ -176,6 +176,11 @@ rule("another request under a used id is refused, whichever of its checks fails"
     "a value": () => checked({ key: "reused/text", is: "equals", value: 1 }),
     "a version": () => checked({ key: "reused/text", is: "version", version: "another" }),
     "an existing file": () => checked({ path: "reused/none", is: "exists" }),
+    "only other checks": () =>
+      other.transact([{ op: "writeFile", path: "reused/first", content: new Uint8Array(1000) }], {
+        id,
+        checks: [{ key: "reused/text", is: "absent" }],
+      }),
     "a sum": () => other.transact([{ op: "add", key: "reused/text", delta: 1 }], { id }),
     "a rename": () => other.files.rename("reused/none", "reused/new", { id }),
     "a copy": () => other.transact([{ op: "copyFile", path: "reused/new", source: "reused/none" }], { id }),

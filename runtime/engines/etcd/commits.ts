@@ -71,7 +71,7 @@ type Named = FileTransaction & {
   /** Whether a request about it may have been lost, in any try or call. */
   doubt: { isLost: boolean };
 };
-type Ending = Pick<Named, "txn" | "operations" | "begunAt" | "until" | "doubt">;
+type Ending = Pick<Named, "txn" | "operations" | "checks" | "begunAt" | "until" | "doubt">;
 /** How a try has ended. Undefined: a key that it rests on has changed meanwhile. `refusal`: of the call itself. */
 type Tried = Committed | { why: Why; refusal?: AyesError } | undefined;
 type Committed = { outcome: "committed" } & Moment;
@@ -128,7 +128,7 @@ export class EtcdCommits {
   }
 
   async #run(checked: FileTransaction, named: { txn: string }, leases: Named["leases"]): Promise<Result> {
-    const digest = etcdRecord.encode(checked.operations);
+    const digest = etcdRecord.encode(checked);
     const until = performance.now() + checked.deadlineMs;
     const { life } = this.#parts;
     const begunAt = Date.now();
@@ -138,7 +138,7 @@ export class EtcdCommits {
       const { txn } = named;
       const tried = await this.#try({ ...checked, txn, begunAt, digest, leases, until, isAgain: tries > 1, doubt });
       const isLast = performance.now() >= until;
-      const ending = { txn, operations: checked.operations, begunAt, until, doubt };
+      const ending = { txn, operations: checked.operations, checks: checked.checks, begunAt, until, doubt };
       if (tried === undefined && !isLast) await sleep(Math.random() * PAUSE_MS);
       else if (tried === undefined || !("why" in tried) || tried.why !== ASLEEP) {
         return this.#resultOf(tried ?? { why: CONTENDED }, ending);
@@ -304,10 +304,11 @@ function restOf(until: number): number {
 }
 
 /** Returns undefined for an abort. Throws `id-reused` if the commit is that of another request. */
-function committedIn({ txn, operations }: Ending, { value, created }: EtcdEntry): Committed | undefined {
+function committedIn(ending: Ending, { value, created }: EtcdEntry): Committed | undefined {
+  const { txn } = ending;
   if (decisionIn(txn, value).outcome !== "committed") return undefined;
-  const [, , earlier] = value.split(" ");
-  if (!etcdRecord.matches(earlier, operations)) throw idReused(txn);
+  const [, , ...earlier] = value.split(" ");
+  if (!etcdRecord.matches(earlier, ending)) throw idReused(txn);
   return { outcome: "committed", revision: created, mark: "" };
 }
 
