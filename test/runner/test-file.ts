@@ -67,7 +67,9 @@ export async function runFile(file: string, { onFailure, flags = [] }: FileOptio
     onFailure?.(line.trim());
   };
   const limitS = process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S;
-  const run = await runProgram([...flags, ...process.execArgv, file], limitS, { onLine });
+  // Since Node 23, `node:test` prints TAP only on request. It refuses that flag twice, and a nested run has inherited it.
+  const allFlags = new Set(["--test-reporter=tap", ...flags, ...process.execArgv]);
+  const run = await runProgram([...allFlags, file], limitS, { onLine });
   const output = run.output.replace(/^TAP version 14\n/, "");
   const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
   return endedWith(file, { ...run, output }, findings);
