@@ -8,7 +8,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
 import { seedOf } from "../turn.js";
-import { SHORT_SUITE } from "./costs.js";
+import { EXPENSIVE_FILES, SHORT_SUITE } from "./costs.js";
 import { changedSinceRaise, NODES, type Pass, passesOf } from "./gate.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -31,6 +31,12 @@ t.test("any three consecutive numbers reach every file, and no single number doe
     t.same(filesOf([...gate(turn), ...gate(turn + 1), ...gate(turn + 2)]), FILES, `from ${turn}`);
     t.ok(filesOf(gate(turn)).length < FILES.length - 100);
   }
+});
+
+t.test("each file of expensive.txt exists, and runs in one turn of three", async (t) => {
+  const turns = [0, 1, 2].map((turn) => filesOf(gate(turn)));
+  const counts = [...EXPENSIVE_FILES.keys()].map((file) => turns.filter((files) => files.includes(file)).length);
+  t.same([...new Set(counts)], [1]);
 });
 
 t.test("a file that takes turns meets consecutive seeds, so its samples reach every case", async (t) => {

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { TURN_FILE, TURNS } from "../turn.js";
-import { SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
+import { EXPENSIVE_FILES, SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
 
 /** The supported major versions, oldest first. Their count must share no factor with `TURNS`, so that each meets every turn. */
 export const NODES: readonly number[] = [20, 22, 24, 26];
@@ -16,11 +16,13 @@ const ALWAYS = [
   /^test\/workload\/(cluster|postgres)\./,
   /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
 ];
-const EXPENSIVE = /\.long\.test\.ts$|^test\/examples\/projects\//;
+const LONG = /\.long\.test\.ts$|^test\/examples\/projects\//;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
 /** This file lists the methods of the SQLite drivers, and neither version of Node loads all of those drivers. */
 const ON_OLDEST_AND_NEWEST = "test/runtime/participants/database/lent-methods.test.ts";
+/** Any four bytes of a path's hash would do. With these, the three turns cost about the same. */
+const HASH_OFFSET = 12;
 
 export type Pass = { node: number; postgres: "debian" | "newest"; options: string[]; files: string[] };
 /** `changed` holds the paths that have changed since the number was raised. `runsAll` is the depth of `.ci/run --all`. */
@@ -51,8 +53,9 @@ export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }
 
 /** A hash of the path keeps a file in its turn when other files are added, so any `TURNS` consecutive numbers reach it. */
 function isDue(file: string, turn: number): boolean {
-  if (SHORT_SUITE.has(file) || !EXPENSIVE.test(file) || ALWAYS.some((pattern) => pattern.test(file))) return true;
-  return createHash("sha256").update(file).digest().readUInt32BE() % TURNS === turn % TURNS;
+  const isExpensive = LONG.test(file) || EXPENSIVE_FILES.has(file);
+  if (SHORT_SUITE.has(file) || !isExpensive || ALWAYS.some((pattern) => pattern.test(file))) return true;
+  return createHash("sha256").update(file).digest().readUInt32BE(HASH_OFFSET) % TURNS === turn % TURNS;
 }
 
 /**
