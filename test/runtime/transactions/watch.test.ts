@@ -22,6 +22,8 @@ t.test("each transaction is one event with what it wrote, in order, from now on 
   t.equal(first.outcome === "committed" && first.position, one?.position, "a result says where it stands");
   t.same(await take(cluster.watch({ since: one?.position }), 1), [two], "and from there one can watch");
   t.equal((await take(cluster.watch({ since: "begin" }), 3)).length, 3);
+  // A read has the position from the start of its replica's turn, which lies before a commit that arrives in the same turn.
+  await settled(cluster);
   const { position } = await cluster.get("a");
   await cluster.put("c", 3);
   t.match(await take(cluster.watch({ since: position }), 1), [{ changes: [{ key: "c", value: 3 }] }], "or from a read");
