@@ -19,7 +19,7 @@ const ORPHANS_MS = 10_000;
 /**
  * As Node prints it: `(node:123) MaxListenersExceededWarning: Possible EventEmitter memory leak`. An incident is one too. An abort
  * that a test did not look at is none: on a busy machine any write may abort, and what rests on it fails by itself.
- * Node 22 also warns whoever loads `node:sqlite`, which shows no fault.
+ * The warning of Node 22 that `node:sqlite` is experimental does not fail a file either.
  */
 const WARNING = /^\(node:\d+\) (?!\[AYES_OVERLOOKED\]|ExperimentalWarning: SQLite )(?:\[\w+\] )?\w+: .*$/m;
 const NOT_OK = /^ *not ok \d/;
