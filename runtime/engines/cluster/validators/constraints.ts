@@ -59,9 +59,13 @@ export class Constraints implements Constraining {
     this.#options = options;
   }
 
-  async constraints(): Promise<Constraint[]> {
+  constraints(): Promise<Constraint[]> {
+    return this.#read(DEFAULT_DEADLINE_MS);
+  }
+
+  async #read(deadlineMs: number): Promise<Constraint[]> {
     const rows: Entry[] = [];
-    const pages = rowPages(this.#options.ask, prefixRange(CONSTRAINTS), PAGE, DEFAULT_DEADLINE_MS);
+    const pages = rowPages(this.#options.ask, prefixRange(CONSTRAINTS), PAGE, deadlineMs);
     for await (const { entries } of pages) rows.push(...entries);
     return grouped(rows.flatMap(({ key, stored }) => constraintIn({ key, value: stored.value }) ?? []));
   }
@@ -70,7 +74,7 @@ export class Constraints implements Constraining {
     const bound = checkRequiredPrefix(prefix);
     const operations = operationsFor(bound, checkRules(rules));
     const asked = checkChangeOptions(options);
-    const seen = await this.#look(bound, operations);
+    const seen = await this.#look(bound, operations, asked);
     if (typeof seen === "object") return { outcome: "aborted", txn: newId(), why: shownWhy(seen) };
     const looked: ClientOperation[] = seen === undefined ? [] : [{ op: "put", key: LOOKED, value: String(seen) }];
     return this.#change([...operations, ...looked], [], asked);
@@ -80,7 +84,11 @@ export class Constraints implements Constraining {
    * Looks at all bound keys beside the writes of others, when they are many. Resolves with the position from which replicas have to
    * look themselves, or with what breaks the rules.
    */
-  async #look(bound: string, operations: readonly ClientOperation[]): Promise<Position | Objection | undefined> {
+  async #look(
+    bound: string,
+    operations: readonly ClientOperation[],
+    { deadlineMs }: CheckedChange,
+  ): Promise<Position | Objection | undefined> {
     const rules = operations.flatMap((operation) => {
       const rule = "value" in operation ? constraintIn(operation) : undefined;
       return rule ? [new Violators(rule)] : [];
@@ -89,7 +97,7 @@ export class Constraints implements Constraining {
     const sight = { read: () => undefined, misfit };
     let since: Position | undefined;
     if (violators.length === 0) return undefined;
-    const pages = rowPages(this.#options.ask, boundRange(bound), LOOKED_AT_ONCE, DEFAULT_DEADLINE_MS);
+    const pages = rowPages(this.#options.ask, boundRange(bound), LOOKED_AT_ONCE, deadlineMs);
     for await (const { entries, more, position } of pages) {
       // Replicas look at a few themselves: that is as quick as any transaction.
       if (since === undefined && !more) return undefined;
@@ -101,8 +109,8 @@ export class Constraints implements Constraining {
 
   async unconstrain(prefix: Key, kinds?: readonly ConstraintKind[], options?: ChangeOptions): Promise<Result> {
     const bound = checkRequiredPrefix(prefix);
-    const wanted = kinds === undefined ? await this.#kindsOn(bound) : checkKinds(kinds);
     const asked = checkChangeOptions(options);
+    const wanted = kinds === undefined ? await this.#kindsOn(bound, asked) : checkKinds(kinds);
     if (wanted.length === 0) throw notFound(bound);
     const keys = wanted.map((kind) => constraintKey(kind, bound));
     const operations = keys.map((key): ClientOperation => ({ op: "del", key }));
@@ -112,8 +120,8 @@ export class Constraints implements Constraining {
     return result;
   }
 
-  async #kindsOn(bound: string): Promise<ConstraintKind[]> {
-    const found = (await this.constraints()).find(({ prefix }) => checkPrefix(prefix) === bound);
+  async #kindsOn(bound: string, { deadlineMs }: CheckedChange): Promise<ConstraintKind[]> {
+    const found = (await this.#read(deadlineMs)).find(({ prefix }) => checkPrefix(prefix) === bound);
     const { prefix: _, ...rules } = found ?? { prefix: bound };
     return Object.keys(rules) as ConstraintKind[];
   }
