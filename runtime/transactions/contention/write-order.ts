@@ -62,8 +62,11 @@ export class WriteOrder {
     if (!copy) return this.#engine.transact(given, withChecks(how, ownChecks));
     const { operations } = copy;
     const options = withChecks(copy.options, ownChecks) as TransactOptions;
-    const subjects = this.#orders(copy.options) ? tryOr(undefined, () => subjectsOf(operations)) : undefined;
+    const { id, ...others } = copy.options;
+    const mayWait = this.#orders(id !== undefined && others.retry === true ? others : copy.options);
+    const subjects = mayWait ? tryOr(undefined, () => subjectsOf(operations)) : undefined;
     if (!subjects) return this.#engine.transact(operations, options);
+    if (id !== undefined) return this.#sendOnce(operations, this.#enter(subjects, options));
     // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
     const onlyAdds = this.#engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
     const write = this.#enter(subjects, options, onlyAdds);
@@ -153,6 +156,17 @@ export class WriteOrder {
     const folders = [...new Set(subjects.folders)].filter((key) => !own.has(key));
     const place = onlyAdds ? this.#queue.enter([], [...own]) : this.#queue.enter([...own], folders);
     return { subjects, options, number: place.number, place, onlyAdds };
+  }
+
+  /** Only the engine knows whether an earlier call with this id has committed, so the write is sent even if its turn is late. */
+  async #sendOnce(operations: Operation[], { options, place }: Write): Promise<Result> {
+    const deadline = new Deadline(options.deadlineMs ?? DEFAULT_DEADLINE_MS);
+    try {
+      if (place.turn) await unlessAborted(options.signal, within(deadline.leftMs / 2, place.turn), () => undefined);
+      return await this.#engine.transact(operations, withDeadline(options, deadline));
+    } finally {
+      place.leave();
+    }
   }
 
   /** `onEnd` runs before the next write gets its turn. */
