@@ -7,6 +7,7 @@ import {
   Digest,
   DOWN,
   Id,
+  IdempotencyKey,
   json,
   LARGE,
   LATE,
@@ -56,7 +57,9 @@ const Conditions = z
 const Declared = z
   .object({
     "content-type": z.string().describe("Stored with the file."),
-    "content-digest": z.string().describe("`sha-256=:BASE64:`. The upload is refused if its digest differs."),
+    "content-digest": z
+      .string()
+      .describe("`sha-256=:BASE64:`, or the same with `sha-512`. The upload is refused if its digest differs."),
   })
   .partial();
 const Reading = z
@@ -110,7 +113,7 @@ export const fileOperations: Operations = {
     request: {
       params: z.object({ path: Path }),
       query: WriteQuery,
-      headers: Conditions.extend(Declared.shape),
+      headers: Conditions.extend(Declared.shape).extend(IdempotencyKey.shape),
       body: BODY,
     },
     responses: {
@@ -128,7 +131,7 @@ export const fileOperations: Operations = {
   deleteFile: {
     summary: "Delete a file",
     description: "The deletion is a transaction of its own.",
-    request: { params: z.object({ path: Path }), query: WriteQuery, headers: Conditions },
+    request: { params: z.object({ path: Path }), query: WriteQuery, headers: Conditions.extend(IdempotencyKey.shape) },
     responses: { ...WRITTEN, ...ABSENT, ...CONDITION, ...BAD },
   },
   stageContent: {

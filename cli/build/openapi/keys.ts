@@ -6,6 +6,7 @@ import {
   Bytes,
   DOWN,
   Id,
+  IdempotencyKey,
   Json,
   json,
   KeyJson,
@@ -57,13 +58,13 @@ function operationsOf(name: string, subject: string, params: object, inQuery: z.
     [`put${name}`]: {
       summary: `Set ${subject}`,
       description: "The write is a transaction of its own.",
-      request: { ...params, query: z.object(inQuery).extend(PutQuery.shape), body: VALUE },
+      request: { ...params, query: z.object(inQuery).extend(PutQuery.shape), headers: IdempotencyKey, body: VALUE },
       responses: { ...WRITTEN, ...BAD, ...LARGE },
     },
     [`delete${name}`]: {
       summary: `Delete ${subject}`,
       description: "The deletion is a transaction of its own.",
-      request: { ...params, query: z.object(inQuery).extend(DeleteQuery.shape) },
+      request: { ...params, query: z.object(inQuery).extend(DeleteQuery.shape), headers: IdempotencyKey },
       responses: { ...WRITTEN, ...BAD },
     },
   };

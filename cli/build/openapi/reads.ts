@@ -10,6 +10,7 @@ import {
   Json,
   json,
   Key,
+  KeyInQuery,
   KeyJson,
   LARGE,
   LATE,
@@ -22,17 +23,14 @@ import {
   WriteQuery,
 } from "./schemas.js";
 
-const BoundText = z
-  .string()
-  .describe("A bound as a string. Bounds between two keys, such as those in `next`, have only this form.");
 const RangeVersion = z
   .string()
   .meta({ description: "The version to pass to a `rangeUnchanged` check.", example: "2.1u7z2zxe48o" });
 const ScanText = z
   .object({
-    prefix: z.string().describe("A key prefix. An alternative to start and end."),
-    start: BoundText,
-    end: BoundText,
+    prefix: KeyInQuery,
+    start: KeyInQuery,
+    end: KeyInQuery,
     limit: Limit,
     reverse: z.boolean().describe("If true, keys are returned in descending order."),
     values: z.boolean().describe("If false, only keys are returned."),
@@ -53,7 +51,7 @@ const Page = z
     entries: z.array(EntryBody),
     range: Range.describe("The range that this page covers completely."),
     version: RangeVersion,
-    next: ScanText.optional().describe("The query for the next page."),
+    next: ScanText.extend(BoundsJson.shape).optional().describe("The query for the next page."),
     ...READING,
   })
   .openapi("Page");
@@ -80,7 +78,8 @@ const SnapshotBody = z.object({ entries: z.array(EntryBody), pages: z.array(Page
 export const readOperations: Operations = {
   scan: {
     summary: "Read a range of keys",
-    description: "Returns one page. With `accept: application/x-ndjson`, the response is a stream of JSON lines.",
+    description:
+      "Returns one page of the keys with `prefix`, or from `start` to before `end`. With `accept: application/x-ndjson`, the response is a stream of JSON lines.",
     request: { query: ScanText.extend(ReadQuery.partial().shape).extend(BoundsJson.shape) },
     responses: { 200: json(Page, "One page, read from a consistent snapshot."), ...BAD, ...DOWN, ...LATE },
   },
@@ -88,6 +87,7 @@ export const readOperations: Operations = {
     summary: "Delete all keys with a prefix or in a range",
     request: {
       query: ScanText.omit({ values: true })
+        .extend({ limit: z.int().min(1).optional().describe("The most keys to delete. Default: all.") })
         .extend(BoundsJson.shape)
         .extend(WriteQuery.omit({ id: true }).shape),
     },

@@ -25,13 +25,16 @@ export const Range = z.object({ start: Bound.optional(), end: Bound.optional() }
 export const KeyJson = z
   .string()
   .meta({ description: "A key as JSON: an array, or a string.", example: '["accounts",5]' });
+export const KeyInQuery = z
+  .string()
+  .describe('A string, or an array in JSON such as `["accounts"]`. The suffix `Json` takes both kinds as JSON.');
 export const Id = z
   .string()
   .max(LIMITS.idCharacters)
   .meta({ description: "The id of a transaction.", example: "01J9ZC3W7W8QK6Y2V6W1T0A5XN" });
 export const Json = z.any().describe(`Any JSON value of at most ${inUnits(LIMITS.valueBytes)}.`);
 export const Bytes = z.string().describe("Binary data in base64. An alternative to a JSON value.");
-export const Protocol = z.enum(["2pc", "3pc"]);
+export const Protocol = z.enum(["2pc", "3pc"]).describe("Default: the protocol of the cluster.");
 export const Deadline = z
   .int()
   .min(1)
@@ -136,9 +139,12 @@ export const Limit = z
 export const IdPath = z.object({ id: Id });
 export const NodePath = z.object({ id: z.string().meta({ description: "The name of a node.", example: "n1" }) });
 export const WriteQuery = z.object({ id: Id, protocol: Protocol, deadlineMs: Deadline }).partial();
+export const IdempotencyKey = z.object({
+  "idempotency-key": z.string().optional().describe("Acts as `id` if the request has no `id`. Quotes are optional."),
+});
 export const ReadQuery = z.object({
-  read: z.enum(["linearizable", "committed"]),
-  replica: z.string(),
+  read: z.enum(["linearizable", "committed"]).describe("Default: linearizable."),
+  replica: z.string().describe("The replica that must answer."),
   deadlineMs: Deadline,
 });
 

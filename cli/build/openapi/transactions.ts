@@ -9,6 +9,7 @@ import {
   Deadline,
   DOWN,
   Id,
+  IdempotencyKey,
   IdPath,
   json,
   LARGE,
@@ -45,7 +46,10 @@ export const transactionOperations: Operations = {
   transact: {
     summary: "Run a transaction",
     description: "Commits all operations or none.",
-    request: { body: json(Transaction, "The operations, and the checks that must hold for them to commit.") },
+    request: {
+      headers: IdempotencyKey,
+      body: json(Transaction, "The operations, and the checks that must hold for them to commit."),
+    },
     responses: { ...WRITTEN, ...BAD, ...LARGE },
   },
   readOutcome: {

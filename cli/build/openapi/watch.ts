@@ -1,15 +1,16 @@
 /** Describes the routes for watches. */
 
 import { z } from "@hono/zod-openapi";
-import { BAD, DOWN, json, media, type Operations, Problem } from "./schemas.js";
+import { BAD, DOWN, json, KeyInQuery, KeyJson, media, type Operations, Problem } from "./schemas.js";
 
 export const watchOperations: Operations = {
   watch: {
-    summary: "Stream committed changes in order (server-sent events)",
+    summary: "Stream the committed changes of keys in order (server-sent events)",
     request: {
       query: z
         .object({
-          prefix: z.string().describe("Watch only keys that begin with this prefix."),
+          prefix: KeyInQuery,
+          prefixJson: KeyJson,
           since: z
             .string()
             .describe("Start after this position. `begin` starts at the oldest retained change. Default: now."),

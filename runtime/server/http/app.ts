@@ -6,7 +6,7 @@ import { onBehalfOf } from "../../diagnostics/tracing.js";
 import type { Offer } from "../../engines/calls/features.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import type { Authenticator } from "./authenticator.js";
-import { HEALTH_PATHS, mountHealth, type Readiness } from "./health.js";
+import { isProbe, mountHealth, type Readiness } from "./health.js";
 import { errorForClient } from "./incidents.js";
 import type { Pages } from "./pages.js";
 import { type Answer, answerToError, errorBody } from "./protocol/answers.js";
@@ -29,8 +29,7 @@ export function guardedApp(names?: Names): HttpApp {
   const app = plainApp();
   app.use(async (request, next) => {
     const { incoming } = request.env;
-    const isProbe = HEALTH_PATHS.includes(pathOf(request.env));
-    const foreign = refusalOf(incoming, isProbe ? ANY_NAME : names) ?? refusalOfPage(incoming);
+    const foreign = refusalOf(incoming, isProbe(request) ? ANY_NAME : names) ?? refusalOfPage(incoming);
     return foreign ? send(request, foreign) : next();
   });
   return app;

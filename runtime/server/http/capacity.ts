@@ -33,7 +33,7 @@ const beyond = new Map<string, string>();
 const ending = new WeakSet<Socket>();
 
 /** Refuses a request by its connection, its headers or the length of its address. */
-export function refusalOfHead({ socket, rawHeaders, url = "" }: IncomingMessage): Answer | undefined {
+export function refusalOfHead({ socket, rawHeaders, headers, url = "" }: IncomingMessage): Answer | undefined {
   const full = beyond.get(endsOf(socket));
   // Kubernetes restarts a server that fails this probe, and one with many clients is not dead.
   if (full !== undefined && url !== HEALTHY) return answerToError(new AyesError("overloaded", full));
@@ -41,6 +41,10 @@ export function refusalOfHead({ socket, rawHeaders, url = "" }: IncomingMessage)
     return answerToError(
       tooMuch(431, `the request has ${rawHeaders.length / 2} headers, but the limit is ${HEADERS_MOST}`),
     );
+  }
+  // Node removes only the chunks, so a body in any other transfer coding would be stored without being decoded.
+  if (/gzip|deflate|compress/i.test(headers["transfer-encoding"] ?? "")) {
+    return refusal(415, "compressed request bodies are not supported", "send transfer-encoding: chunked alone");
   }
   if (url.length <= TARGET_MOST) return undefined;
   const detail = `the URL has ${url.length} characters, but the limit is ${TARGET_MOST}. Use a route that takes the data in the request body`;

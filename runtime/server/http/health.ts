@@ -5,6 +5,7 @@ import type { Status } from "../../api/cluster/status.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { type Answer, errorBody } from "./protocol/answers.js";
+import { pathOf, type Request } from "./protocol/request.js";
 import { type HttpApp, send } from "./route.js";
 
 /** Why it does not serve now; undefined when it does. */
@@ -20,11 +21,18 @@ const FRESH_MS = 500;
 const PATIENCE_MS = 500;
 
 export function mountHealth(app: HttpApp, isReady: Readiness): void {
-  app.get(HEALTHY, (request) => send(request, { status: 200, body: { healthy: true } }));
-  app.get(READY, async (request) => {
+  const readiness = async (request: Request): Promise<Response> => {
     const reason = await isReady().catch((error: Error) => error.message);
     return send(request, reason === undefined ? { status: 200, body: { ready: true } } : notYet(reason));
-  });
+  };
+  app.on(["GET", "OPTIONS"], HEALTHY, (request) => send(request, { status: 200, body: { healthy: true } }));
+  app.on(["GET", "OPTIONS"], READY, readiness);
+  app.options("/", readiness);
+}
+
+/** By default, HAProxy probes with the method `OPTIONS` and the path `/`. */
+export function isProbe({ req, env }: Request): boolean {
+  return HEALTH_PATHS.includes(pathOf(env)) || (req.method === "OPTIONS" && pathOf(env) === "/");
 }
 
 /** The answer of a server that does not serve now. */

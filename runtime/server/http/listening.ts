@@ -14,6 +14,7 @@ import { errorForClient } from "./incidents.js";
 import type { ServedLink } from "./link-server.js";
 import type { CheckedPlace } from "./place.js";
 import { answerToError } from "./protocol/answers.js";
+import { ServedMessage } from "./protocol/upgrade-offers.js";
 import type { HttpApp } from "./route.js";
 
 const HEADERS_TIMEOUT_MS = 10_000;
@@ -29,13 +30,14 @@ export function serverOf(
   const capacity = new Capacity(options);
   const headersTimeout = Math.min(HEADERS_TIMEOUT_MS, capacity.patienceMs);
   // Bodies have no time-out here: `piecesOf` and `readBody` limit how long a client may be silent.
-  const timeouts = {
+  const settings = {
+    IncomingMessage: ServedMessage,
     requestTimeout: 0,
     headersTimeout,
     connectionsCheckingInterval: headersTimeout / 10,
     keepAliveTimeout: KEEP_ALIVE_MS,
   };
-  const server = certificate ? tlsServer(certificate, timeouts, options.log) : createServer(timeouts);
+  const server = certificate ? tlsServer(certificate, settings, options.log) : createServer(settings);
   // The globals of a program that embeds us stay as they are.
   const listener = getRequestListener(http.fetch, {
     overrideGlobalObjects: false,
@@ -47,8 +49,8 @@ export function serverOf(
   return server;
 }
 
-function tlsServer(certificate: Certificate, timeouts: ServerOptions, log?: Log): Server {
-  const server = createTlsServer({ ...timeouts, ...certificate.pair, handshakeTimeout: HANDSHAKE_MS });
+function tlsServer(certificate: Certificate, settings: ServerOptions, log?: Log): Server {
+  const server = createTlsServer({ ...settings, ...certificate.pair, handshakeTimeout: HANDSHAKE_MS });
   server.once("listening", () => certificate.follow(server, log));
   return server;
 }

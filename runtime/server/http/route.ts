@@ -13,6 +13,7 @@ import { type Answer, ok, refusal } from "./protocol/answers.js";
 import { countingBody } from "./protocol/body.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
+import { requireImplied, type Target } from "./protocol/preconditions.js";
 import {
   isWrite,
   queryOf,
@@ -59,6 +60,8 @@ export type Route<From = Served> = {
    * part. A request with input in the other part is refused, so that nothing in it is ignored.
    */
   input?: "query" | "body" | "both";
+  /** Decides which preconditions a write accepts. */
+  target?: Target;
   /** `subject`: what the path has in place of its parameter, decoded once. */
   answer(request: Request, from: From, subject: string): Promise<Answer | Response>;
 };
@@ -112,7 +115,10 @@ async function answerTo<From>(
   noteRoute(request.env.incoming, path);
   if (call !== undefined) requireCall(from.rights as Rights, call);
   const unmeant = word === undefined ? undefined : refusalOfUnmeant(request, word);
-  if (!unmeant && isWrite(request)) await requireNoOtherInput(request, route);
+  if (!unmeant && isWrite(request)) {
+    requireImplied(request.env.incoming.headers, route.target);
+    await requireNoOtherInput(request, route);
+  }
   const handle = () => route.answer(request, from, checkedSubjectOf(request, path));
   const answer = unmeant ?? (await countingBody(request.env, handle));
   if (answer instanceof Response) return request.req.method === "HEAD" ? withoutBody(answer) : answer;

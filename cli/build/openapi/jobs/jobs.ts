@@ -6,7 +6,21 @@ import { WAITING_KINDS } from "../../../../runtime/jobs/job-store.js";
 import { DEFAULT_RESULT_MS } from "../../../../runtime/jobs/policy.js";
 import { MAX_WAIT_MS } from "../../../../runtime/jobs/tickets.js";
 import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
-import { BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, type Operations, Problem, WRITTEN } from "../schemas.js";
+import {
+  BAD,
+  Bytes,
+  DOWN,
+  Id,
+  IdempotencyKey,
+  Json,
+  json,
+  LARGE,
+  LATE,
+  Limit,
+  type Operations,
+  Problem,
+  WRITTEN,
+} from "../schemas.js";
 import {
   Counts,
   FollowedFailures,
@@ -109,7 +123,7 @@ export const jobOperations: Operations = {
   },
   sendJob: {
     summary: "Send a job",
-    request: { params: QueuePath, body: json(Sent, "The job's data and options.") },
+    request: { params: QueuePath, headers: IdempotencyKey, body: json(Sent, "The job's data and options.") },
     responses: { ...WRITTEN, ...BAD, ...LARGE },
   },
   removeJob: {

@@ -4,6 +4,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { AyesError } from "../../../api/errors.js";
 import { withinOrThrow } from "../../../async/deadline.js";
 import { HttpError } from "./answers.js";
+import { Digests } from "./digests.js";
 
 /** A client must send this much in each `patienceMs`. */
 const LEAST_BYTES = 64 * 1024;
@@ -17,13 +18,15 @@ export async function* piecesOf(bindings: HttpBindings, patienceMs: number): Asy
   invite(bindings);
   const pieces = incoming.iterator({ destroyOnReturn: false }) as AsyncIterableIterator<Uint8Array>;
   const next = () => pieces.next().catch(() => Promise.reject(cutOff()));
+  const digests = new Digests(incoming);
   let waited = 0;
   let received = 0;
   try {
     for (;;) {
       const began = performance.now();
       const { done, value } = await withinOrThrow(patienceMs - waited, next(), () => tooSlow(patienceMs));
-      if (done) return;
+      if (done) return digests.verify();
+      digests.update(value);
       waited += performance.now() - began;
       received += value.length;
       if (received >= LEAST_BYTES) waited = received = 0;

@@ -13,6 +13,7 @@ import { HttpError } from "./answers.js";
 import { cutOff, invite, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";
 import { heapBytesOf, requireParsable } from "./costly-json.js";
+import { Digests } from "./digests.js";
 import { REQUEST_BYTES, Share } from "./memory.js";
 
 const KIB = 1024;
@@ -65,18 +66,28 @@ function shareOf({ incoming, outgoing }: HttpBindings): Share {
 /** Reads the whole body. One that is declared too long is refused before any of it is read, another one as it arrives. */
 export async function readBody(bindings: HttpBindings, most: number): Promise<Buffer> {
   const { headers } = bindings.incoming;
-  const refusal = refusalOfCoding(headers) ?? (Number(headers["content-length"] ?? 0) > most && tooLarge(most));
+  const refusal = refusalOfForm(headers) ?? (Number(headers["content-length"] ?? 0) > most && tooLarge(most));
   if (refusal) {
     bindings.incoming.resume();
     throw refusal;
   }
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
-  return withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
+  const body = await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
+  const digests = new Digests(bindings.incoming);
+  digests.update(body);
+  digests.verify();
+  return body;
 }
 
-/** Refuses compressed bodies: a few bytes can stand for gigabytes. */
-function refusalOfCoding({ "content-encoding": coding = "identity" }: IncomingHttpHeaders): AyesError | undefined {
+/** Refuses a part of a body, which would replace the whole, and compressed bodies, in which a few bytes can stand for gigabytes. */
+function refusalOfForm(headers: IncomingHttpHeaders): AyesError | undefined {
+  const { "content-encoding": coding = "identity", "content-range": range } = headers;
+  const [, last, size] = /^bytes 0-(\d+)\/(\d+)$/.exec(range ?? "") ?? [];
+  if (range !== undefined && Number(last) + 1 !== Number(size)) {
+    const detail = "partial writes with content-range are not supported. Nothing was changed";
+    return new AyesError("invalid", detail, { next: "send the whole value" });
+  }
   if (coding.trim().toLowerCase() === "identity") return undefined;
   return new HttpError(415, {
     code: "invalid",

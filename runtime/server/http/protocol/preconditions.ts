@@ -69,6 +69,27 @@ export function requireWritable(conditions: Preconditions, path: string, found: 
   }
 }
 
+/**
+ * What a write does to its target, if that is not simply to change something that exists. A route with `conditional` handles the
+ * preconditions itself.
+ */
+export type Target = "created" | "created-or-replaced" | "conditional";
+
+/** Only files have ETags and dates. Any other write accepts just the preconditions that hold whenever it succeeds. */
+export function requireImplied(headers: IncomingHttpHeaders, target: Target | undefined): void {
+  if (target === "conditional") return;
+  const unmet = {
+    "if-match": headers["if-match"] !== undefined && (headers["if-match"] !== "*" || target === "created-or-replaced"),
+    "if-none-match": headers["if-none-match"] === "*" && target !== "created",
+    "if-unmodified-since": (secondsIn(headers["if-unmodified-since"]) ?? Number.POSITIVE_INFINITY) * 1000 < Date.now(),
+  };
+  const [header] = Object.entries(unmet).find(([, isUnmet]) => isUnmet) ?? [];
+  if (header === undefined) return;
+  throw new AyesError("invalid", `this route cannot check the header ${header}. Nothing was changed`, {
+    next: "leave out the header. To make a write of keys conditional, use POST /v1/transactions with checks",
+  });
+}
+
 /** Whether a range may be answered of this file (`if-range`). A date tells too little to be sure. */
 export function isSameFor(ifRange: string | undefined, file: FileStat): boolean {
   return ifRange === undefined || ifRange.trim() === tagOf(file);

@@ -3,11 +3,13 @@
 import type { HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
 import { AyesError } from "../../../api/errors.js";
-import type { Key, TransactOptions } from "../../../api/operations.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { TransactOptions } from "../../../api/operations.js";
 import type { ReadOptions } from "../../../api/reads.js";
+import { sha256 } from "../../../encoding/file-contents.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import { checkDeadline, checkId, checkProtocol, requireObject } from "../../../validation/transactions.js";
-import { BODY_BYTES, parseText, readBody, readJsonBody } from "./body.js";
+import { BODY_BYTES, readBody, readJsonBody } from "./body.js";
 
 /** A request as Node's HTTP server sees it, within the framework. */
 export type Request = Context<{ Bindings: HttpBindings }>;
@@ -34,28 +36,6 @@ export function subjectOf(request: Request, pattern: string): string {
       next: "encode it as UTF-8, and write % as %25",
     });
   }
-}
-
-/**
- * Keys, prefixes or bounds in a query: as text under their names, or as JSON under the name with `Json` after it. A text
- * may look like JSON, so only the name tells which it is.
- */
-export function keysIn(query: Record<string, string>, names: readonly string[]): Record<string, Key> {
-  const keys: Record<string, Key> = {};
-  for (const name of names) {
-    const { [name]: text, [jsonName(name)]: json } = query;
-    if (text !== undefined && json !== undefined) {
-      throw new AyesError("invalid", `the parameters ${name} and ${jsonName(name)} cannot be used together`);
-    }
-    if (text !== undefined) keys[name] = text;
-    if (json !== undefined) keys[name] = parseText(json, `the parameter ${jsonName(name)}`) as Key;
-  }
-  return keys;
-}
-
-/** The parameter with the same in JSON. */
-export function jsonName(name: string): string {
-  return `${name}Json`;
 }
 
 /** The query, each name of which must be known and occur once. */
@@ -106,6 +86,24 @@ export function writeOptionsFrom({ id, protocol, deadlineMs }: Record<string, st
     ...(protocol !== undefined && { protocol: checkProtocol(protocol) }),
     ...(deadlineMs !== undefined && { deadlineMs: checkDeadline(numberOf(deadlineMs)) }),
   };
+}
+
+/**
+ * Returns the header `Idempotency-Key` as an id. The IETF's draft puts the key in quotes, and most clients do not. A key that cannot be
+ * an id, such as a long one, is replaced by its SHA-256 digest.
+ */
+export function idempotencyKeyOf({ req }: Request): string | undefined {
+  const header = req.header("idempotency-key") ?? "";
+  const key = /^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1") ?? header;
+  if (key === "") return undefined;
+  const isId = /^[ -~]+$/.test(key) && key.length <= LIMITS.idCharacters;
+  return isId ? key : sha256(Buffer.from(key, "latin1")).toString("hex");
+}
+
+/** Some clients send the header with every request. Such a write waits for its turn like a write without an id, so that it rarely conflicts. */
+export function withIdempotencyKey(request: Request, options: TransactOptions): TransactOptions {
+  const id = options.id === undefined ? idempotencyKeyOf(request) : undefined;
+  return id === undefined ? options : { ...options, id, retry: true };
 }
 
 /** A whole number, or the text as it is for the message that refuses it. */

@@ -38,7 +38,7 @@ function requireWhole(headers: IncomingHttpHeaders): void {
   throw new HttpError(415, { code: "invalid", detail, next });
 }
 
-/** SHA-256 in hexadecimal, if it is declared. Other algorithms do not count. */
+/** SHA-256 in hexadecimal, if it is declared. `Digests` compares the other algorithms. */
 function digestIn(headers: IncomingHttpHeaders): string | undefined {
   const named = ["content-digest", "repr-digest", "digest"].flatMap((name) => {
     const text = [headers[name] ?? []].flat().join(",");

@@ -1,5 +1,6 @@
 /** Routes for constraints on the keys with a prefix. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { ChangeOptions } from "../../../api/cluster/constraints.js";
 import type { Key } from "../../../api/operations.js";
 import {
@@ -9,7 +10,8 @@ import {
   checkRequiredPrefix,
 } from "../../../validation/constraints.js";
 import { answerToResult } from "../protocol/answers.js";
-import { jsonName, keysIn, numberOf, queryOf, readObject } from "../protocol/request.js";
+import { boundsIn, namesOf } from "../protocol/query-keys.js";
+import { numberOf, queryOf, readObject } from "../protocol/request.js";
 import { fromQuery, type Route } from "../route.js";
 
 const CHANGE_FIELDS = ["protocol", "deadlineMs"];
@@ -26,6 +28,7 @@ export const constraintRoutes: readonly Route[] = [
     method: "put",
     path: "/v1/constraints",
     input: "both",
+    target: "created-or-replaced",
     async answer(request, { cluster }) {
       const options = changeOptionsOf(queryOf(request, CHANGE_FIELDS));
       const { prefix, rules } = checkConstraint(await readObject(request));
@@ -37,8 +40,10 @@ export const constraintRoutes: readonly Route[] = [
     method: "delete",
     path: "/v1/constraints",
     async answer(request, { cluster }) {
-      const query = queryOf(request, ["prefix", jsonName("prefix"), "kinds", ...CHANGE_FIELDS]);
-      const { prefix } = keysIn(query, ["prefix"]);
+      const query = queryOf(request, [...namesOf("prefix"), "kinds", ...CHANGE_FIELDS]);
+      const { prefix } = await boundsIn(query, async (asked) =>
+        (await cluster.constraints()).some((constraint) => isDeepStrictEqual(constraint.prefix, asked.prefix)),
+      );
       const named = query.kinds === undefined ? undefined : checkKinds(query.kinds.split(","));
       checkRequiredPrefix(prefix);
       return answerToResult(await cluster.unconstrain(prefix as Key, named, changeOptionsOf(query)));

@@ -27,6 +27,7 @@ import {
   type Request,
   readOptionsOf,
   WRITE_FIELDS,
+  withIdempotencyKey,
   writeOptionsFrom,
 } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
@@ -56,18 +57,21 @@ export const fileRoutes: readonly Route<FilesServed>[] = [
     method: "put",
     path: "/v1/files/{path}",
     input: "both",
+    target: "conditional",
     answer: (request, served, path) => write(request, served, checkPath(path)),
   },
   {
     operationId: "deleteFile",
     method: "delete",
     path: "/v1/files/{path}",
+    target: "conditional",
     answer: (request, served, path) => remove(request, served, checkPath(path)),
   },
   {
     operationId: "stageContent",
     method: "post",
     path: "/v1/contents",
+    target: "created",
     async answer(request, { cluster, bodies }) {
       const { type: _type, ...declared } = declaredIn(request.env.incoming.headers);
       const staged = await bodies.take(request.env, (pieces) => stage(cluster.traffic, pieces, declared));
@@ -108,13 +112,17 @@ async function read(request: Request, { cluster, patienceMs }: FilesServed, path
 
 async function write(request: Request, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
   const { headers } = request.env.incoming;
-  const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
+  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)));
   const { type, ...declared } = declaredIn(headers);
   const conditions = preconditionsIn(headers);
-  const checks = await checksOf(cluster, conditions, path, options);
+  const found = await statFor(cluster, conditions, path, options);
+  // A repeated request finds its own write, which has replaced the file that its precondition names.
+  const isRepeated = found !== undefined && found.version === options.id;
+  const checks = isRepeated ? [] : checksOf(conditions, path, found, options);
   const { traffic } = cluster;
   const sent = await bodies.take(request.env, (pieces) => send(traffic, pieces, declared));
   try {
+    if (isRepeated) return answerToWrite(path, repeatedResult(found, sent, type), { sent, conditions });
     const operation = { op: "writeFile", path, content: sent, ...(type !== undefined && { type }) } as const;
     const result = await cluster.transact([operation], { ...options, checks });
     return answerToWrite(path, result, { sent, conditions });
@@ -126,9 +134,9 @@ async function write(request: Request, { cluster, bodies }: FilesServed, path: s
 
 /** The transaction finds out whether the file exists. */
 async function remove(request: Request, { cluster }: FilesServed, path: string): Promise<Answer> {
-  const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
+  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)));
   const conditions = preconditionsIn(request.env.incoming.headers);
-  const checks = await checksOf(cluster, conditions, path, options);
+  const checks = checksOf(conditions, path, await statFor(cluster, conditions, path, options), options);
   return answerToChange(path, await cluster.files.delete(path, { ...options, checks }), conditions);
 }
 
@@ -136,20 +144,36 @@ async function remove(request: Request, { cluster }: FilesServed, path: string):
  * Converts preconditions to checks for the commit. One that already fails is refused before the bytes come, except under an
  * id of the client's own: that transaction may have committed, and then gets the same answer again.
  */
-async function checksOf(
-  cluster: Cluster,
+function checksOf(
   conditions: Preconditions,
   path: string,
-  { id }: TransactOptions,
-): Promise<ReturnType<typeof checksFor>> {
-  if (!isConditional(conditions)) return [];
-  if (isBare(conditions) && id !== undefined) return checksFor(conditions, path, undefined);
-  const found = await statOf(cluster, path);
-  requireWritable(conditions, path, found);
+  found: FileStat | undefined,
+  options: TransactOptions,
+): ReturnType<typeof checksFor> {
+  if (needsStat(conditions, options)) requireWritable(conditions, path, found);
   return checksFor(conditions, path, found);
 }
 
-async function statOf(cluster: Cluster, path: string): Promise<FileStat | undefined> {
+function needsStat(conditions: Preconditions, { id }: TransactOptions): boolean {
+  return isConditional(conditions) && !(isBare(conditions) && id !== undefined);
+}
+
+function repeatedResult(found: FileStat, sent: Sent, type = found.type): Result {
+  const { version: txn } = found;
+  if (describeSent(sent).digest === found.digest && type === found.type) return { outcome: "committed", txn };
+  throw new AyesError(
+    "id-reused",
+    `the transaction ${txn} has written other content to this file. Nothing was changed`,
+  );
+}
+
+async function statFor(
+  cluster: Cluster,
+  conditions: Preconditions,
+  path: string,
+  options: TransactOptions,
+): Promise<FileStat | undefined> {
+  if (!needsStat(conditions, options)) return undefined;
   try {
     return await cluster.files.stat(path);
   } catch (error) {

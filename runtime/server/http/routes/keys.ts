@@ -14,6 +14,7 @@ import {
   readOptionsOf,
   typeOf,
   WRITE_FIELDS,
+  withIdempotencyKey,
   writeOptionsFrom,
 } from "../protocol/request.js";
 import type { Route } from "../route.js";
@@ -32,7 +33,7 @@ const put: Route["answer"] = async (request, { cluster }, subject) => {
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "ttlMs"]);
   const { ttlMs, ...rest } = query;
   const lasting = ttlMs === undefined ? {} : { ttlMs: numberOf(ttlMs) as number };
-  const options: PutOptions = { ...writeOptionsFrom(rest), ...lasting };
+  const options: PutOptions = { ...withIdempotencyKey(request, writeOptionsFrom(rest)), ...lasting };
   return answerToResult(await cluster.put(key, await readValue(request), options));
 };
 
@@ -40,7 +41,7 @@ const del: Route["answer"] = async (request, { cluster }, subject) => {
   requireUnconditional(request);
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "existed"]);
   const existed = checkChoice(query.existed ?? "false", ["true", "false"], "existed") === "true";
-  return answerToResult(await cluster.del(key, { ...writeOptionsFrom(query), existed }));
+  return answerToResult(await cluster.del(key, { ...withIdempotencyKey(request, writeOptionsFrom(query)), existed }));
 };
 
 /** The calls on a key that stands in the path, or in the query if it may be composite. */
@@ -57,12 +58,14 @@ function routesAt(path: string, name: string): Route[] {
       method: "put",
       path,
       input: "both",
+      target: "conditional",
       answer: put,
     },
     {
       operationId: `delete${name}`,
       method: "delete",
       path,
+      target: "conditional",
       answer: del,
     },
   ];

@@ -4,7 +4,8 @@ import type { Status } from "../../../api/cluster/status.js";
 import type { History, Past, PastValue } from "../../../engines/cluster/history/types.js";
 import { plainApp } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";
-import { keysIn, numberOf, queryOf, type Request } from "../protocol/request.js";
+import { keysIn } from "../protocol/query-keys.js";
+import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import { fromQuery, type HttpApp, mount, type Route } from "../route.js";
 import { type Traced, traceRoutes } from "./traces.js";
 

@@ -15,9 +15,8 @@ import { compact } from "../../../support/defined-properties.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
+import { BOUND_FIELDS, type Bounds, boundsIn, probeOf, requireMeantEnd, unambiguous } from "../protocol/query-keys.js";
 import {
-  jsonName,
-  keysIn,
   numberOf,
   queryOf,
   READ_FIELDS,
@@ -28,8 +27,7 @@ import {
 } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
-const BOUNDS = ["prefix", "start", "end"];
-const CLEAR_FIELDS = [...BOUNDS, ...BOUNDS.map(jsonName), "limit", "reverse"];
+const CLEAR_FIELDS = [...BOUND_FIELDS, "limit", "reverse"];
 const SCAN_FIELDS = [...CLEAR_FIELDS, "values"];
 const LINES = "application/x-ndjson";
 
@@ -40,9 +38,11 @@ export const readRoutes: readonly Route[] = [
     path: "/v1/scan",
     async answer(request, { cluster }) {
       const given = queryOf(request, [...SCAN_FIELDS, ...READ_FIELDS]);
-      const look = lookWith(cluster, readOptionsOf(given), flagOf(given.values) !== false);
-      const page = await look(scanOf(given));
-      return wantsLines(request) ? linesFrom(request, page, look) : ok(page);
+      const options = readOptionsOf(given);
+      const look = lookWith(cluster, options, flagOf(given.values) !== false);
+      const page = await look(scanOf(given, await boundsIn(given, probeOf(cluster, options))));
+      if (wantsLines(request)) return linesFrom(request, page, look);
+      return ok(page.next ? { ...page, next: unambiguous(page.next) } : page);
     },
   },
   {
@@ -52,7 +52,10 @@ export const readRoutes: readonly Route[] = [
     async answer(request, { cluster }) {
       const { deadlineMs, protocol, ...given } = queryOf(request, [...CLEAR_FIELDS, "deadlineMs", "protocol"]);
       const how = writeOptionsFrom(compact({ deadlineMs, protocol }));
-      const { attempts: _, txn = "", ...ended } = await cluster.clear(scanOf(given), how);
+      const hasKey = probeOf(cluster, compact({ deadlineMs: how.deadlineMs }));
+      const bounds = await boundsIn(given, hasKey);
+      await requireMeantEnd(given, bounds, hasKey);
+      const { attempts: _, txn = "", ...ended } = await cluster.clear(scanOf(given, bounds), how);
       return ended.outcome === "committed"
         ? ok({ outcome: ended.outcome, deleted: ended.value })
         : answerToResult({ ...ended, txn });
@@ -71,9 +74,9 @@ export const readRoutes: readonly Route[] = [
 ];
 
 /** The cluster checks the scan. */
-function scanOf(given: Record<string, string>): ScanQuery {
+function scanOf(given: Record<string, string>, bounds: Bounds): ScanQuery {
   const limit = given.limit && numberOf(given.limit);
-  return compact({ ...keysIn(given, BOUNDS), limit, reverse: flagOf(given.reverse) }) as ScanQuery;
+  return compact({ ...bounds, limit, reverse: flagOf(given.reverse) }) as ScanQuery;
 }
 
 /** True or false, or the text as it is for the message that refuses it. */

@@ -5,7 +5,7 @@ import type { Operation as AnyOperation, TransactOptions } from "../../../api/op
 import { checkId } from "../../../validation/transactions.js";
 import { answerToOutcome, answerToResult, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
-import { queryOf, readObject } from "../protocol/request.js";
+import { queryOf, readObject, withIdempotencyKey } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 export const transactionRoutes: readonly Route[] = [
@@ -23,7 +23,7 @@ export const transactionRoutes: readonly Route[] = [
       const options = { ...rest, ...(checks !== undefined && { checks: withBytes(checks, "checks") }) };
       // The cluster checks what is in the lists.
       const asked = withBytes(operations, "operations") as AnyOperation[];
-      return answerToResult(await cluster.transact(asked, options as TransactOptions));
+      return answerToResult(await cluster.transact(asked, withIdempotencyKey(request, options as TransactOptions)));
     },
   },
   {

@@ -4,10 +4,12 @@ import { streamSSE } from "hono/streaming";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import { AyesError, isTransient } from "../../../api/errors.js";
 import type { ChangesPage, WatchEvent, WatchOptions } from "../../../api/watches.js";
+import { compact } from "../../../support/defined-properties.js";
 import { Watcher } from "../../../transactions/watch.js";
 import { noteStream } from "../http-traffic.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
+import { boundsIn, namesOf, probeOf } from "../protocol/query-keys.js";
 import { queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
@@ -19,7 +21,7 @@ export const watchRoutes: readonly Route[] = [
     operationId: "watch",
     method: "get",
     path: "/v1/watch",
-    answer: (request, { cluster }) => eventsFrom(request, cluster, watchIn(request)),
+    answer: async (request, { cluster }) => eventsFrom(request, cluster, await watchIn(request, cluster)),
   },
 ];
 
@@ -35,10 +37,13 @@ function encoded(event: WatchEvent): Uint8Array {
 }
 
 /** The header of a browser that reconnects says where it was; that is newer than what its address says. */
-function watchIn(request: Request): WatchOptions {
-  const options = queryOf(request, ["prefix", "since", "replica"]);
-  const last = request.req.header("last-event-id");
-  return last ? { ...options, since: last } : options;
+async function watchIn(request: Request, cluster: Cluster): Promise<WatchOptions> {
+  const query = queryOf(request, [...namesOf("prefix"), "since", "replica"]);
+  const { since, replica } = query;
+  const hasKey = probeOf(cluster, compact({ replica }));
+  // A watch must open on a busy cluster too, and then follows the rule that an array is an array key.
+  const { prefix } = await boundsIn(query, (bounds) => hasKey(bounds).catch(() => false));
+  return compact({ prefix, replica, since: request.req.header("last-event-id") || since });
 }
 
 /** An `EventSource` gives up after any status but 200, so a stream that resumes waits for a busy cluster after it has opened. */

@@ -183,7 +183,7 @@ t.test("only our own upgrade is served, and only to ourselves", async (t) => {
     });
   const upgrade = { connection: "Upgrade", upgrade: "ayes" };
   t.equal(await ask(upgrade), 101);
-  t.equal(await ask({ ...upgrade, upgrade: "websocket" }), 400);
+  t.equal(await ask({ ...upgrade, upgrade: "websocket" }), 404);
   t.equal(await ask(upgrade, "/v1/status"), 400);
   t.equal(await ask({ ...upgrade, host: "evil.example" }), 403);
   t.equal(await ask({}), 404);

@@ -134,7 +134,14 @@ function verdictOf({ status, text, socket }: Received): string {
   socket?.destroy();
   if (status === 401 || text.startsWith('{"error":{"code":"too-many-tries"')) return "unauthenticated";
   if (status === 403 && text.includes('"code":"forbidden"')) return "forbidden";
-  return [403, 405, 415, 500].includes(status) || text.includes("there is no route") ? "an error" : "admitted";
+  return [403, 405, 415, 500].includes(status) || /there is no route|upgrade/.test(text.slice(0, 120))
+    ? "an error"
+    : "admitted";
+}
+
+function mismatchOf(route: string, wanted: string, received: Received): string[] {
+  if (verdictOf(received) === wanted) return [];
+  return [`${route} must be ${wanted}: ${received.status} ${received.text.slice(0, 150)}`];
 }
 
 /** Cases that need a costly handshake for each route take a sample, except at a participant without any certificate. */
@@ -151,6 +158,11 @@ function casesOf(credentials: Credentials) {
   );
 }
 
+/** The JDK's client and `curl --http2` send these headers with each request. */
+const OFFER = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "AAMAAABk" };
+const withOffer = (sent: Sent): Sent => ({ ...sent, headers: { ...sent.headers, ...OFFER } });
+const variantsOf = (sent: Sent, connection: string) => (connection === "kept-alive" ? [sent, withOffer(sent)] : [sent]);
+
 /** Returns the kinds of connection that the server has accepted. */
 async function tryRoutes(t: Test, { url, routes, rightOf }: Listener, credentials: Credentials): Promise<string[]> {
   const accepted = new Set<string>();
@@ -161,11 +173,13 @@ async function tryRoutes(t: Test, { url, routes, rightOf }: Listener, credential
     for (const route of chosen) {
       // A proxy sends the requests of all its clients on the same connections, so a connection must not keep an admin's rights.
       if (connection === "kept-alive") await client.send({ path: "/v1/session", headers: tokens.admin.headers });
-      const received = await client.send(requestOf(route, credential));
+      const sent = requestOf(route, credential);
       const { right } = expectedOf(route);
       const wanted = wantedFor(credential.holder, rightOf?.(route, right) ?? right);
-      if (verdictOf(received) !== wanted)
-        wrong.push(`${route} must be ${wanted}: ${received.status} ${received.text.slice(0, 150)}`);
+      for (const request of variantsOf(sent, connection)) {
+        const received = await client.send(request);
+        wrong.push(...mismatchOf(route, wanted, received));
+      }
     }
     if (client.used[connection] > chosen.length / 2) accepted.add(connection);
     client.close();
@@ -283,7 +297,8 @@ t.test("a shared room lends its admin's token only to the room's routes, and onl
     const client = new PlainClient(url, "kept-alive");
     const passed: string[] = [];
     for (const route of server.routes) {
-      const received = await client.send(requestOf(route, { holder: "stranger", headers: { "x-room-key": given } }));
+      const sent = requestOf(route, { holder: "stranger", headers: { "x-room-key": given } });
+      const received = await client.send(given === "wrong" ? sent : withOffer(sent));
       if (verdictOf(received) !== "unauthenticated" && !received.text.includes("serves only the room"))
         passed.push(route);
     }

@@ -27,6 +27,9 @@ const room: Expected = { right: "writeKey", word: "room", body: { unknown: 1 } }
 export const ROUTES: Readonly<Record<string, Right | Expected>> = {
   "GET /healthz": "public",
   "GET /readyz": "public",
+  "OPTIONS /healthz": "public",
+  "OPTIONS /readyz": "public",
+  "OPTIONS /": "public",
   "GET /room": "public",
   "GET /assets/{name}": "public",
   "GET /vote/{node}": "public",

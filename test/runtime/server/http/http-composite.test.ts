@@ -22,7 +22,7 @@ async function scanned(given: Record<string, unknown>): Promise<unknown> {
 t.test("a scan by parts, and by a text that looks like parts", async (t) => {
   t.same(await scanned({ prefixJson: ["list"] }), KEYS.slice(0, 3));
   t.same(await scanned({ prefixJson: ["list", 2] }), KEYS.slice(1, 3));
-  t.same(await scanned({ prefix: '["list"]' }), KEYS.slice(4));
+  await http.refused(t, await http.send('/v1/scan?prefix=["list"]'), 400, /both array keys and string keys/);
   t.same(await scanned({ prefixJson: JSON.stringify('["list"]') }), KEYS.slice(4), "a text in JSON");
   t.same(await scanned({ startJson: ["list", 2], endJson: ["lists"] }), KEYS.slice(1, 3));
   t.same(await scanned({ startJson: ["list", 2], end: "a" }), KEYS.slice(1), "a bound of each form");
@@ -42,7 +42,11 @@ t.test("a constraint of parts is given up", async (t) => {
   };
   const drop = (given: Record<string, unknown>) => http.send(`/v1/constraints?${query(given)}`, { method: "DELETE" });
   await put({ prefix, min: 0, max: 9 });
-  t.match(await drop({ prefix: JSON.stringify(prefix) }), { status: 404 }, "as a text it is another prefix");
+  t.match(
+    await drop({ prefixJson: JSON.stringify(JSON.stringify(prefix)) }),
+    { status: 404 },
+    "as a text it is another prefix",
+  );
   t.match(await drop({ prefixJson: prefix, kinds: "min" }), { status: 200, body: { outcome: "committed" } });
   t.match(await http.send("/v1/constraints"), { body: { constraints: [{ prefix, max: 9 }] } });
   t.match(await drop({ prefixJson: prefix }), { status: 200 });

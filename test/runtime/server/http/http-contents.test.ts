@@ -44,7 +44,7 @@ t.test("what was released cannot be committed", async (t) => {
   const lost = await http.post("/v1/transactions", { operations: [{ op: "writeFile", path: "lost", content }] });
   await http.refused(t, lost, 409, /staged content .* was not found/);
   const digest = `sha-256=:${Buffer.alloc(32).toString("base64")}:`;
-  await http.refused(t, await stage(invoice, { "content-digest": digest }), 400, /but its declared digest is/);
+  await http.refused(t, await stage(invoice, { "content-digest": digest }), 400, /declares another one/);
 });
 
 t.test("small files stand in the transaction; files are copied, renamed and deleted", async (t) => {

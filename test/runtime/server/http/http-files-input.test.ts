@@ -84,8 +84,8 @@ t.test("what is declared must be so, and must fit", async (t) => {
     http.send("/v1/files/declared", { method: "PUT", headers, body });
   const wrong = Buffer.alloc(32).toString("base64");
   for (const body of [BIG, "small"]) {
-    await http.refused(t, await put({ "content-digest": `sha-256=:${wrong}:` }, body), 400, /digest of the source is/);
-    await http.refused(t, await put({ digest: `SHA-256=${wrong}` }, body), 400, /digest of the source is/);
+    await http.refused(t, await put({ "content-digest": `sha-256=:${wrong}:` }, body), 400, /declares another one/);
+    await http.refused(t, await put({ digest: `SHA-256=${wrong}` }, body), 400, /declares another one/);
   }
   await http.refused(t, await put({ "content-digest": "sha-256=abc" }), 400, /sha-256=:BASE64:/);
   await http.refused(t, await put({ digest: "sha-256=abc" }), 400, /sha-256=BASE64/);
@@ -112,7 +112,11 @@ t.test("what is declared must be so, and must fit", async (t) => {
   await http.refused(t, await put({ "content-type": "x".repeat(300) }), 400, /content type such as/);
   await http.refused(t, await http.send("/v1/files/declared"), 404, /file ".*" does not exist/);
   nothingStaged(t);
-  t.match(await put({ "content-digest": "sha-512=:AA==:, md5=x" }), { status: 200 }, "other algorithms do not count");
+  t.match(
+    await put({ "content-digest": "crc32c=:AA==:, unixsum=x" }),
+    { status: 200 },
+    "other algorithms do not count",
+  );
 });
 
 t.test("what cannot fit is refused by its length, before it is sent", async (t) => {

@@ -64,9 +64,11 @@ t.test("the first line and the headers", async (t) => {
 });
 
 t.test("a probe in HTTP/1.0 names no host, as that of HAProxy", async (t) => {
-  const ask = (path: string) => all(dial(http.serving, `GET ${path} HTTP/1.0\r\n\r\n`));
-  t.match(await ask("/readyz"), /^HTTP\/1.1 200 /);
-  t.match(await ask("/v1/status"), /^HTTP\/1.1 403 /);
+  const ask = (line: string) => all(dial(http.serving, `${line} HTTP/1.0\r\n\r\n`));
+  for (const line of ["GET /readyz", "OPTIONS /readyz", "OPTIONS /healthz", "OPTIONS /"])
+    t.match(await ask(line), /^HTTP\/1.1 200 /, line);
+  for (const line of ["GET /v1/status", "OPTIONS /v1/status", "GET /"])
+    t.match(await ask(line), /^HTTP\/1.1 403 /, line);
 });
 
 t.test("a compressed body is refused, not unpacked", async (t) => {
@@ -136,8 +138,10 @@ t.test("so many connections at once", async (t) => {
   t.match(await all(dial(small, probe)), /^HTTP\/1.1 200 /, "it is full, not sick");
   const upgrade = "GET /v1/link HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\nUpgrade: ayes\r\n\r\n";
   isRefusal(t, await all(dial(small, upgrade)), 503, "overloaded", /the server has reached its limit of 3 connections/);
-  const write = "PUT /v1/keys/beyond HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n1";
-  isRefusal(t, await all(dial(small, write)), 503, "overloaded", /./);
+  for (const offer of ["", "Connection: upgrade\r\nUpgrade: h2c\r\n"]) {
+    const write = `PUT /v1/keys/beyond HTTP/1.1\r\nHost: localhost\r\n${offer}Content-Length: 1\r\n\r\n1`;
+    isRefusal(t, await all(dial(small, write)), 503, "overloaded", /./);
+  }
   t.equal((await http.cluster.get("beyond")).value, undefined, "what was refused was not done");
   const crowd = Array.from({ length: 150 }, () => dial(small));
   t.equal(await Promise.race(crowd.map((socket) => all(socket))), "", "those beyond are closed without a word");

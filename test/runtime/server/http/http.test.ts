@@ -248,7 +248,7 @@ t.test("status, pages and methods", async (t) => {
     t.match(await http.raw(path, { method: "HEAD" }), { status: 200 }, path);
   await http.refused(t, await http.send("/v1/status", { method: "POST" }), 405, /POST/);
   await http.refused(t, await http.send("/v1/transactions"), 405, /GET/);
-  await http.refused(t, await http.send("/", { method: "OPTIONS" }), 405, /OPTIONS/);
+  await http.refused(t, await http.send("/v1/status", { method: "OPTIONS" }), 405, /OPTIONS/);
 });
 
 t.test("validators", async (t) => {

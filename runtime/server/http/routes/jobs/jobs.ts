@@ -22,7 +22,7 @@ import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
 import { answerToResult, ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
-import { numberOf, queryOf, readObject } from "../../protocol/request.js";
+import { idempotencyKeyOf, numberOf, queryOf, readObject } from "../../protocol/request.js";
 import { fromBody, fromQuery, type Route } from "../../route.js";
 import { disconnectOf, valueIn } from "./requests.js";
 
@@ -81,10 +81,14 @@ export const jobRoutes: readonly Route[] = [
     operationId: "sendJob",
     method: "post",
     path: "/v1/jobs/{queue}",
+    target: "created",
     async answer(request, { cluster }, queue) {
       const { data, bytes, ...options } = await readObject(request, SENT_FIELDS, BODY_BYTES.value);
       const value = valueIn({ data, bytes }, "data", "bytes") ?? null;
-      const { attempts: _, ...sent } = await cluster.send(queue, value, options as SendOptions);
+      const { attempts: _, ...sent } = await cluster.send(queue, value, {
+        id: idempotencyKeyOf(request),
+        ...options,
+      } as SendOptions);
       if (sent.outcome !== "committed") return answerToResult(sent as never);
       return ok({ outcome: sent.outcome, txn: sent.txn, id: sent.value });
     },

@@ -20,6 +20,7 @@ export const scheduleRoutes: readonly Route[] = [
     operationId: "setSchedule",
     method: "put",
     path: "/v1/schedules/{queue}",
+    target: "created-or-replaced",
     async answer(request, { cluster }, queue) {
       const body = await readObject(request, FIELDS, BODY_BYTES.value);
       const { pattern, name, timeZone } = body;
