@@ -61,7 +61,7 @@ export interface Host {
   abandon?(): Promise<unknown>;
 }
 
-/** Starts a node. `events.exit` is called exactly once, also when the node never became ready. */
+/** Starts a node. `events.exit` is called exactly once, also when the node never became ready, unless the start throws. */
 export type StartHost = (spec: NodeSpec, events: HostEvents) => Host;
 
 export const STUCK = "it was killed, but is still waiting for its disk";

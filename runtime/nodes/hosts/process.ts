@@ -20,12 +20,7 @@ const DIAGNOSE_WITHIN_MS = 30_000;
 export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   const board = new NoticeBoard(events);
   const flushSign = new FlushSignReader();
-  const child = fork(programOf(ENTRY), [], {
-    execArgv: [...childFlags(), `--max-semi-space-size=${YOUNG_MB / 3}`, ROOMY],
-    env: nodeEnvironment(),
-    serialization: "advanced",
-    stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],
-  });
+  const child = forkNode(flushSign);
   const send = (message: PipeMessage) => {
     if (child.connected) child.send(message);
   };
@@ -59,6 +54,20 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     return ended;
   };
   return { kind: "process", pid: child.pid, control, abandon, kill: () => child.kill("SIGKILL") };
+}
+
+function forkNode(flushSign: FlushSignReader): ChildProcess {
+  try {
+    return fork(programOf(ENTRY), [], {
+      execArgv: [...childFlags(), `--max-semi-space-size=${YOUNG_MB / 3}`, ROOMY],
+      env: nodeEnvironment(),
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],
+    });
+  } catch (error) {
+    flushSign.close();
+    throw error;
+  }
 }
 
 function controlPortOf(child: ChildProcess, send: (message: PipeMessage) => void): ControlPort {

@@ -24,7 +24,6 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
   const gate = new WriteGate();
   const { port1: near, port2: far } = new MessageChannel();
   const flushSign = new SharedSignReader();
-  const unguard = guardExit(gate);
   const slots = storageSlots();
   const gone = (reason: string) => {
     slots?.release(threadId);
@@ -34,6 +33,7 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
   };
   const data = { spec, control: far, gate: gate.shared, flushSign: flushSign.shared, slots: slots?.shared };
   const worker = startWorker(data, board, gone);
+  const unguard = guardExit(gate);
   // A worker forgets its id when it exits.
   const { threadId } = worker;
   const control = new RemoteControl(

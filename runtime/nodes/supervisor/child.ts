@@ -1,7 +1,5 @@
 /** A node as its supervisor knows it: its state, and who waits for a change of it. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import type { NodeState } from "../../api/cluster/status.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { Waiters } from "../../async/wake-up.js";
@@ -22,14 +20,24 @@ import {
 } from "./lifecycle.js";
 
 /** What the status shows of a node's lifecycle. `keeper` is the work that keeps the node down. */
-type View = Failure & Pick<Lifecycle, "epoch" | "restarts"> & { state: NodeState; keeper: string | undefined };
+type View = Failure &
+  Pick<Lifecycle, "epoch" | "restarts" | "armed"> & { state: NodeState; keeper: string | undefined };
 
 /** A node as its supervisor knows it. */
 export type Child = Readonly<View> & {
   spec: NodeSpec;
   host: Host | undefined;
-  /** The crash to come, and the incarnation that was told. */
-  armed?: { at: CrashPoint; host: Host } | undefined;
+};
+
+/** `after` returns a function that cancels the timer. */
+export type Clock = { now(): number; after(ms: number, work: () => void): () => void };
+
+export const REAL_CLOCK: Clock = {
+  now: () => performance.now(),
+  after(ms, work) {
+    const timer = setTimeout(work, ms);
+    return () => clearTimeout(timer);
+  },
 };
 
 export type Running = Child & { host: Host };
@@ -39,8 +47,10 @@ export type ChildRecord = Child & {
   readonly life: Lifecycle;
   /** The trace filter with which it was started. */
   traceFilter?: TraceFilter | undefined;
-  /** The backoff, or the time limit of a start. The timer ends with the state that has set it. */
-  timer?: NodeJS.Timeout;
+  /** Cancels the backoff or the time limit. A timer ends with the state that has set it. */
+  cancelTimer?: () => void;
+  /** Resolves when the host that was abandoned last has really ended. */
+  unstuck?: Promise<void>;
   /** Callers that wait until it serves, or is known not to. */
   settled: Waiters;
   /** Callers that wait for its end. */
@@ -52,16 +62,16 @@ export function advance(child: ChildRecord, event: Event): Effect[] {
   const { machine, create, sinceEpoch } = child.spec;
   const isRemote = machine !== undefined;
   const [life, effects] = transition(child.life, event, { isRemote, isOptional: isRemote && !create, sinceEpoch });
-  if (life.state.is !== child.life.state.is) clearTimeout(child.timer);
+  if (life.state.is !== child.life.state.is) child.cancelTimer?.();
   Object.assign(child, viewOf(life));
   return effects;
 }
 
 function viewOf(life: Lifecycle): Required<View> & Pick<ChildRecord, "life"> {
-  const { state, epoch, restarts } = life;
+  const { state, epoch, restarts, armed } = life;
   const { reason, code, remedy } = failureOf(state);
   const keeper = "keeper" in state ? state.keeper : undefined;
-  return { life, state: shownAs(state), epoch, restarts, reason, code, remedy, keeper };
+  return { life, state: shownAs(state), epoch, restarts, armed, reason, code, remedy, keeper };
 }
 
 export function isRunning(child: Child): child is Running {
@@ -82,10 +92,12 @@ export function listenTo({ control }: Host, filter: TraceFilter | undefined): vo
 const SEEN_WITHIN_MS = 1000;
 
 /** Whether a node that was told to crash and stay down has died, and only its end was not seen yet. */
-export async function isDying(child: ChildRecord): Promise<boolean> {
+export async function isDying(child: ChildRecord, clock: Clock): Promise<boolean> {
   if (child.life.state.is !== "crashing" || !child.host) return false;
   const gone = child.gone.wait().then(() => true);
-  const answer = child.host.control.call((control) => control.doubts()).catch(() => sleep(SEEN_WITHIN_MS));
+  const answer = child.host.control
+    .call((control) => control.doubts())
+    .catch(() => new Promise<void>((resolve) => clock.after(SEEN_WITHIN_MS, resolve)));
   return Promise.race([gone, answer.then(() => false)]);
 }
 

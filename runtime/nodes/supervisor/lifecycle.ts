@@ -5,6 +5,7 @@
 
 import { assert } from "../../../actors/protocol.js";
 import type { Millis } from "../../../actors/transaction.js";
+import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import type { NodeState } from "../../api/cluster/status.js";
 import type { ErrorCode } from "../../api/error-codes.js";
 import { STUCK } from "../hosts/host.js";
@@ -17,11 +18,13 @@ export type Failure = { reason?: string | undefined; code?: ErrorCode | undefine
 type Parked = { is: "held" | "gave-up"; failure: Failure };
 /** The work that keeps a node down, and the state to which the node returns afterwards if it was parked. */
 type Fence = { keeper: string; parked: Parked | undefined };
-/** A node whose host was told to end keeps its public state until the exit. */
-type Ending = { shown: NodeState } & (
+/** How far a host has come. */
+type Phase = "starting" | "dialling" | "up";
+/** A host that was told to end stays in its phase until the exit. With `abandons`, a stop does not wait for a host that is stuck. */
+type Ending = { phase: Phase } & (
   | ({ is: "fencing" } & Fence)
   | { is: "condemned"; verdict: Failure }
-  | { is: "stopping" }
+  | { is: "stopping"; abandons: boolean }
 );
 type Hosted = { is: "starting" | "dialling"; failure: Failure } | { is: "up" | "crashing" } | Ending;
 type Unhosted =
@@ -36,24 +39,37 @@ export type Event =
   | { kind: "ready"; epoch: number }
   | { kind: "unreachable"; failure: Failure }
   | { kind: "exit"; failure: Failure; at: Millis }
-  | { kind: "plan-crash"; staysDown: boolean }
+  | { kind: "timeout" }
+  | { kind: "plan-crash"; staysDown: boolean; at?: CrashPoint | undefined }
   | { kind: "condemn"; verdict: Failure }
   | { kind: "fence"; keeper: string }
-  | { kind: "release"; start: boolean; scrubbed: boolean; isStuck: boolean }
+  | { kind: "release"; start: boolean; scrubbed: boolean }
   | { kind: "unstuck" }
   | { kind: "remove" }
   | { kind: "stop" };
 
 export type Effect =
   | { do: "launch"; scrubbed: boolean }
-  | { do: "schedule"; afterMs: Millis; scrubbed: boolean }
+  /** The event happens after that time, unless the node has left its state. */
+  | { do: "schedule"; afterMs: Millis; event: Event }
   | { do: "save-epoch"; epoch: number }
   /** Reports the new state, with this failure in place of the state's own. */
   | { do: "log"; failure?: Failure }
-  | { do: "kill" | "shut-down" | "connect" | "disconnect" | "report-down" | "settle" };
+  | { do: "kill" | "abandon" | "shut-down" | "connect" | "disconnect" | "report-down" | "settle" };
 
-/** `deaths`: when the node has ended recently. */
-export type Lifecycle = { state: State; epoch: number | undefined; restarts: number; deaths: readonly Millis[] };
+export type Lifecycle = {
+  state: State;
+  epoch: number | undefined;
+  restarts: number;
+  /** When the node has ended recently. */
+  deaths: readonly Millis[];
+  /** The point at which the current host will crash. */
+  armed: CrashPoint | undefined;
+  /** Whether the router has learned that the current host is up. */
+  isConnected: boolean;
+  /** Whether an abandoned host may still write to the node's folder. No other host starts meanwhile. */
+  isAbandoned: boolean;
+};
 
 /** `isOptional`: the cluster starts without this node. `sinceEpoch`: its last epoch, which may be of an earlier run of the cluster. */
 export type Placement = { isRemote: boolean; isOptional: boolean; sinceEpoch: number | undefined };
@@ -62,8 +78,15 @@ type Context = Lifecycle & Placement;
 /** The fields that change. Undefined refuses the event. */
 type Change = (Partial<Lifecycle> & { effects?: (Effect | false)[] }) | undefined;
 
-export const NEW: Lifecycle = { state: { is: "new" }, epoch: undefined, restarts: 0, deaths: [] };
+const NO_HOST = { armed: undefined, isConnected: false };
+export const NEW: Lifecycle = {
+  ...{ state: { is: "new" }, epoch: undefined, restarts: 0, deaths: [], isAbandoned: false },
+  ...NO_HOST,
+};
 
+/** A start may read the whole store, about a million rows in some seconds. */
+const START_LIMIT: Effect = { do: "schedule", afterMs: 10 * 60_000, event: { kind: "timeout" } };
+const END_LIMIT: Effect = { do: "schedule", afterMs: 3000, event: { kind: "timeout" } };
 const UNCHANGED: Change = {};
 const LOG: Effect = { do: "log" };
 const KILL: Effect = { do: "kill" };
@@ -85,7 +108,7 @@ const SHOWN: Readonly<Record<Exclude<State, Ending>["is"], NodeState>> = {
 
 /** The state that the status and the log show. */
 export function shownAs(state: State): NodeState {
-  return isEnding(state) ? state.shown : SHOWN[state.is];
+  return SHOWN[isEnding(state) ? state.phase : state.is];
 }
 
 export function failureOf(state: State): Failure {
@@ -113,8 +136,10 @@ function changeOf(node: Context, event: Event): Change {
       return onUnreachable(node, event.failure);
     case "exit":
       return onExit(node, event.failure, event.at);
+    case "timeout":
+      return onTimeout(state);
     case "plan-crash":
-      return onPlanCrash(state, event.staysDown);
+      return onPlanCrash(node, event);
     case "condemn":
       return onCondemn(state, event.verdict);
     case "fence":
@@ -135,15 +160,17 @@ function onStart(node: Context, scrubbed: boolean): Change {
   const { state } = node;
   if ("keeper" in state || state.is === "stuck") return undefined;
   if (isStopping(state)) return UNCHANGED;
-  return isHosted(state) ? { deaths: [] } : { ...launch(node, scrubbed), deaths: [] };
+  return phaseOf(state) ? { deaths: [] } : { ...launch(node, scrubbed), deaths: [] };
 }
 
 /** A node on another machine may have kept running, so it shows as starting only at the first dial. */
-function launch({ state, epoch, isRemote, isOptional }: Context, scrubbed: boolean): Change {
-  const wasDown = shownAs(state) === "down";
+function launch({ state, epoch, isRemote, isOptional, isAbandoned }: Context, scrubbed: boolean): Change {
+  if (isAbandoned) return { state: { is: "stuck", failure: { reason: STUCK, code: "storage-failed" } } };
+  const wasDown = state.is === "backoff" || state.is === "stuck";
   const is = isRemote && (epoch !== undefined || wasDown) ? "dialling" : "starting";
   const isNews = !isOptional && !(wasDown && is === "dialling");
-  return { state: { is, failure: failureOf(state) }, effects: [isNews && LOG, { do: "launch", scrubbed }] };
+  const effects: (Effect | false)[] = [isNews && LOG, !isRemote && START_LIMIT, { do: "launch", scrubbed }];
+  return { state: { is, failure: failureOf(state) }, effects };
 }
 
 /** A host can become ready after it was told to end. The other nodes must then still learn of that epoch, and of its end. */
@@ -156,7 +183,8 @@ function onReady(node: Context, epoch: number): Change {
   // A node that was still starting could not receive the request to shut down.
   const next: Effect[] = state.is === "stopping" ? [{ do: "shut-down" }] : [{ do: "connect" }, SETTLE];
   return {
-    state: isEnding(state) ? { ...state, shown: "up" } : { is: "up" },
+    state: isEnding(state) ? { ...state, phase: "up" } : { is: "up" },
+    isConnected: state.is !== "stopping",
     epoch,
     restarts: node.restarts + (isReturn && !hasRunOn ? 1 : 0),
     effects: [{ do: "save-epoch", epoch }, hasRunOn ? { do: "log", failure: { reason } } : LOG, ...next],
@@ -175,14 +203,20 @@ function onUnreachable({ state, isOptional }: Context, failure: Failure): Change
 
 function onExit(node: Context, failure: Failure, at: Millis): Change {
   const { state } = node;
-  if (!isHosted(state)) return undefined;
-  const wasUp = shownAs(state) === "up";
-  const isAwaited = shownAs(state) === "starting" && node.epoch === undefined;
+  if (!phaseOf(state)) return undefined;
+  const isAwaited = phaseOf(state) === "starting" && node.epoch === undefined;
   // UP5. After a clean stop, no log may say that its node has outlived the others.
-  const isReported = (wasUp || isAwaited) && state.is !== "stopping";
+  const isReported = (phaseOf(state) === "up" || isAwaited) && state.is !== "stopping";
   const change = isEnding(state) ? finishEnding(state, failure) : applyPolicy(node, failure, at);
-  const effects = change?.effects ?? [];
-  return { ...change, effects: [wasUp && { do: "disconnect" }, isReported && { do: "report-down" }, ...effects] };
+  const reports: (Effect | false)[] = [node.isConnected && { do: "disconnect" }, isReported && { do: "report-down" }];
+  return { ...change, ...NO_HOST, effects: [...reports, ...(change?.effects ?? [])] };
+}
+
+/** A host that survives its kill is stuck in a call to its disk. */
+function onTimeout(state: State): Change {
+  if (state.is === "fencing" || (state.is === "stopping" && state.abandons))
+    return { isAbandoned: true, effects: [{ do: "abandon" }] };
+  return state.is === "starting" || state.is === "stopping" ? { effects: [KILL] } : undefined;
 }
 
 function finishEnding(state: Ending, failure: Failure): Change {
@@ -194,7 +228,7 @@ function finishEnding(state: Ending, failure: Failure): Change {
 
 function applyPolicy(node: Context, { code, reason }: Failure, at: Millis): Change {
   const { state, isRemote: isElsewhere } = node;
-  const [wasUp, everUp] = [shownAs(state) === "up", node.epoch !== undefined];
+  const [wasUp, everUp] = [phaseOf(state) === "up", node.epoch !== undefined];
   const deaths = withDeath(node.deaths, wasUp, at);
   const hold = state.is === "crashing" ? "it was told to stay down until it is restarted" : undefined;
   const fate = fateOf({ code, reason, wasUp, everUp, isElsewhere, hold, history: deaths });
@@ -202,7 +236,11 @@ function applyPolicy(node: Context, { code, reason }: Failure, at: Millis): Chan
     return { state: { is: fate.state, failure: { code, reason: fate.reason } }, deaths, effects: [LOG, SETTLE] };
   // A machine that refuses every dial for the same reason is logged once.
   const isRepeated = state.is === "dialling" && state.failure.reason === reason;
-  const retry: Effect = { do: "schedule", afterMs: fate.restartAfterMs, scrubbed: fate.scrubbed };
+  const retry: Effect = {
+    do: "schedule",
+    afterMs: fate.restartAfterMs,
+    event: { kind: "retry", scrubbed: fate.scrubbed },
+  };
   return {
     state: { is: "backoff", failure: { ...failureOf(state), code, reason } },
     deaths,
@@ -211,16 +249,17 @@ function applyPolicy(node: Context, { code, reason }: Failure, at: Millis): Chan
   };
 }
 
-function onPlanCrash(state: State, staysDown: boolean): Change {
-  if (shownAs(state) !== "up") return undefined;
-  return isEnding(state) ? UNCHANGED : { state: { is: staysDown ? "crashing" : "up" } };
+function onPlanCrash({ state }: Context, { staysDown, at }: Extract<Event, { kind: "plan-crash" }>): Change {
+  if (phaseOf(state) !== "up") return undefined;
+  return isEnding(state) ? { armed: at } : { state: { is: staysDown ? "crashing" : "up" }, armed: at };
 }
 
 function onCondemn(state: State, verdict: Failure): Change {
   const parked: Parked = { is: "gave-up", failure: verdict };
   if (isStopping(state)) return UNCHANGED;
   if ("keeper" in state) return { state: { ...state, parked } };
-  if (isHosted(state)) return { state: { is: "condemned", shown: shownAs(state), verdict }, effects: [KILL] };
+  const phase = phaseOf(state);
+  if (phase) return { state: { is: "condemned", phase, verdict }, effects: [KILL] };
   return { state: parked, effects: [LOG, SETTLE] };
 }
 
@@ -228,24 +267,25 @@ function onFence(state: State, keeper: string): Change {
   if ("keeper" in state) return undefined;
   if (isStopping(state)) return UNCHANGED;
   if (state.is === "held" || state.is === "gave-up") return { state: fenced({ keeper, parked: state }) };
-  if (!isHosted(state)) return { state: fenced({ keeper, parked: undefined }), effects: [SETTLE] };
+  const phase = phaseOf(state);
+  if (!phase) return { state: fenced({ keeper, parked: undefined }), effects: [SETTLE] };
   const parked: Parked | undefined = state.is === "condemned" ? { is: "gave-up", failure: state.verdict } : undefined;
-  return { state: { is: "fencing", shown: shownAs(state), keeper, parked }, effects: [KILL] };
+  return { state: { is: "fencing", phase, keeper, parked }, effects: [END_LIMIT, KILL] };
 }
 
-function onRelease(node: Context, { start, scrubbed, isStuck }: Extract<Event, { kind: "release" }>): Change {
+function onRelease(node: Context, { start, scrubbed }: Extract<Event, { kind: "release" }>): Change {
   const { state } = node;
   if (isStopping(state)) return UNCHANGED;
   if (state.is !== "fenced") return undefined;
-  if (isStuck) return { state: { is: "stuck", failure: { reason: STUCK, code: "storage-failed" } } };
-  return state.parked && !start ? { state: state.parked } : { ...launch(node, scrubbed), deaths: [] };
+  return state.parked && !start && !node.isAbandoned
+    ? { state: state.parked }
+    : { ...launch(node, scrubbed), deaths: [] };
 }
 
-/** An abandoned host has really ended. No other host may have used its folder meanwhile. */
+/** An abandoned host has really ended. */
 function onUnstuck(node: Context): Change {
-  const { is } = node.state;
-  if (is === "stuck") return launch(node, false);
-  return is === "fenced" || is === "gave-up" || is === "stopped" ? UNCHANGED : undefined;
+  if (!node.isAbandoned) return undefined;
+  return { ...(node.state.is === "stuck" && launch({ ...node, isAbandoned: false }, false)), isAbandoned: false };
 }
 
 function onRemove({ is }: State): Change {
@@ -256,8 +296,10 @@ function onRemove({ is }: State): Change {
 /** Killing the host of a node on another machine only closes the connection. */
 function onStop({ state, isRemote }: Context): Change {
   if (isStopping(state)) return UNCHANGED;
-  if (!isHosted(state)) return { state: { is: "stopped", failure: failureOf(state) }, effects: [SETTLE] };
-  return { state: { is: "stopping", shown: shownAs(state) }, effects: [isRemote ? KILL : { do: "shut-down" }] };
+  const phase = phaseOf(state);
+  if (!phase) return { state: { is: "stopped", failure: failureOf(state) }, effects: [SETTLE] };
+  const effects: Effect[] = [END_LIMIT, isRemote ? KILL : { do: "shut-down" }];
+  return { state: { is: "stopping", phase, abandons: state.is === "fencing" }, effects };
 }
 
 function fenced({ keeper, parked }: Fence): State {
@@ -265,15 +307,18 @@ function fenced({ keeper, parked }: Fence): State {
 }
 
 function isEnding(state: State): state is Ending {
-  return "shown" in state;
+  return "phase" in state;
 }
 
-function isHosted(state: State): boolean {
-  return isEnding(state) || state.is === "starting" || state.is === "dialling" || shownAs(state) === "up";
+/** Undefined for a node without a host. */
+function phaseOf(state: State): Phase | undefined {
+  if (isEnding(state)) return state.phase;
+  if (state.is === "up" || state.is === "crashing") return "up";
+  return state.is === "starting" || state.is === "dialling" ? state.is : undefined;
 }
 
 function isLaunching(state: State): boolean {
-  return isHosted(state) && shownAs(state) !== "up";
+  return phaseOf(state) === "starting" || phaseOf(state) === "dialling";
 }
 
 function isStopping({ is }: State): boolean {

@@ -30,7 +30,7 @@ const BACKOFF: Backoff = { firstMs: 20, maxMs: 1000 };
 const HOPELESS: ReadonlySet<ErrorCode | undefined> = new Set([...DAMAGES, "other-version", "not-writable"]);
 
 /** The computer was out of files, processes or memory, which passes. */
-const LACK = /\b(EMFILE|ENFILE|EAGAIN|ENOMEM)\b|Too many open files|Resource temporarily unavailable/;
+export const LACK = /\b(EMFILE|ENFILE|EAGAIN|ENOMEM)\b|Too many open files|Resource temporarily unavailable/;
 
 /** Adds a death to the history. Old ones do not count, unless the node has not been up since. */
 export function withDeath(history: readonly Millis[], wasUp: boolean, now: Millis): Millis[] {

@@ -8,24 +8,27 @@ import type { NodeId } from "../../../actors/transaction.js";
 import { type CrashPlan, VOTE_NO } from "../../api/cluster/crash-points.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
-import { TIMED_OUT, within } from "../../async/deadline.js";
+import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { ANSWER_MS, type Call } from "../control.js";
-import { type Host, type Report, STUCK, type StartHost } from "../hosts/host.js";
+import { type Host, type HostEvents, type Report, STUCK, type StartHost } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
 import {
   advance,
   type Child,
   type ChildRecord,
+  type Clock,
   callIfUp,
   isDying,
   isRunning,
   lifeOf,
   listenTo,
   newChild,
+  REAL_CLOCK,
 } from "./child.js";
 import { FailureDetector } from "./failure-detector.js";
 import type { Effect, Event, Failure } from "./lifecycle.js";
+import { LACK } from "./restart-policy.js";
 
 export type SupervisorOptions = {
   start: StartHost;
@@ -39,6 +42,7 @@ export type SupervisorOptions = {
   report?(report: Report, node: NodeId): void;
   /** Called when the state of a node changes. */
   life?(life: Life): void;
+  clock?: Clock;
 };
 
 /**
@@ -47,23 +51,24 @@ export type SupervisorOptions = {
  */
 export type Release = (start: boolean, scrubbed?: boolean) => Promise<void>;
 
-const STOP_MS = 3000;
 /** How long work on the folder of an abandoned node waits for a slow disk. */
 const DISK_MS = 20_000;
-/** How long a start may take. It may read the whole store, about a million rows in some seconds. */
-const START_MS = 10 * 60_000;
 
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #children = new Map<NodeId, ChildRecord>();
   readonly #detector = new FailureDetector();
-  /** The real ends of abandoned hosts. Until then, nothing may use the folder of that node. */
-  readonly #abandoned = new Map<NodeId, Promise<unknown>>();
+  /** The abandoned host of a removed node may still use its folder. */
+  readonly #removed = new Map<NodeId, ChildRecord>();
+  /** The event whose effects are running, and the events that those effects have caused. */
+  readonly #queue: (() => void)[] = [];
+  readonly #clock: Clock;
   #traceFilter: TraceFilter | undefined;
   #stopping = false;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
+    this.#clock = options.clock ?? REAL_CLOCK;
   }
 
   /**
@@ -134,9 +139,8 @@ export class Supervisor {
       );
     const { at } = plan;
     if (at === VOTE_NO) return host.control.call((control) => control.validate({ rule: "no-next" }));
-    this.#handle(child, { kind: "plan-crash", staysDown: plan.restart === false });
+    this.#handle(child, { kind: "plan-crash", staysDown: plan.restart === false, at: at ?? child.armed });
     if (at !== undefined) {
-      child.armed = { at, host };
       const armed = host.control.call((control) => control.arm({ ...plan, at }));
       // A busy node may crash before its answer leaves: that is what was asked for.
       return armed.catch((error: unknown) => {
@@ -151,9 +155,9 @@ export class Supervisor {
 
   /** Starts a node that is down, and waits until it serves. For a node that is up, it cancels a planned crash. */
   async restart(node: NodeId): Promise<void> {
-    if (this.#abandoned.has(node)) await this.requireEnded(node);
     const child = this.#child(node);
-    const isAlive = child.state === "up" && !(await isDying(child));
+    if (child.life.isAbandoned) await this.requireEnded(node);
+    const isAlive = child.state === "up" && !(await isDying(child, this.#clock));
     if (child.keeper !== undefined)
       throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
     if (isAlive) return this.#disarm(child);
@@ -173,8 +177,10 @@ export class Supervisor {
 
   /** Rejects with `unavailable` if an abandoned thread or process may still write to the folder of this node. */
   async requireEnded(node: NodeId): Promise<void> {
-    const ended = this.#abandoned.get(node);
-    if (!ended || (await within(DISK_MS, ended)) !== TIMED_OUT) return;
+    const child = this.#children.get(node) ?? this.#removed.get(node);
+    if (!child?.life.isAbandoned) return;
+    await new Promise<void>((resolve) => child.unstuck?.then(this.#clock.after(DISK_MS, resolve)).then(resolve));
+    if (!child.life.isAbandoned) return;
     const next = this.#children.has(node) ? "run `ayes status` to see how to go on" : "choose another name";
     throw new AyesError("unavailable", `the folder of ${node} is in use: ${STUCK}. Nothing was changed`, {
       node,
@@ -186,18 +192,14 @@ export class Supervisor {
   async fence(node: NodeId, keeper: string): Promise<Release> {
     const child = this.#child(node);
     if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is already ${child.keeper}`, { node });
-    const { host } = child;
-    const gone = host && child.gone.wait();
+    const gone = child.host && child.gone.wait();
     this.#handle(child, { kind: "fence", keeper });
-    if (gone) {
-      await within(STOP_MS, gone);
-      const ended = child.host === host ? host.abandon?.().then(() => this.#onUnstuck(child)) : undefined;
-      if (ended) this.#abandoned.set(node, ended);
-      await gone;
-    }
+    await gone;
     return async (start, scrubbed = false) => {
-      this.#handle(child, { kind: "release", start, scrubbed, isStuck: this.#abandoned.has(node) });
-      if (child.host) await this.#serving(child);
+      const { state } = child.life;
+      const staysDown = state.is !== "fenced" || child.life.isAbandoned || (state.parked && !start);
+      this.#handle(child, { kind: "release", start, scrubbed });
+      if (!staysDown) await this.#serving(child);
     };
   }
 
@@ -213,7 +215,9 @@ export class Supervisor {
 
   /** Removes a node that is kept down. */
   remove(node: NodeId): void {
-    this.#handle(this.#child(node), { kind: "remove" });
+    const child = this.#child(node);
+    this.#handle(child, { kind: "remove" });
+    if (child.life.isAbandoned) this.#removed.set(node, child);
     this.#children.delete(node);
   }
 
@@ -230,8 +234,39 @@ export class Supervisor {
     return children;
   }
 
+  /** Throws if the caller's own event is illegal. */
   #handle(child: ChildRecord, event: Event): void {
-    for (const effect of advance(child, event)) this.#perform(child, effect);
+    this.#serially(child, () => this.#step(child, event));
+  }
+
+  /** An event that an effect causes, such as an exit inside `kill`, waits for the remaining effects of the current event. */
+  #serially(child: ChildRecord, work: () => void): void {
+    if (this.#queue.length > 0) return void this.#queue.push(() => this.#guard(child, work));
+    this.#queue.push(work);
+    try {
+      work();
+    } finally {
+      for (this.#queue.shift(); this.#queue.length > 0; this.#queue.shift()) this.#queue[0]?.();
+    }
+  }
+
+  #step(child: ChildRecord, event: Event): void {
+    for (const effect of advance(child, event)) this.#guard(child, () => this.#perform(child, effect));
+  }
+
+  /** Hosts and timers call back on the application's event loop, where an exception would end the whole process. */
+  #guard({ spec: { self: node } }: Child, work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      const says = `the supervisor has failed while it handled an event of ${node}: ${messageOf(error)}`;
+      const entry = { level: "error", event: "inside-error", says, node, stack: reportOf(error) } as const;
+      this.#options.report?.({ notice: "log", entry }, node);
+    }
+  }
+
+  #post(child: ChildRecord, work: () => void): void {
+    this.#serially(child, () => this.#guard(child, work));
   }
 
   #perform(child: ChildRecord, effect: Effect): void {
@@ -239,9 +274,8 @@ export class Supervisor {
       case "launch":
         return this.#launch(child, effect.scrubbed);
       case "schedule":
-        child.timer = setTimeout(
-          () => this.#handle(child, { kind: "retry", scrubbed: effect.scrubbed }),
-          effect.afterMs,
+        child.cancelTimer = this.#clock.after(effect.afterMs, () =>
+          this.#post(child, () => this.#step(child, effect.event)),
         );
         return;
       case "save-epoch":
@@ -252,6 +286,11 @@ export class Supervisor {
         return this.#options.life?.(lifeOf(child, effect.failure ?? child));
       case "kill":
         return child.host?.kill();
+      case "abandon":
+        child.unstuck = Promise.resolve(child.host?.abandon?.()).then(() =>
+          this.#post(child, () => this.#step(child, { kind: "unstuck" })),
+        );
+        return;
       case "shut-down":
         return void child.host?.control.call((control) => control.stop()).catch(() => undefined);
       case "connect":
@@ -266,24 +305,31 @@ export class Supervisor {
   }
 
   #launch(child: ChildRecord, scrubbed: boolean): void {
+    let isOver = false;
     // A message of a process or a failed dial can arrive after the exit, when the node may have its next host.
-    const handle = (event: Event): void => (child.host === host ? this.#handle(child, event) : undefined);
-    child.traceFilter = this.#traceFilter;
-    const host = this.#options.start(
-      { ...child.spec, scrubbed, traceFilter: child.traceFilter },
-      {
-        ready: (epoch) => handle({ kind: "ready", epoch }),
-        away: (reason, remedy) => handle({ kind: "unreachable", failure: { reason, remedy } }),
-        exit: (failure) => {
-          child.host = undefined;
+    const post = (event: Event): void =>
+      this.#post(child, () => {
+        if (isOver) return;
+        if (event.kind === "exit") {
+          [isOver, child.host] = [true, undefined];
           child.gone.wakeAll();
-          this.#handle(child, { kind: "exit", failure, at: performance.now() });
-        },
-        report: (report) => this.#options.report?.(report, child.spec.self),
-      },
-    );
-    child.host = host;
-    if (host.kind !== "machine") child.timer = setTimeout(() => host.kill(), START_MS);
+        }
+        this.#step(child, event);
+      });
+    const events: HostEvents = {
+      ready: (epoch) => post({ kind: "ready", epoch }),
+      away: (reason, remedy) => post({ kind: "unreachable", failure: { reason, remedy } }),
+      exit: (failure) => post({ kind: "exit", failure, at: this.#clock.now() }),
+      report: (report) => this.#guard(child, () => this.#options.report?.(report, child.spec.self)),
+    };
+    child.traceFilter = this.#traceFilter;
+    try {
+      child.host = this.#options.start({ ...child.spec, scrubbed, traceFilter: child.traceFilter }, events);
+    } catch (error) {
+      // A shortage of threads or descriptors passes. Any other failure, such as a missing permission, fails a first start immediately.
+      const reason = `it could not be started: ${messageOf(error)}`;
+      events.exit({ code: LACK.test(reason) ? "overloaded" : "invalid", reason });
+    }
   }
 
   /** Links come before the report that a node is up, so that no message is lost. */
@@ -303,23 +349,15 @@ export class Supervisor {
 
   async #disarm(child: ChildRecord): Promise<void> {
     const { armed, host } = child;
-    if (!armed || armed.host !== host) return;
+    if (!armed || !host) return;
     await host.control.call((control) => control.arm(undefined));
-    child.armed = undefined;
     if (child.host === host) this.#handle(child, { kind: "plan-crash", staysDown: false });
-  }
-
-  #onUnstuck(child: ChildRecord): void {
-    this.#abandoned.delete(child.spec.self);
-    this.#handle(child, { kind: "unstuck" });
   }
 
   async #stop(child: ChildRecord): Promise<void> {
     const gone = child.host && child.gone.wait();
-    const force = setTimeout(() => child.host?.kill(), STOP_MS);
     this.#handle(child, { kind: "stop" });
     await gone;
-    clearTimeout(force);
   }
 
   /** Resolves when a node that is starting serves, and rejects with its failure otherwise. */

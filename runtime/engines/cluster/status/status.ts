@@ -76,7 +76,7 @@ function nodeStatus(child: Child, inspected: Inspected | undefined, seen: Seen):
     restarts,
     ...diagnose(child, report, seen),
     ...(unansweredMs !== undefined && { unansweredMs }),
-    ...(armed && armed.host === host && { armed: armed.at }),
+    ...(armed && { armed }),
     ...(validator.rule !== "always" && { validator }),
     ...(report?.details && { details: report.details }),
   };

@@ -24,10 +24,11 @@ const EVENTS: { [Kind in Event["kind"]]: Event & { kind: Kind } } = {
   ready: { kind: "ready", epoch: 2 },
   unreachable: { kind: "unreachable", failure },
   exit: { kind: "exit", failure, at: 0 },
+  timeout: { kind: "timeout" },
   "plan-crash": { kind: "plan-crash", staysDown: true },
   condemn: { kind: "condemn", verdict },
   fence: { kind: "fence", keeper: fence.keeper },
-  release: { kind: "release", start: false, scrubbed: false, isStuck: false },
+  release: { kind: "release", start: false, scrubbed: false },
   unstuck: { kind: "unstuck" },
   remove: { kind: "remove" },
   stop: { kind: "stop" },
@@ -36,7 +37,6 @@ const VARIANTS: Event[] = [
   { ...EVENTS.exit, failure: verdict },
   { ...EVENTS["plan-crash"], staysDown: false },
   { ...EVENTS.release, start: true },
-  { ...EVENTS.release, isStuck: true },
 ];
 
 type Legal = Partial<Record<Event["kind"], State["is"]>>;
@@ -52,7 +52,7 @@ const TABLE: { [Is in State["is"]]: [State & { is: Is }, Legal] } = {
   new: [{ is: "new" }, { ...UNHOSTED, start: "starting" }],
   starting: [
     { is: "starting", failure },
-    { ...LAUNCHING, start: "starting" },
+    { ...LAUNCHING, start: "starting", timeout: "starting" },
   ],
   dialling: [
     { is: "dialling", failure },
@@ -61,16 +61,16 @@ const TABLE: { [Is in State["is"]]: [State & { is: Is }, Legal] } = {
   up: [{ is: "up" }, { ...HOSTED, start: "up", exit: "backoff", "plan-crash": "crashing" }],
   crashing: [{ is: "crashing" }, { ...HOSTED, ...staying("crashing", "start", "plan-crash"), exit: "held" }],
   condemned: [
-    { is: "condemned", shown: "up", verdict },
+    { is: "condemned", phase: "up", verdict },
     { ...HOSTED, ...staying("condemned", "start", "plan-crash"), exit: "gave-up" },
   ],
   fencing: [
-    { is: "fencing", shown: "starting", ...fence },
-    { ...staying("fencing", "ready", "unreachable", "condemn"), exit: "fenced", stop: "stopping" },
+    { is: "fencing", phase: "starting", ...fence },
+    { ...staying("fencing", "ready", "unreachable", "condemn", "timeout"), exit: "fenced", stop: "stopping" },
   ],
   stopping: [
-    { is: "stopping", shown: "up" },
-    { ...staying("stopping", ...IGNORED_AT_STOP, "plan-crash"), exit: "stopped" },
+    { is: "stopping", phase: "up", abandons: false },
+    { ...staying("stopping", ...IGNORED_AT_STOP, "plan-crash", "timeout"), exit: "stopped" },
   ],
   backoff: [
     { is: "backoff", failure },
@@ -107,7 +107,12 @@ function attempt(life: Lifecycle, event: Event, placement: Placement): ReturnTyp
 t.test("each event leads to its state, or is refused", async (t) => {
   for (const [state, legal] of Object.values(TABLE)) {
     const found = Object.values(EVENTS).flatMap((event) => {
-      const [next] = attempt({ ...NEW, state, epoch: 1 }, event, LOCAL) ?? [];
+      const [next] =
+        attempt(
+          { ...NEW, state, epoch: 1, isAbandoned: event.kind === "unstuck" && "unstuck" in legal },
+          event,
+          LOCAL,
+        ) ?? [];
       return next ? [[event.kind, next.state.is]] : [];
     });
     t.same(Object.fromEntries(found), legal, state.is);
@@ -131,7 +136,11 @@ function after({ life, hosts, isConnected }: World, event: Event, placement: Pla
 
 function isSound({ life, hosts, isConnected }: World): boolean {
   const mayExit = attempt(life, EVENTS.exit, LOCAL) !== undefined;
-  return hosts === Number(mayExit) && (life.state.is === "stopping" || isConnected === (shownAs(life.state) === "up"));
+  return (
+    hosts === Number(mayExit) &&
+    isConnected === life.isConnected &&
+    (life.state.is === "stopping" || isConnected === (shownAs(life.state) === "up"))
+  );
 }
 
 function explore(placement: Placement): { worlds: World[]; arrows: string[] } {
