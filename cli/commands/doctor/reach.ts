@@ -107,10 +107,11 @@ export const tokens: Check = {
   name: "tokens",
   look: async ({ folder, host }) => {
     const { readTokenFile, tokensPath } = await import("../../../runtime/server/access/token-file.js");
-    const { tokens: made, anonymous } = readTokenFile(tokensPath(folder));
+    const { tokens: made, anonymous, isLost } = readTokenFile(tokensPath(folder));
     const data = `--data ${shellWord(folder)}`;
     if (made.length === 0) {
       const fix = `ayes token add NAME --role admin ${data}`;
+      if (isLost) return [{ says: "tokens.json is missing, so every client is refused", fix }];
       if (!isLoopback(host)) return [{ says: `other computers can reach ${host}, but no token exists`, fix }];
       if (anonymous === "refused") return [{ says: "the last token was removed, so every client is refused", fix }];
       return [{ says: "no tokens exist, so every user of this computer has full access" }];

@@ -96,12 +96,14 @@ async function listTokens(flags: TokenFlags): Promise<number> {
   const { requireFolder } = await import("../../../runtime/server/access/token-desk.js");
   const folder = folderOf(flags);
   requireFolder(folder);
-  const { tokens, anonymous } = readTokenFile(tokensPath(folder));
+  const { tokens, anonymous, isLost } = readTokenFile(tokensPath(folder));
   const view = viewOf(process.stdout, flags, "ayes ");
   if (view.json) for (const token of tokens) process.stdout.write(`${jsonLine(factsOf(token))}\n`);
   else if (tokens.length > 0) process.stdout.write(`${tableOf(view, tokens)}\n`);
   else if (!view.quiet)
-    process.stderr.write(`no tokens exist, so ${anonymous === "refused" ? closedText(folder) : OPEN}\n`);
+    process.stderr.write(
+      `${isLost ? "tokens.json is missing" : "no tokens exist"}, so ${anonymous === "refused" ? closedText(folder) : OPEN}\n`,
+    );
   return EXIT.done;
 }
 

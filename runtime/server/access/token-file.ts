@@ -1,6 +1,6 @@
 /** The file of tokens in the data folder: readable by its owner only, and replaced as a whole. */
 
-import { closeSync, fchmodSync, fstatSync, openSync, readFileSync, statSync } from "node:fs";
+import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../api/composite-keys.js";
@@ -22,10 +22,15 @@ export type Token = Grant & {
   readonly expiresAt?: number;
 };
 
-/** `anonymous` says whether clients without a token are served. It is absent if no operator has decided that. */
-export type TokenFile = { tokens: Token[]; anonymous?: "allowed" | "refused" };
+/**
+ * `anonymous` says whether clients without a token are served. It is absent if no operator has decided that. `isLost`: the folder has
+ * required tokens, and its file is missing.
+ */
+export type TokenFile = { tokens: Token[]; anonymous?: "allowed" | "refused"; isLost?: boolean };
 
 const FILE = "tokens.json";
+/** An empty file that keeps a server closed when `tokens.json` is lost. */
+const MARK = "tokens-required";
 const LOCK = "tokens.lock";
 const FORMAT = 1;
 const LOCK_PATIENCE_MS = 5000;
@@ -47,17 +52,17 @@ export function readTokens(folder: string): Token[] {
 /** Like `readTokens`, for a file of any name. */
 export function readTokenFile(path: string): TokenFile {
   const text = readPrivately(path);
-  if (text === undefined) return { tokens: [] };
+  const isMarked = existsSync(join(dirname(path), MARK));
+  if (text === undefined) return { tokens: [], ...(isMarked && { anonymous: "refused", isLost: true }) };
   // Invalid JSON is reported below, like JSON of another shape.
   const { format, tokens, anonymous } = tryOr(null, () => JSON.parse(text) as Record<string, unknown> | null) ?? {};
   if (format !== FORMAT || !Array.isArray(tokens) || !tokens.every(isToken)) {
     throw new AyesError("invalid", `the token file ${path} is damaged`, {
-      next:
-        `run \`ayes token add NAME --role admin --data NEW_FOLDER\`, and move NEW_FOLDER/${FILE} over the damaged file. ` +
-        "Do not just delete it, because a server that starts without it requires no token",
+      next: `run \`ayes token add NAME --role admin --data NEW_FOLDER\`, and move NEW_FOLDER/${FILE} over the damaged file`,
     });
   }
-  if (tokens.length === 0) return { tokens, ...(anonymous === "allowed" && { anonymous }) };
+  if (tokens.length === 0 && anonymous === "allowed") return { tokens, anonymous };
+  if (tokens.length === 0 && !isMarked) return { tokens };
   return { tokens: tokens.filter(({ digest }) => digest !== PLACEHOLDER.digest), anonymous: "refused" };
 }
 
@@ -77,10 +82,18 @@ export async function changeTokens(
     const empty = anonymous === "allowed" ? { tokens, anonymous } : { tokens: [PLACEHOLDER] };
     const stored = { format: FORMAT, ...(tokens.length > 0 ? { tokens } : empty) };
     writeBeside(folder, FILE, `${JSON.stringify(stored, undefined, 2)}\n`);
+    markRequired(folder, tokens.length > 0 || anonymous === "refused");
     return tokens;
   } finally {
     release();
   }
+}
+
+/** Records outside of the token file whether the folder's server requires tokens. */
+export function markRequired(folder: string, isRequired: boolean): void {
+  if (isRequired === existsSync(join(folder, MARK))) return;
+  if (isRequired) writeBeside(folder, MARK, "");
+  else rmSync(join(folder, MARK), { force: true });
 }
 
 async function lock(folder: string): Promise<() => void> {

@@ -1,11 +1,13 @@
 /** The valid tokens. Each look-up notices a changed file, so a change needs no restart. */
 
 import { timingSafeEqual } from "node:crypto";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { SHAPE_FILE } from "../../engines/cluster/data-folder/cluster-file.js";
 import { digestOf } from "./secret.js";
-import { readTokenFile, type Token } from "./token-file.js";
+import { markRequired, readTokenFile, type Token } from "./token-file.js";
 
 export class Tokens {
   readonly #path: string | undefined;
@@ -17,6 +19,7 @@ export class Tokens {
   #flaw: string | undefined;
   /** Only a file that allows anonymous clients resets this, so deleting or emptying the file opens nothing. */
   #isClosed = false;
+  #warning: string | undefined;
 
   /** Throws when the file cannot be used. Without a `path`, there are no tokens. */
   constructor(path: string | undefined, log?: Log) {
@@ -29,6 +32,32 @@ export class Tokens {
   get areRequired(): boolean {
     this.#refresh();
     return this.#isClosed || this.#flaw !== undefined;
+  }
+
+  /** Why every client is refused, if the reason is a missing file. */
+  get loss(): { detail: string; next: string } | undefined {
+    if (!this.areRequired || this.#stamp !== undefined) return undefined;
+    const next =
+      "put the file back, or run `ayes token add NAME --role admin` on the data folder. To require no token, run `ayes token remove --allow-anonymous`";
+    return { detail: "the server's tokens.json is missing, so every client is refused", next };
+  }
+
+  /**
+   * Lets the data folder remember whether tokens are required. Earlier releases have not recorded that, and a folder can be emptied while
+   * its server runs. Without a token file it waits for the cluster's own files, because somebody may be deleting the folder.
+   */
+  remember(): void {
+    this.#refresh();
+    if (this.#path === undefined || this.#flaw !== undefined) return;
+    const folder = dirname(this.#path);
+    try {
+      if (this.#stamp !== undefined || (this.#isClosed && existsSync(join(folder, SHAPE_FILE))))
+        markRequired(folder, this.#isClosed);
+    } catch (error) {
+      const says = `the server would be open if it started without its token file: ${asAyesError(error).message}`;
+      if (says !== this.#warning) this.#log?.({ level: "warn", event: "access", says, requires: "token" });
+      this.#warning = says;
+    }
   }
 
   /** Those that end, and when. */

@@ -49,7 +49,7 @@ export class Authenticator {
   readonly #tries = new Tries();
   readonly #lasting = new Set<Lasting>();
   readonly #log: Log | undefined;
-  #logged: keyof typeof REQUIREMENTS | undefined;
+  #logged: string | undefined;
   #warnedAt = Number.NEGATIVE_INFINITY;
 
   constructor(tokens: Tokens, { cluster, isPublic, certificate, log }: AuthenticatorOptions) {
@@ -64,6 +64,7 @@ export class Authenticator {
   authenticate(incoming: IncomingMessage): Client {
     if (this.#mutual) return certifiedClient(incoming.socket, this.#mutual);
     if (this.#isOpen) return { grant: EVERYTHING, isValid: () => this.#isOpen };
+    this.#requireFile();
     const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];
     if (secret !== undefined) return this.clientWith(secret, incoming);
     const session = cookieIn(incoming, this.cookie);
@@ -77,6 +78,7 @@ export class Authenticator {
   /** Throws `unauthenticated` or `too-many-tries`, with the headers that go with them. */
   clientWith(secret: string, { socket }: IncomingMessage): Client {
     if (this.#mutual) certifiedClient(socket, this.#mutual);
+    this.#requireFile();
     const token = this.#tokens.find(secret);
     if (token && this.#tokens.holds(token)) return { grant: token, token, isValid: () => this.#tokens.holds(token) };
     const waitMs = this.#tries.failed(socket.remoteAddress ?? "");
@@ -97,12 +99,14 @@ export class Authenticator {
   }
 
   /** Logs what clients need, now and whenever it changes, and checks the credentials of open streams until the server has closed. */
-  follow(server: Server): void {
-    this.#logRequirement();
-    const timer = setInterval(() => {
+  follow(server: Server, ownsFolder = false): void {
+    const look = (): void => {
       this.#logRequirement();
       this.#endInvalid();
-    }, LOOK_EVERY_MS).unref();
+      if (ownsFolder) this.#tokens.remember();
+    };
+    look();
+    const timer = setInterval(look, LOOK_EVERY_MS).unref();
     server.once("close", () => clearInterval(timer));
   }
 
@@ -112,9 +116,15 @@ export class Authenticator {
 
   #logRequirement(): void {
     const requires = (this.#mutual && "certificate") ?? (this.#isOpen ? "nothing" : "token");
-    if (requires !== this.#logged)
-      this.#log?.({ level: "info", event: "access", says: REQUIREMENTS[requires], requires });
-    this.#logged = requires;
+    const { loss } = this.#tokens;
+    const says = loss ? withAdvice(loss.detail, loss.next) : REQUIREMENTS[requires];
+    if (says !== this.#logged) this.#log?.({ level: loss ? "warn" : "info", event: "access", says, requires });
+    this.#logged = says;
+  }
+
+  #requireFile(): void {
+    const { loss } = this.#tokens;
+    if (loss) throw new HttpError(401, { code: "unauthenticated", ...loss }, { "www-authenticate": "Bearer" });
   }
 
   #warn(address = "an unknown address"): void {

@@ -100,7 +100,7 @@ export async function listenFirst(
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
     const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
-    authenticator.follow(server);
+    authenticator.follow(server, true);
     traffic.show(followEndings(server, place.certificate, tokens, log));
     const views = new Views(cluster, { chaos, heuristics, patienceMs, extras, traffic, room });
     const appFor = (grant: Grant) => views.of(grant).http;

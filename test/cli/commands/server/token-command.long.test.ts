@@ -1,7 +1,7 @@
 /** `ayes token`, and how commands show who they are: by flags, the environment and files. */
 
 import { once } from "node:events";
-import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -108,6 +108,17 @@ t.test("the answer for the last token names the command that opens the server", 
   t.match(await shell.run(/`ayes (.*)`/.exec(err)?.[1]?.split(" ") ?? []), { code: 0, out: /full access/ });
   t.match(await shell.run(["get", "a"]), { code: 0 });
   await shell.stop();
+});
+
+t.test("the commands agree with a server that has lost its token file", async (t) => {
+  const lost = join(folder, "lost");
+  await shell.run(["token", "add", "ann", "--role", "admin", "--data", lost]);
+  rmSync(join(lost, "tokens.json"));
+  t.match(await shell.run(["token", "list", "--data", lost]), { err: /tokens.json is missing, so the server refuses/ });
+  t.match(
+    (await shell.run(["doctor", "--data", lost])).out.toString(),
+    /tokens.json is missing, so every client is refused/,
+  );
 });
 
 t.test("record keeps the URL's path, and sends a token without TLS only to loopback", async (t) => {

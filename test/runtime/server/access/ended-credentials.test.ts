@@ -1,7 +1,7 @@
 /** A credential that ends takes its rights and its streams with it, and never gives a right to anybody else. */
 
 import { once } from "node:events";
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { addToken, allowAnonymous, removeToken } from "../../../../runtime/serve
 import { tokensPath } from "../../../../runtime/server/access/token-file.js";
 import { open, serve } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
-import { type Test, t } from "../../../tap.js";
+import { contains, type Test, t } from "../../../tap.js";
 import { DAY_MS, install, issue } from "./machine-files.js";
 import { CONNECTIONS, PlainClient } from "./plain-client.js";
 
@@ -28,7 +28,10 @@ const ANN = { name: "ann", role: "admin" } as const;
 /** What 0.6.0 leaves after its last token. */
 const EMPTY = '{"format":1,"tokens":[]}';
 
-t.beforeEach(() => rmSync(file, { force: true }));
+const mark = join(data, "tokens-required");
+t.beforeEach(() => {
+  for (const path of [file, mark]) rmSync(path, { force: true });
+});
 
 async function start(t: Test) {
   const required: unknown[] = [];
@@ -47,15 +50,48 @@ const LOSSES = {
 };
 
 for (const [name, lose] of Object.entries(LOSSES)) {
-  t.test(`a running server stays closed when its tokens are ${name}`, async (t) => {
+  t.test(`a server stays closed when its tokens are ${name}, also after a restart`, async (t) => {
     const { read, required } = await start(t);
     const { secret } = await addToken(data, ANN);
     await until("the server has logged the change", () => required.length === 2);
     await lose();
     t.same([await read(), await read({ authorization: `Bearer ${secret}` })], [401, 401]);
-    t.same(required, ["nothing", "token"]);
+    t.same([...new Set(required.slice(1))], ["token"]);
+    if (name !== "truncated") t.equal(await (await start(t)).read(), 401);
   });
 }
+
+t.test("a server that has lost its token file says so, and each way back works", async (t) => {
+  const ways = {
+    "ayes token add": async () => ({ authorization: `Bearer ${(await addToken(data, ANN)).secret}` }),
+    "ayes token remove --allow-anonymous": () => allowAnonymous(data).then(() => ({})),
+  };
+  for (const [command, follow] of Object.entries(ways)) {
+    await addToken(data, { name: "lost", role: "admin" });
+    rmSync(file);
+    const logged: LogEntry[] = [];
+    const serving = await serve(cluster, { log: (entry) => void logged.push(entry) });
+    const client = new PlainClient(serving.url, "first");
+    const refused = await client.send(READ);
+    t.match(refused, { status: 401, text: /tokens.json is missing/ });
+    t.match(refused.text, contains(command));
+    t.match(logged[0], { level: "warn", event: "access", requires: "token", says: contains(command) });
+    t.match(await client.send({ ...READ, headers: await follow() }), { status: 200 });
+    await serving.close();
+    rmSync(file);
+  }
+  t.equal(await (await start(t)).read(), 200, "a server that was opened stays open without its file");
+});
+
+t.test("a server records that it requires the tokens of an earlier release, and restores a lost record", async (t) => {
+  await addToken(data, ANN);
+  rmSync(mark);
+  await start(t);
+  t.ok(existsSync(mark));
+  for (const path of [file, mark]) rmSync(path);
+  await until("the record is back", () => existsSync(mark));
+  t.equal(await (await start(t)).read(), 401);
+});
 
 t.test("only the operator opens a server again", async (t) => {
   await addToken(data, ANN);
