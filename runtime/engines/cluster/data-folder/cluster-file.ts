@@ -184,12 +184,7 @@ export function assignAddress({ machines = {} }: Shape, node: NodeId, at: Machin
  * The number of the last start of each node. It stands beside their folders, to notice an older copy of one of them.
  */
 export function readEpochs(folder: string): Record<NodeId, number> {
-  const entries = bothPaths(folder, EPOCHS_FILE).flatMap((path) => Object.entries(parseEpochs(path)));
-  // Either file can be the outdated one, so the higher epoch of each node counts.
-  return Object.fromEntries(entries.sort(([, one], [, other]) => one - other));
-}
-
-function parseEpochs(path: string): Record<NodeId, number> {
+  const path = laterPath(folder, EPOCHS_FILE);
   const text = readText(path) ?? "{}";
   try {
     return JSON.parse(text) as Record<NodeId, number>;
@@ -210,6 +205,12 @@ export function writeEpochs(folder: string, epochs: Record<NodeId, number>): voi
  */
 export function bothPaths(folder: string, name: string): [current: string, former: string] {
   return [join(folder, name), join(folder, `${name}.json`)];
+}
+
+/** Each write removes the file with the former name. So that file is the later one: 0.6.0 has written it, or it comes from an archive. */
+export function laterPath(folder: string, name: string): string {
+  const [current, former] = bothPaths(folder, name);
+  return isFile(former) ? former : current;
 }
 
 /** Like `writeBeside`, and then removes the file with the former name. */

@@ -5,7 +5,7 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { readText } from "../../../../storage/guard.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { tryOr } from "../../../support/thrown-values.js";
-import { bothPaths, readEpochs, writeEpochs, writeRenamed } from "./cluster-file.js";
+import { bothPaths, laterPath, readEpochs, writeEpochs, writeRenamed } from "./cluster-file.js";
 
 /** The epochs of the replicas that were in sync when the cluster was last stopped cleanly. */
 const IN_SYNC_FILE = "in-sync";
@@ -57,7 +57,13 @@ export class Epochs {
 
   /** To be called after `recall`, and before the nodes start. */
   lastCleanStop(): CleanStop {
-    const noted = tryOr([], () => Object.entries(readInSync(this.#folder)));
+    const read = (): Record<NodeId, number> => JSON.parse(readText(laterPath(this.#folder, IN_SYNC_FILE)) ?? "{}");
+    const noted = tryOr([], () => Object.entries(read()));
+    // An archive was unpacked over the folder. The note of a later run would look current once the epochs have caught up.
+    if (noted.some(([node, epoch]) => epoch > this.of(node))) {
+      this.#forgetCleanStop();
+      return { inSync: [], unchanged: [] };
+    }
     const unchanged = noted.filter(([node, epoch]) => epoch === this.of(node));
     return { inSync: noted.map(([node]) => node), unchanged: unchanged.map(([node]) => node) };
   }
@@ -67,16 +73,11 @@ export class Epochs {
       writeEpochs(this.#folder, { ...this.#seen, ...this.#before });
     } catch {
       // A missing number only weakens the check of older copies, but it would make the note of a clean stop look current.
-      for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => rmSync(path, { force: true }));
+      this.#forgetCleanStop();
     }
   }
-}
 
-/** If the note exists under both names, the later note counts. If their epochs do not show which is later, neither counts. */
-function readInSync(folder: string): Record<NodeId, number> {
-  const texts = new Set(bothPaths(folder, IN_SYNC_FILE).flatMap((path) => readText(path) ?? []));
-  const notes = [...texts].map((text) => JSON.parse(text) as Record<NodeId, number>);
-  const isOutdated = ([node, epoch]: [NodeId, number]): boolean => notes.some((other) => (other[node] ?? 0) > epoch);
-  const [latest = {}, rival] = notes.filter((note) => !Object.entries(note).some(isOutdated));
-  return rival ? {} : latest;
+  #forgetCleanStop(): void {
+    for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => rmSync(path, { force: true }));
+  }
 }

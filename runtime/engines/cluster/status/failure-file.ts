@@ -3,12 +3,11 @@
  * have no server, or may require a token. The file exists only while a node fails.
  */
 
-import { existsSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import type { Log } from "../../../api/log.js";
 import { messageOf } from "../../../support/thrown-values.js";
-import { bothPaths } from "../data-folder/cluster-file.js";
+import { bothPaths, laterPath } from "../data-folder/cluster-file.js";
 
 const NAME = "failures";
 const NONE = "[]";
@@ -21,9 +20,7 @@ function failuresIn(nodes: readonly NodeStatus[]): Failure[] {
 }
 
 export async function readFailures(folder: string): Promise<Failure[]> {
-  // This version removes the former file at its start, so that file can only come from an older cluster that has started since.
-  const [current, former] = bothPaths(folder, NAME);
-  const text = await readFile(existsSync(former) ? former : current, "utf8").catch((error: NodeJS.ErrnoException) =>
+  const text = await readFile(laterPath(folder, NAME), "utf8").catch((error: NodeJS.ErrnoException) =>
     error.code === "ENOENT" ? NONE : Promise.reject(error),
   );
   return JSON.parse(text) as Failure[];

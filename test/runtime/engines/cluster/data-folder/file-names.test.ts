@@ -23,32 +23,34 @@ for (const membership of ["all", "up-set"] as const) {
   });
 }
 
-for (const [later, earlier] of [
-  ["", ".json"],
-  [".json", ""],
-]) {
-  t.test(`an outdated epochs${earlier} or in-sync${earlier} does not overrule the other name`, async (t) => {
+t.test("the files of 0.6.0 count until this version has written its own, whatever their epochs are", async (t) => {
+  for (const other of [9, 11]) {
     const data = temporaryFolder(t);
     const write = (name: string, epochs: object) => writeFileSync(`${data}/${name}`, JSON.stringify(epochs));
     const epochs = new Epochs(data);
-    const read = () => [epochs.recall(), epochs.lastCleanStop()];
-    const right = [
-      { n1: 10, n2: 9 },
-      { inSync: ["n1"], unchanged: ["n1"] },
-    ];
-    write(`epochs${later}`, { n1: 10, n2: 9 });
-    write(`in-sync${later}`, { n1: 10 });
-    t.same(read(), right);
-    for (const name of ["epochs", "in-sync"]) write(name + earlier, { n1: 9, n2: 9 });
-    t.same(read(), right);
-    write(`in-sync${earlier}`, { n2: 9 });
-    t.same(epochs.lastCleanStop(), { inSync: [], unchanged: [] }, "notes in an unknown order count as a crash");
+    write("epochs.json", { n1: 10, n2: 9 });
+    write("in-sync.json", { n1: 10 });
+    for (const name of ["epochs", "in-sync"]) write(name, { n1: other, n2: other });
+    t.same(epochs.recall(), { n1: 10, n2: 9 });
+    t.same(epochs.lastCleanStop(), { inSync: ["n1"], unchanged: ["n1"] });
     epochs.remember("n1", 11);
     epochs.noteCleanStop({ n1: 11 });
     t.same(readdirSync(data).sort(), ["epochs", "in-sync"]);
     t.same(epochs.recall(), { n1: 11, n2: 9 });
-  });
-}
+  }
+});
+
+t.test("the note of a later clean stop never counts for an archive that was unpacked over it", async (t) => {
+  const data = temporaryFolder(t);
+  writeFileSync(`${data}/epochs`, '{"n1":5}');
+  writeFileSync(`${data}/in-sync`, '{"n1":6}');
+  for (const _ of ["the first start", "the start after a crash"]) {
+    const epochs = new Epochs(data);
+    epochs.recall();
+    t.same(epochs.lastCleanStop(), { inSync: [], unchanged: [] });
+    epochs.remember("n1", 6);
+  }
+});
 
 t.test("the failures of an older cluster are reported until this version has run", async (t) => {
   const data = temporaryFolder(t);
