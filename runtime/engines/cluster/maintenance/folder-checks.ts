@@ -52,7 +52,14 @@ export async function withLockedFolder<T>(folder: string, work: () => Promise<T>
 }
 
 /** The transactions in the log of a node. It may have forgotten those up to one of the horizons. */
-type Memory = { committed: TxnId[]; unled: Set<TxnId>; known: Set<TxnId>; horizons: Horizon[] };
+type Memory = {
+  committed: TxnId[];
+  unled: Set<TxnId>;
+  /** The leaders of three-phase transactions. */
+  leaders: Map<TxnId, NodeId>;
+  known: Set<TxnId>;
+  horizons: Horizon[];
+};
 
 /**
  * Throws `live-copy` when a store of a copied folder has commits that another one does not know. A folder that was copied while
@@ -81,7 +88,8 @@ export async function requireOneMoment(folder: string): Promise<void> {
 
 /**
  * Before anything commits, every replica has it on disk, and its coordinator too unless a client has counted the votes
- * (VOTE1) or the only replica has decided (ONE2). In an up-set some can do without the others.
+ * (VOTE1) or the only replica has decided (ONE2). In three-phase commit a replica may have led, and only `prepared` records name the
+ * leader (3PC3). In an up-set some can do without the others.
  */
 export function areOfOneMoment(
   logs: ReadonlyMap<NodeId, readonly LogRecord[]>,
@@ -92,7 +100,9 @@ export function areOfOneMoment(
   const isKnownAt = (txn: TxnId) => (node: NodeId) => recalls(memories.get(node), txn);
   const needsNoCoordinator = (txn: TxnId) => [...memories.values()].some(({ unled }) => unled.has(txn));
   const isKnown = (txn: TxnId) =>
-    replicas.every(isKnownAt(txn)) && (needsNoCoordinator(txn) || coordinators.some(isKnownAt(txn)));
+    replicas.every(isKnownAt(txn)) &&
+    [...memories.values()].every(({ leaders }) => recalls(memories.get(leaders.get(txn) ?? ""), txn)) &&
+    (needsNoCoordinator(txn) || coordinators.some(isKnownAt(txn)));
   return [...memories.values()].every(({ committed }) => committed.every(isKnown));
 }
 
@@ -104,12 +114,17 @@ function memoryOf(records: readonly LogRecord[]): Memory {
   );
   const unled = new Set(records.flatMap((record) => ("txn" in record && isUnled(record) ? [record.txn] : [])));
   const horizons = records.flatMap((record) => (record.kind === "forgotten" ? [record.horizon] : []));
-  return { committed, unled, known, horizons };
+  const prepared = records.filter((record) => record.kind === "prepared");
+  const leaders = new Map(
+    prepared.flatMap(({ txn, coordinator, membership }) => (membership ? [[txn, coordinator]] : [])),
+  );
+  return { committed, unled, leaders, known, horizons };
 }
 
 function isUnled(record: LogRecord): boolean {
   return (
-    ("attempt" in record && record.attempt === COUNTED) || (record.kind === "concluded" && wayOf(record) === "alone")
+    ("attempt" in record && record.attempt === COUNTED) ||
+    (record.kind === "concluded" && (wayOf(record) === "alone" || record.membership !== undefined))
   );
 }
 
