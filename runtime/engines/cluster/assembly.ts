@@ -158,7 +158,7 @@ export class Assembly {
     const [tasks, { files, doubt, validators, stepping }] = [new Tasks(), this];
     // Each part is named: the compiler finds one that is not there yet.
     const site = { parts, supervisor, examiners, barrier, files, doubt, epochs: this.#epochs, commits: this.#commits };
-    const repairs = new RepairService({ ...site, tasks, ask });
+    const repairs = new RepairService({ ...site, tasks, ask, keepers: () => [validators, this.folders] });
     this.repairs = repairs;
     const kept = { folder, shape, supervisor, examiners, tasks, repairs };
     this.backups = new BackupService({ ...kept, checkOpen, expiryClock: this.#expiryClock });

@@ -36,6 +36,7 @@ export async function play(story: Story, folder: string): Promise<Verdict> {
     const kept = hasWholeReplica ? application.acknowledged : beforeSnapshots;
     if (salvage && !mayBeLost(story, processes.members)) throw new Error("the advice has given up too early");
     await (salvage ? checkSalvage(salvage, processes, kept) : checkReplicas(processes, application));
+    if (!salvage) await checkRestart(processes, application);
     return { commands };
   } catch (error) {
     const logs = machines.map((name) => `the log of ${name} ends with: ${processes.log(name).slice(-1200)}`);
@@ -118,6 +119,18 @@ async function checkReplicas(processes: Processes, application: Application): Pr
     const missing = await missingIn(application.cluster, application.acknowledged, name);
     if (missing.length > 0) throw new Error(`${name} has lost the acknowledged writes ${missing}`);
   }
+}
+
+/** A repair must leave folders that start with the usual commands, perhaps weeks later. */
+async function checkRestart(processes: Processes, application: Application): Promise<void> {
+  const machines = [COORDINATOR, ...processes.members];
+  await Promise.all(machines.map((name) => processes.stop(name, "SIGTERM")));
+  await Promise.all(machines.map((name) => processes.start(name)));
+  const refused = machines.filter((name) => processes.state(name) !== "running");
+  if (refused.length > 0) throw new Error(`${refused} does not start again`);
+  await until("a write commits after the restart", () => application.write());
+  const missing = await missingIn(application.cluster, application.acknowledged);
+  if (missing.length > 0) throw new Error(`the restart has lost the acknowledged writes ${missing}`);
 }
 
 /** Of the writes that a disk has `kept`, the saved data may lack only as many as the command has reported as undecided. */

@@ -59,8 +59,7 @@ export class FolderService implements Folders, AttachedFolders {
       const isOwn = original === undefined || isSameFolder(original, data);
       this.#folders.set(known.name, this.#folderOf(isOwn ? known : { ...known, original }));
     }
-    if (stored.some(({ name, original }) => original !== this.of(name).original))
-      writeFolders(data, this.#registered());
+    if (stored.some(({ name, original }) => original !== this.of(name).original)) this.save();
     await Promise.all([...this.#folders.values()].map((folder) => folder.open()));
   }
 
@@ -114,7 +113,7 @@ export class FolderService implements Folders, AttachedFolders {
         );
       }
       this.#folders.delete(name);
-      writeFolders(this.#options.data, this.#registered());
+      this.save();
       await folder.close();
       // One that is gone, or another one's, keeps what it has.
       if (state === "ready") await clean(folder.layout);
@@ -220,6 +219,10 @@ export class FolderService implements Folders, AttachedFolders {
     throw new AyesError("invalid", `${place} has the same id as the attached folder ${other.dir}`, {
       next: help,
     });
+  }
+
+  save(): void {
+    writeFolders(this.#options.data, this.#registered());
   }
 
   #registered(): Registered[] {

@@ -25,7 +25,7 @@ export function nodesOf({ coordinators, replicas }: Members): NodeId[] {
 
 /** Changes the lists in place, because all parts of the program share them. */
 export function assignMembers(shape: Shape, { coordinators, replicas, wasAlone = false }: Members): void {
-  shape.wasAlone = wasAlone;
+  Object.assign(shape, { wasAlone, changed: true });
   shape.coordinators.splice(0, Number.POSITIVE_INFINITY, ...coordinators);
   shape.replicas.splice(0, Number.POSITIVE_INFINITY, ...replicas);
 }

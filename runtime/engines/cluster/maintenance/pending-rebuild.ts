@@ -9,6 +9,8 @@ import { warn } from "../../../diagnostics/warnings.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 
 const POLL_MS = 1000;
+/** How long an operator may still act on the advice of a rebuild that has ended since. */
+const ADVICE_MS = 60_000;
 
 type RebuildOptions = {
   node: NodeId;
@@ -22,6 +24,7 @@ export class PendingRebuild {
   /** Attempts run one after the other, whether the operator or the background loop has begun them. */
   #attempts: Promise<unknown> = Promise.resolve();
   #result: Repaired | undefined;
+  #endedAt = 0;
   #reported: string | undefined;
 
   constructor(options: RebuildOptions) {
@@ -35,12 +38,13 @@ export class PendingRebuild {
     return this.#result !== undefined;
   }
 
-  /** The operator was advised to run a repair, so that repair also succeeds if the background loop was first. */
+  /** The operator was advised to run a repair, so that repair also succeeds if the background loop has just been faster. */
   finish(force: boolean): Promise<Repaired> {
     const { node, supervisor, repair, log } = this.#options;
     const attempt = this.#attempts.then(async () => {
-      if (this.#result && supervisor.host(node)) return this.#result;
+      if (this.#result && supervisor.host(node) && performance.now() - this.#endedAt < ADVICE_MS) return this.#result;
       this.#result = await repair(force);
+      this.#endedAt = performance.now();
       const says = `coordinator ${node} was rebuilt from the participants, with the outcomes of ${this.#result.logRecords} transactions. A rebuild restores no tokens`;
       log?.({ level: "info", event: "coordinator-rebuilt", says, node });
       return this.#result;

@@ -1,7 +1,9 @@
 /** Verifies and repairs the stores of a running cluster. */
 
+import { join } from "node:path";
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId } from "../../../../actors/transaction.js";
+import { isFile } from "../../../../storage/guard.js";
 import type { Repaired, Task, Verification } from "../../../api/cluster/repair.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
@@ -9,8 +11,9 @@ import { poll } from "../../../async/polling.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
 import type { ContentStatus } from "../../../nodes/state/node-contents.js";
 import { messageOf } from "../../../support/thrown-values.js";
+import { VERSION } from "../../../support/version.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
-import { isIrreplaceable } from "../data-folder/cluster-file.js";
+import { isIrreplaceable, SHAPE_FILE, writeShape } from "../data-folder/cluster-file.js";
 import { examinerOf } from "../examiner/distant.js";
 import type { Parts } from "../parts.js";
 import { servingOf } from "../status/serving-replicas.js";
@@ -21,7 +24,12 @@ import { repairAway, repairCoordinator, repairHere } from "./repair.js";
 import type { SiteParts } from "./site.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
 
-export type RepairServiceOptions = SiteParts & { tasks: Tasks; ask(question: ReadQuestion): Promise<ReadAnswer> };
+export type RepairServiceOptions = SiteParts & {
+  tasks: Tasks;
+  ask(question: ReadQuestion): Promise<ReadAnswer>;
+  /** The parts that keep their settings in a file of the data folder. */
+  keepers(): { save(): void }[];
+};
 
 /** Attempts to compare a key that changes. One that changes each time counts as equal. */
 const TRIES = 5;
@@ -47,7 +55,16 @@ export class RepairService {
     const repaired = await (this.#rebuilds.get(node)?.finish(force) ?? this.#repair(node, force));
     this.#rebuilds.delete(node);
     this.#odd.delete(node);
+    this.#restoreFiles();
     return repaired;
+  }
+
+  /** A data folder that was emptied while the cluster ran has lost more than a node's storage, and would not start again. */
+  #restoreFiles(): void {
+    const { folder, shape, keepers } = this.#options;
+    if (isFile(join(folder, SHAPE_FILE))) return;
+    for (const keeper of keepers()) keeper.save();
+    writeShape(folder, { ...shape, version: VERSION, complete: true });
   }
 
   /** Gives a coordinator that was started with `rebuild` its log, now or as soon as that needs no decision. */

@@ -128,8 +128,14 @@ function salvageOf({ children, shape }: Omit<Seen, "reports">): string {
 export function withSalvageAdvice(error: unknown, children: readonly Child[], shape: Shape): unknown {
   const isLost = ({ spec, code }: Child): boolean => DAMAGES.has(code) === shape.replicas.includes(spec.self);
   const hasWayOut = shape.machines !== undefined || children.some(({ code }) => code === "stale-store");
-  if (!(error instanceof AyesError && shape.complete && hasWayOut && children.every(isLost))) return error;
+  if (!(error instanceof AyesError)) return error;
   const { code, detail, node = "" } = error.why;
+  if (code === "foreign-store" && shape.machines?.[node] && !shape.complete) {
+    // The coordinator's own folder is new, so the usual advice to repair the participant would be wrong. Its refusal has the right one.
+    const [cause, ...advice] = (detail ?? "").split(". ");
+    if (advice.length > 0) return new AyesError(code, cause, { node, next: advice.join(". ") });
+  }
+  if (!(shape.complete && hasWayOut && children.every(isLost))) return error;
   return new AyesError(code, detail, {
     node,
     next: adviceFor(node, { complete: false, salvage: salvageOf({ children, shape }) }),

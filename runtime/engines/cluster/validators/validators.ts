@@ -69,7 +69,7 @@ export class Validators {
     const name = checkVoter(node, this.#options.shape);
     const own = typeof validator === "function" ? (validator as ValidatorFunction) : undefined;
     const next = succeed(this.#ruling(name), own ? OUTSIDE : checkRule(validator));
-    this.#save(name, next);
+    this.save(name, next);
     if (own) this.#functions.set(name, own);
     await this.#tell(name, next);
     // Deleted last, since the node asks the function until it has the new rule.
@@ -87,7 +87,7 @@ export class Validators {
   /** Drops the rule of a node that has left: it is not for a new one of its name. */
   forget(node: NodeId): void {
     this.#functions.delete(node);
-    if (readRules(this.#options.folder)[node]) this.#save(node, ALWAYS);
+    if (readRules(this.#options.folder)[node]) this.save(node, ALWAYS);
   }
 
   /** Logs and returns the rule that no longer holds, because its node has been removed. */
@@ -109,7 +109,7 @@ export class Validators {
     const ruling = this.#ruling(node);
     if (ruling.rule !== "no-next") return;
     try {
-      this.#save(node, ruling.after);
+      this.save(node, ruling.after);
     } catch {
       // One no too many is better than a node that cannot go on.
     }
@@ -142,7 +142,8 @@ export class Validators {
     return child?.spec.validator ?? ALWAYS;
   }
 
-  #save(node: NodeId, validator: Validator): void {
+  /** Writes the rules of all nodes, with a new rule for one of them if it is given. */
+  save(node?: NodeId, validator: Validator = ALWAYS): void {
     const { folder, supervisor } = this.#options;
     const names = supervisor.children().map(({ spec }) => spec.self);
     const rulings = names.map((name) => [name, lasting(name === node ? validator : this.#ruling(name))] as const);
