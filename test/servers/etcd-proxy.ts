@@ -12,7 +12,11 @@ export type Trouble = (typeof TROUBLES)[number];
 export type Fault = { trouble: Trouble | keyof typeof ETCD_ERRORS; isLate: boolean; meanwhile?: () => void };
 
 const PAGE = "<html><h1>Gateway trouble</h1></html>";
-const ETCD_ERRORS = { busy: "etcdserver: too many requests", full: "etcdserver: mvcc: database space exceeded" };
+const ETCD_ERRORS = {
+  busy: { status: 429, code: 8, message: "etcdserver: too many requests" },
+  full: { status: 429, code: 8, message: "etcdserver: mvcc: database space exceeded" },
+  denied: { status: 403, code: 7, message: "etcdserver: permission denied" },
+};
 
 export class EtcdProxy extends FaultProxy {
   /** Called for each request. A request without a fault is forwarded. */
@@ -74,9 +78,9 @@ function inject({ client, cut }: Connection, { trouble, meanwhile }: Fault, body
   if (trouble === "cut") cut();
   else if (trouble === "half") client.write(response(200, body).slice(0, -Math.ceil(body.length / 2)), cut);
   else if (trouble === "empty") client.write(response(200, ""));
-  else if (trouble === "busy" || trouble === "full") {
-    const message = ETCD_ERRORS[trouble];
-    client.write(response(429, JSON.stringify({ error: message, message, code: 8 })));
+  else if (trouble === "busy" || trouble === "full" || trouble === "denied") {
+    const { status, code, message } = ETCD_ERRORS[trouble];
+    client.write(response(status, JSON.stringify({ error: message, message, code })));
   } else client.write(response(trouble === "page" ? 200 : Number(trouble), PAGE, "text/html"));
 }
 

@@ -2,8 +2,11 @@
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const HOST = "127.0.0.1";
+/** The connections of a slow link take turns after this many bytes, as the packets on a real link do. */
+const SLICE_BYTES = 8192;
 
 /** The path of a Unix socket, or a port on loopback. */
 export type Target = string | number;
@@ -88,6 +91,24 @@ export class FaultProxy {
     relay(client, (bytes) => this.#muted.has(server) || server.write(bytes), request);
     relay(server, (bytes) => this.#muted.has(client) || this.dropsResponses || client.write(bytes), response);
   }
+}
+
+/** A link with this bandwidth in each direction, which all connections share. The proxy takes bytes at once, as a large buffer does. */
+export function slowLink(bitsPerSecond: number): Rule {
+  const direction = (): ((connection: Connection) => Interceptor) => {
+    let freeAt = 0;
+    return ({ client }) =>
+      async (chunk, forward) => {
+        for (let start = 0; start < chunk.length && !client.destroyed; start += SLICE_BYTES) {
+          const slice = chunk.subarray(start, start + SLICE_BYTES);
+          freeAt = Math.max(freeAt, performance.now()) + (8000 * slice.length) / bitsPerSecond;
+          await sleep(Math.max(1, freeAt - performance.now()));
+          forward(slice);
+        }
+      };
+  };
+  const [request, response] = [direction(), direction()];
+  return (connection) => ({ request: request(connection), response: response(connection) });
 }
 
 /** The chunks form a chain of promises, so that later bytes do not overtake bytes that are held. */

@@ -1,10 +1,11 @@
 /** The `status` of a database or of etcd, which have no nodes. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { AyesError, causeOf, isTransient } from "../../../runtime/api/errors.js";
+import { AyesError, causeOf, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
 import type { EngineStatus } from "../../../runtime/engines/calls/features.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
+import { ETCD_FULL } from "../../../runtime/network/etcd/failures.js";
 import type { EtcdMember } from "../../../runtime/network/etcd/members.js";
 import type { UrlCluster } from "../../../runtime/open-url.js";
 import { redactUrls } from "../../../runtime/support/redaction.js";
@@ -35,7 +36,8 @@ async function answerOf({ probe, doubt }: UrlCluster): Promise<Pick<EngineReport
 }
 
 function unavailable(error: unknown): Pick<EngineReport, "answers" | "reason"> {
-  const isUnavailable = error instanceof AyesError && isTransient(error.why, "minutes");
+  // A full etcd cannot open a prefix that no application has used yet.
+  const isUnavailable = error instanceof AyesError && (isTransient(error.why, "minutes") || error.code === "disk-full");
   if (isUnavailable) return { answers: false, reason: causeOf(error.why) };
   throw error;
 }
@@ -44,14 +46,22 @@ async function membersOf(url: string): Promise<EtcdMember[]> {
   return (await import("../../../runtime/network/etcd/members.js")).membersAt(url, credentialsFor(url));
 }
 
+function alarmText(alarm: string): string {
+  return alarm === "NOSPACE" ? `alarm NOSPACE: ${sentences("writes fail", ETCD_FULL)}` : `alarm ${harmless(alarm)}`;
+}
+
 export function reportText(view: View, { engine, name, answers, reason, inDoubt, members }: EngineReport): string {
   const state = answers ? paint(view, "green", "answers") : paint(view, "red", "does not answer");
-  const rows = members?.map(({ name, address, state, sizeBytes }) => {
-    return [name || "-", address, state, sizeBytes === undefined ? "-" : bytesText(sizeBytes)];
+  const rows = members?.map(({ name, address, state, sizeBytes, quotaBytes }) => {
+    const used =
+      sizeBytes && quotaBytes && `${Math.floor((100 * sizeBytes) / quotaBytes)}% of ${bytesText(quotaBytes)}`;
+    return [name || "-", address, state, sizeBytes === undefined ? "-" : bytesText(sizeBytes), used || "-"];
   });
+  const alarms = [...new Set(members?.flatMap(({ alarms = [] }) => alarms))];
   const parts = [
     `${engine === "etcd" ? "etcd" : "SQL database"}  ${harmless(name)}  ${state}`,
-    rows && harmlessTable(view, ["member", "address", "state", "size"], rows),
+    rows && harmlessTable(view, ["member", "address", "state", "size", "quota"], rows),
+    ...alarms.map((alarm) => paint(view, "red", alarmText(alarm))),
     inDoubt ? (doubtsText(view, inDoubt).result ?? "no transaction in doubt") : harmless(reason ?? ""),
   ];
   return parts.filter(Boolean).join("\n\n");

@@ -144,11 +144,12 @@ export class EtcdCommits {
         return this.#resultOf(tried ?? { why: CONTENDED }, ending);
       } else {
         await life.renew();
-        if ((checked.id ?? checked.signal?.aborted) || isLast || isForgotten(ending))
+        if (isTiedToLease(checked, life) || checked.signal?.aborted || isLast || isForgotten(ending))
           return this.#resultOf(tried, ending);
-        // Nothing has happened under the old id, since its outcome would still be there, or can any more.
-        named.txn = life.newTxn();
-        doubt.isLost = false;
+        // Nothing has happened under the old lease, since its outcome would still be there, or can any more.
+        named.txn = checked.id ?? life.newTxn();
+        // Another process may still have sent the same idempotency key.
+        doubt.isLost = checked.id !== undefined;
       }
     }
   }
@@ -220,7 +221,8 @@ export class EtcdCommits {
   }
 
   async #checkAndSend(named: Named): Promise<Tried> {
-    const { moments, known } = this.#parts;
+    const { moments, known, life } = this.#parts;
+    await life.requireLease();
     const voted = named.files && (await voteIn(moments, named.files, named, restOf(named.until)));
     if (voted && "code" in voted) return { why: voted };
     const guards = known.conditions(voted?.guards ?? []);
@@ -297,6 +299,11 @@ export class EtcdCommits {
     if (!isKept && isOurs) this.#forgetting.add([txn]);
     return { outcome: "committed", revision, mark };
   }
+}
+
+/** Recovery may have rolled back the participants of such a transaction. An idempotency key does not depend on a lease. */
+function isTiedToLease({ id, decision }: FileTransaction, life: Life): boolean {
+  return id !== undefined && (life.hasMade(id) || decision !== undefined);
 }
 
 function restOf(until: number): number {

@@ -6,16 +6,17 @@ import { LIMITS } from "../../api/limits.js";
 import type { Result } from "../../api/operations.js";
 import { shownWhy } from "../../encoding/user-keys.js";
 import type { EtcdClient } from "../../network/etcd/client.js";
-import { type FileBackend, REQUEST_MS } from "../files/backend.js";
+import type { AskOptions } from "../../network/etcd/gateway.js";
+import { CHUNK_MS, type FileBackend, REQUEST_MS } from "../files/backend.js";
 import type { ReadKeys } from "../files/layout.js";
 import type { FileTransaction, FileVote } from "../files/vote.js";
 import { entryOf } from "./key-layout.js";
 import { requireFit } from "./limits.js";
 import { type Moment, type Moments, unchangedAt } from "./reads.js";
-import { valueText } from "./values.js";
+import { storedIn, valueText } from "./values.js";
 
-/** The first tries of a request get two seconds each. A busy etcd can need longer for a chunk, so the later, longer tries must fit in. */
-const CHUNK_MS = 60_000;
+/** For chunks and the pages of an export. They go on for as long as their bytes move. */
+export const TRANSFER: AskOptions = { isRepeatable: true, isTransfer: true, withinMs: CHUNK_MS };
 
 export function etcdFiles(
   { etcd, moments }: { etcd: EtcdClient; moments: Moments },
@@ -28,9 +29,13 @@ export function etcdFiles(
     reader: () => (keys, ranges) => moments.read({ keys, ranges, checks: [], withinMs: REQUEST_MS }),
     commit: (operations, checks) =>
       commits.run({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
+    async getChunk(key) {
+      const { found } = await etcd.transact({ do: [{ get: entryOf(key) }] }, TRANSFER);
+      return found[0]?.entries.map(({ value }) => storedIn(value).value)[0];
+    },
     // In base64, a chunk has 1.4 MB, and etcd accepts 1.5 MiB by default.
     async putChunk(key, bytes) {
-      await etcd.transact({ do: [{ put: entryOf(key), value: valueText("", bytes) }] }, { ...how, withinMs: CHUNK_MS });
+      await etcd.transact({ do: [{ put: entryOf(key), value: valueText("", bytes) }] }, TRANSFER);
     },
     async deleteChunks({ start = "", end = "" }) {
       await etcd.transact({ do: [{ remove: entryOf(start), end: entryOf(end) }] }, how);

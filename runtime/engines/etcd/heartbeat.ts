@@ -3,6 +3,7 @@
  * has its entry. So one that has slept for longer cannot commit, and what was ruled out may be forgotten with the entry.
  */
 
+import { asAyesError } from "../../api/errors.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import type { LoopHealth } from "../../diagnostics/outages.js";
 import { namedIds, newProgram, programIn } from "../../encoding/ids.js";
@@ -25,11 +26,13 @@ export class Life {
   /** The names that it has had: a new one after each lease that has ended. */
   readonly #names = new Set<string>();
   #lease = "";
-  #newId: () => string = namedIds("");
+  #hasLease = false;
+  #newId: () => string;
   /** Transactions of which a request may still arrive, since its answer was lost. */
   readonly #late = new Set<string>();
   #timer: NodeJS.Timeout | undefined;
   readonly #renewing = new SingleFlight();
+  readonly #beginning = new SingleFlight();
   #pulsedAt = 0;
   #isClosed = false;
 
@@ -38,18 +41,28 @@ export class Life {
   private constructor(etcd: EtcdClient, events: LifeEvents) {
     this.#etcd = etcd;
     this.#events = events;
+    // This name never gets an entry. So a transaction that begins before the first lease cannot commit, as recovery assumes.
+    const name = newProgram();
+    this.#names.add(name);
+    this.#newId = namedIds(name);
   }
 
+  /** A full etcd grants no lease, but answers reads. The process then starts without a lease, and each renewal asks for one. */
   static async begin(etcd: EtcdClient, events: LifeEvents): Promise<Life> {
     const life = new Life(etcd, events);
-    await life.#begin();
+    await life.requireLease().catch((error: unknown) => {
+      if (asAyesError(error).code !== "disk-full") throw error;
+    });
     life.#wait();
     return life;
   }
 
   /** For a process that only reads, and may lack the permission to write. */
   static withoutLease(etcd: EtcdClient, events: LifeEvents): Life {
-    return new Life(etcd, events);
+    const life = new Life(etcd, events);
+    // A closed heartbeat neither asks for a lease nor writes.
+    life.#isClosed = true;
+    return life;
   }
 
   /** The lease with which everything goes that only matters while this program is alive. */
@@ -99,6 +112,11 @@ export class Life {
     );
   }
 
+  /** Gets a lease if this process is known to have none. Rejects with the reason if etcd grants none. */
+  async requireLease(): Promise<void> {
+    if (!this.#hasLease && !this.#isClosed) await this.#beginning.run(() => this.#begin());
+  }
+
   async #begin(): Promise<void> {
     const name = newProgram();
     const lease = await grantLease(this.#etcd, LEASE_S);
@@ -107,6 +125,7 @@ export class Life {
     // What was sent under an earlier name has no effect any more.
     this.#late.clear();
     this.#lease = lease;
+    this.#hasLease = true;
     this.#newId = namedIds(name);
     this.#pulsedAt = performance.now();
   }
@@ -123,20 +142,25 @@ export class Life {
   async #renew(): Promise<void> {
     const startedAt = performance.now();
     try {
-      const asked = { isRepeatable: true, withinMs: RENEW_MS };
-      const body = { ID: this.#lease };
-      const { result } = await this.#etcd.gateway.ask<{ result: Lease }>("/v3/lease/keepalive", body, asked);
-      if (Number(result.TTL ?? 0) <= 0) {
-        this.#events.onWake();
-        await this.#begin();
-      }
-      if (performance.now() - this.#pulsedAt > PULSE_MS) await this.#pulse();
+      if (this.#hasLease) await this.#keepAlive();
+      await this.requireLease();
+      // This read comes before the write, which a full etcd refuses.
       await this.#events.onSign();
+      if (this.#hasLease && performance.now() - this.#pulsedAt > PULSE_MS) await this.#pulse();
       this.#events.health?.reset();
     } catch (error) {
       // The next renewal follows without backoff, because the lease is short.
       if (!this.#isClosed) this.#events.health?.failed(error, startedAt);
     }
+  }
+
+  /** The rest of the lease leaves time for a second member, if the first one is silent. */
+  async #keepAlive(): Promise<void> {
+    const how = { isRepeatable: true, withinMs: LEASE_S * 1000 - RENEW_MS };
+    const { result } = await this.#etcd.gateway.ask<{ result: Lease }>("/v3/lease/keepalive", { ID: this.#lease }, how);
+    if (Number(result.TTL ?? 0) > 0) return;
+    this.#hasLease = false;
+    this.#events.onWake();
   }
 
   async #pulse(): Promise<void> {

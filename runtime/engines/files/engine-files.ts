@@ -11,6 +11,7 @@ import type { Branches } from "../../participants/branches.js";
 import { checkWithoutProtocol, type Engine, type FunctionFiles } from "../engine.js";
 import { flawOf } from "../retries.js";
 import type { FileBackend } from "./backend.js";
+import { ChunkQueue } from "./chunk-queue.js";
 import { StoredContent } from "./chunks.js";
 import { Collector } from "./collector.js";
 import { type FileOrigin, OpenFiles } from "./open-files.js";
@@ -29,13 +30,15 @@ export class EngineFiles {
   readonly traffic: LimitedTraffic;
   readonly #engine: Engine;
   readonly #parts: StagingParts;
+  readonly #downloads = new ChunkQueue();
   #started: Transfers | undefined;
   #isClosed = false;
 
   constructor(engine: Engine, backend: FileBackend, options: FilesOptions) {
     const health = Outages.inLog(options.log).loop("the unneeded chunks of files cannot be deleted");
     this.#engine = engine;
-    this.#parts = { backend, collector: options.isReadOnly ? undefined : new Collector(backend, health) };
+    const collector = options.isReadOnly ? undefined : new Collector(backend, health);
+    this.#parts = { backend, collector, queue: new ChunkQueue() };
     this.traffic = {
       maxBytes: backend.limit.bytes,
       beginUpload: async (options) => this.#transfers.uploads.beginUpload(options),
@@ -110,6 +113,8 @@ export class EngineFiles {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#downloads.close();
+    this.#parts.queue.close();
     await Promise.all([this.#parts.collector?.close(), this.#started?.uploads.close(), this.#started?.open.close()]);
   }
 
@@ -145,8 +150,10 @@ export class EngineFiles {
           throw error;
         });
       });
+    // A function must not wait in the shared queue, because the chunks before it may be waiting for its connection.
+    const queue = current ? new ChunkQueue() : this.#downloads;
     const get = (key: string): Promise<string | Uint8Array | undefined> =>
-      read(async (branches) => (await this.#parts.backend.reader(branches)([key], [])).values[0]?.value);
+      queue.run(() => read((branches) => this.#parts.backend.getChunk(key, branches)));
     return {
       snapshot: (query, options) => read((branches) => this.#engine.snapshot(query, options, branches)),
       open: async ({ path, row }) => new StoredContent(path, row, get),

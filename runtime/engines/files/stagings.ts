@@ -7,6 +7,7 @@ import { uploadLost } from "../../encoding/file-sources.js";
 import { newId } from "../../encoding/ids.js";
 import type { Branches } from "../../participants/branches.js";
 import type { FileBackend } from "./backend.js";
+import type { ChunkQueue } from "./chunk-queue.js";
 import type { Collector } from "./collector.js";
 import { chunkKey, HEADERS, putHeader } from "./layout.js";
 import type { Spool, SpooledChunk } from "./spool.js";
@@ -14,7 +15,7 @@ import type { Staging } from "./upload.js";
 
 const RENEW_MS = 60_000;
 
-export type StagingParts = { backend: FileBackend; collector: Collector | undefined };
+export type StagingParts = { backend: FileBackend; collector: Collector | undefined; queue: ChunkQueue };
 
 /** Where the chunks are. `uses` counts the transactions that name the upload and are not known to have aborted. */
 export type Placement = { readonly upload: string; readonly isInBranch: boolean; uses: number };
@@ -31,7 +32,8 @@ export class DirectStaging implements Staging {
 
   async write(chunk: Uint8Array, position: number): Promise<void> {
     await this.renew();
-    await this.#parts.backend.putChunk(chunkKey(this.placement.upload, position / CHUNK_BYTES), chunk);
+    const { backend, queue } = this.#parts;
+    await queue.run(() => backend.putChunk(chunkKey(this.placement.upload, position / CHUNK_BYTES), chunk));
   }
 
   /** It follows the wall clock, because the collector does. */

@@ -8,7 +8,7 @@ import { LIMITS } from "../../api/limits.js";
 import { refusalOf } from "../../participants/branch-errors.js";
 import type { Ask, KeyTables } from "../../participants/database/adapter.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
-import { type FileBackend, REQUEST_MS } from "../files/backend.js";
+import { CHUNK_MS, type FileBackend, REQUEST_MS } from "../files/backend.js";
 import type { KeyHomes } from "./key-database.js";
 import type { SqlKeys } from "./keys.js";
 
@@ -22,7 +22,10 @@ export function sqlFiles(keys: SqlKeys, homes: KeyHomes): FileBackend {
     reader: (branches) => (some, ranges) => keys.read({ keys: some, ranges, checks: [] }, REQUEST_MS, branches),
     commit: (operations, checks) =>
       keys.transact({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
-    putChunk: (key, bytes) => keys.run((tables) => putChunk(tables, key, bytes, (all) => tables.ask(all)), REQUEST_MS),
+    getChunk: async (key, branches) =>
+      (await keys.read({ keys: [key], ranges: [], checks: [], isChunk: true }, CHUNK_MS, branches)).values[0]?.value,
+    putChunk: (key, bytes) =>
+      keys.run((tables) => putChunk(tables, key, bytes, (all) => tables.ask(all, CHUNK_MS)), CHUNK_MS),
     async deleteChunks(range) {
       while (await keys.run((tables) => deleteSome(tables, range), REQUEST_MS));
     },

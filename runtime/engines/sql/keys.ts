@@ -79,16 +79,20 @@ export class SqlKeys {
     this.#homes = homes;
   }
 
-  /** Outside of a transaction, a read is retried while the database is unavailable. */
-  async read(question: Question, withinMs: number, branches?: Branches): Promise<Seen> {
+  /**
+   * Outside of a transaction, a read is retried while the database is unavailable. A chunk gets a statement of its own, with all of
+   * `withinMs`, so that no key waits for it.
+   */
+  async read(question: Question & { isChunk?: boolean }, withinMs: number, branches?: Branches): Promise<Seen> {
     const homes = this.#homes;
     if (branches?.isOpen && !homes.found)
       await this.#firstUse.keys.beforeRead(branches, !homes.expected.tables.isSingle);
     // A pending join may take the pool's last connection. Keys do not wait for it, because released programs send the first statement.
     if (branches?.isOpen && readsFiles(question)) await branches.afterJoin(homes.expected.member.name);
     const branch = branches?.isOpen ? branches.keyBranchIn(homes.expected.member.name) : undefined;
-    const read = async ({ reader, member }: Home) => {
-      const ask = branch && ((texts: readonly Statement[]) => branch.ask(texts));
+    const read = async ({ reader, member, tables }: Home) => {
+      const alone: Ask | undefined = question.isChunk ? (texts) => tables.ask(texts, withinMs) : undefined;
+      const ask = branch ? (texts: readonly Statement[]) => branch.ask(texts) : alone;
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
     };
     if (branch) return this.#during(read);

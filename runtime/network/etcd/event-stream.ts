@@ -21,6 +21,8 @@ type WireEvents = { canceled?: boolean; cancel_reason?: string; compact_revision
 const ENDED: IteratorResult<string, undefined> = { done: true, value: undefined };
 /** How long etcd may take to begin. */
 const BEGIN_MS = 5000;
+/** How long a line that has begun to arrive may pause. */
+const SILENCE_MS = 2000;
 
 export class EventStream {
   /** When the stream last delivered something or was checked, by `performance.now()`. */
@@ -30,11 +32,15 @@ export class EventStream {
   readonly #iterator: AsyncIterator<string>;
   readonly #response: IncomingMessage;
   #next: Promise<IteratorResult<string>> | undefined;
+  #pieces = 0;
 
   private constructor(etcd: EtcdClient, response: IncomingMessage) {
     this.#etcd = etcd;
     this.#response = response;
     this.#lines = createInterface(response);
+    response.on("data", () => {
+      this.#pieces += 1;
+    });
     this.#iterator = this.#lines[Symbol.asyncIterator]();
   }
 
@@ -56,7 +62,7 @@ export class EventStream {
     }
   }
 
-  /** The next changes; undefined if there are none in this time. */
+  /** The next changes; undefined if none have begun to arrive in this time. */
   async next(withinMs: number): Promise<EtcdEvents | undefined> {
     const until = performance.now() + withinMs;
     for (;;) {
@@ -79,8 +85,10 @@ export class EventStream {
 
   async #page(withinMs: number): Promise<WireEvents | undefined> {
     this.#next ??= this.#iterator.next().catch(() => ENDED);
+    const pieces = this.#pieces;
     const line = await within(withinMs, this.#next);
-    if (line === TIMED_OUT) return undefined;
+    // On a slow link, one line can take minutes.
+    if (line === TIMED_OUT) return this.#pieces === pieces ? undefined : this.#page(SILENCE_MS);
     this.#next = undefined;
     this.confirmedAt = performance.now();
     const page = line.done ? undefined : answerIn<{ result: WireEvents }>(line.value);

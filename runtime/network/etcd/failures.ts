@@ -34,6 +34,14 @@ const TEXTS: readonly (readonly [RegExp, ErrorCode])[] = [
   [/user ID or password|user name is empty|invalid auth token/, "unauthenticated"],
   [/too many operations|too large/, "too-large"],
 ];
+export const ETCD_FULL =
+  "etcd has reached its storage quota. Compact and defragment it, or raise its quota. Then run `etcdctl alarm disarm`, and try again";
+/** The usual advice for these codes is about the tokens and the disks of a cluster. */
+const ADVICE: Partial<Record<ErrorCode, string>> = {
+  unauthenticated: "put a valid user and password of etcd in the URL, as in etcds://USER:PASSWORD@HOST/NAME",
+  forbidden: "give the etcd user a role that may read and write all keys under the prefix of the URL",
+  "disk-full": ETCD_FULL,
+};
 /** A token that has ended, is older than the latest change of a user or role, or is missing since users were not asked for. */
 const STALE = /invalid auth token|revision of auth store is old|user name is empty/;
 
@@ -78,8 +86,14 @@ export function answerIn<Answer>(said: string): Answer | undefined {
   return header === undefined ? undefined : (answer as Answer);
 }
 
+/** Whether etcd itself has given this error, which shows that the member is running. */
+export function isFromEtcd(error: unknown): boolean {
+  return error instanceof AyesError && error.message.startsWith(OWN);
+}
+
 function refusal(code: ErrorCode, message: string): Failure {
-  return { error: new AyesError(code, message), isLost: false, isFinal: true };
+  const next = ADVICE[code];
+  return { error: new AyesError(code, message, next === undefined ? {} : { next }), isLost: false, isFinal: true };
 }
 
 function partsOf(said: string): { code?: number; message?: string } {

@@ -5,14 +5,14 @@
 
 import { type IncomingMessage, Agent as PlainAgent, request as requestPlain } from "node:http";
 import { request as requestTls, Agent as TlsAgent } from "node:https";
-import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectOptions } from "../../api/connect-options.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, withoutAdvice } from "../../api/errors.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
+import { SilenceTimer } from "./silence.js";
 
 export type GatewayOptions = Pick<ConnectOptions, "ca" | "cert" | "key">;
 
@@ -23,13 +23,18 @@ export type AskOptions = {
   isRead?: boolean;
   /** Milliseconds for all tries together. */
   withinMs?: number | undefined;
+  /** Whether a try that makes progress may outlast `withinMs`, because no caller has set that deadline. */
+  isTransfer?: boolean;
   /** Called when an answer was lost: then the request may still arrive, even after its repetition was answered. */
   onLost?: () => void;
 };
 
 const WITHIN_MS = 5000;
-/** How long one member may take before the next one is asked; more with each round, since all may be slow. */
-const TRY_MS = 2000;
+/** How long a member may be silent before the next member is asked. It grows with each round, because all members may be slow. */
+const SILENCE_MS = 2000;
+const PROBE_MS = 500;
+/** A request is taken to have arrived when a link of 128 kbit/s would have carried it. */
+const SLOWEST_BYTES_PER_MS = 16;
 /** After each round in which all members have failed. */
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 500 };
 /** The least time for another try: an answer that comes too late would turn a refusal into a doubt. */
@@ -42,6 +47,8 @@ export class EtcdGateway {
   /** The member to ask first. */
   #place: number;
   #token: Promise<Login> | undefined;
+  /** The Raft term of the latest answer. */
+  #term: string | undefined;
   #isClosed = false;
   /** Counts lost connections and answers: after each, etcd may have been restored. */
   breaks = 0;
@@ -59,23 +66,15 @@ export class EtcdGateway {
    * has not. `disk-full` alone leaves that open.
    */
   ask<Answer>(path: string, body: object, how: AskOptions): Promise<Answer> {
-    return this.#untilAnswered(how, (ms) => {
-      return this.#try(path, body, ms, async (response) => {
-        const said = await text(response);
-        const answer = response.statusCode === 200 ? answerIn<Answer>(said) : undefined;
-        return answer === undefined ? failureIn(response.statusCode, said) : { answer };
-      });
-    });
+    return this.#untilAnswered({ path, body: JSON.stringify(body), read: readAnswer<Answer> }, how);
   }
 
   /** Opens an answer that goes on until it is destroyed. */
-  open(path: string, body: object): Promise<IncomingMessage> {
-    return this.#untilAnswered({ isRepeatable: true, isRead: true }, (ms) => {
-      return this.#try(path, body, ms, async (response) => {
-        if (response.statusCode === 200) return { answer: response };
-        return failureIn(response.statusCode, await text(response));
-      });
-    });
+  open(path: string, body: object, withinMs?: number): Promise<IncomingMessage> {
+    const read: Read<IncomingMessage> = async (response, timer) =>
+      response.statusCode === 200 ? { answer: response } : readAnswer(response, timer);
+    const how = { isRepeatable: true, isRead: true, withinMs };
+    return this.#untilAnswered({ path, body: JSON.stringify(body), read }, how);
   }
 
   /** Has the next request get a new token: etcd does not always say that one is too old. */
@@ -89,19 +88,22 @@ export class EtcdGateway {
     this.#agent.destroy();
   }
 
-  /** Turns to the next member, unless another request has done so. */
-  #leave(place: number): void {
-    if (this.#place === place) this.#place = (place + 1) % this.#address.members.length;
+  /** After a failure, every later request goes to the next member first, unless another request has already moved on. */
+  async #tryPreferred<Answer>(request: Request<Answer>, timer: SilenceTimer): Promise<Tried<Answer>> {
+    const [place, { members }] = [this.#place, this.#address];
+    const tried = await this.#try(members[place] as URL, request, timer);
+    if ("error" in tried && !tried.isFinal && this.#place === place) this.#place = (place + 1) % members.length;
+    return tried;
   }
 
-  async #untilAnswered<Answer>(how: AskOptions, attempt: (ms: number) => Promise<Tried<Answer>>): Promise<Answer> {
+  async #untilAnswered<Answer>(request: Request<Answer>, how: AskOptions): Promise<Answer> {
     const { isRepeatable, isRead = false, withinMs = WITHIN_MS, onLost } = how;
     const until = performance.now() + withinMs;
     const failures: Failure[] = [];
     for (;;) {
-      const place = this.#place;
       const round = 1 + Math.floor(failures.length / this.#address.members.length);
-      const tried = await attempt(Math.max(1, Math.min(round * TRY_MS, until - performance.now())));
+      const timer = new SilenceTimer(round * SILENCE_MS, tryDeadline(how, until));
+      const tried = await this.#tryPreferred(request, timer);
       if ("answer" in tried) return tried.answer;
       failures.push(tried);
       this.breaks += 1;
@@ -109,7 +111,6 @@ export class EtcdGateway {
       const mayRepeat = !tried.isFinal && (isRepeatable || !tried.isLost) && !this.#isClosed;
       const restMs = until - performance.now() - LEAST_MS;
       if (!mayRepeat || restMs < 0) throw errorOf(failures, isRead);
-      this.#leave(place);
       const isRound = failures.length % this.#address.members.length === 0;
       if (isRound) await sleep(Math.min(backoffMs(BACKOFF, round), restMs));
       // A stall has used up the time that the next try needs.
@@ -117,26 +118,41 @@ export class EtcdGateway {
     }
   }
 
-  async #try<Answer>(path: string, body: object, ms: number, read: Read<Answer>): Promise<Tried<Answer>> {
-    const { host } = this.#member;
-    const stop = new AbortController();
-    const late = setTimeout(() => stop.abort(), ms);
+  async #try<Answer>(member: URL, { path, body, read }: Request<Answer>, timer: SilenceTimer): Promise<Tried<Answer>> {
     let sent: Sent | undefined;
     try {
-      const asked = this.#login(stop.signal);
+      const asked = this.#login(member, timer);
       const login = await asked;
       // It was not sent, whatever has become of the question for a token.
       if ("error" in login) return { ...login, isLost: false };
-      sent = this.#send(path, body, stop.signal, login.token);
-      const tried = await read(await sent.answer);
+      sent = this.#send(new URL(path, member), body, timer.signal, login.token);
+      const sendingMs = body.length / SLOWEST_BYTES_PER_MS;
+      if (sendingMs > PROBE_MS) void this.#probe(member, timer, performance.now() + sendingMs);
+      const tried = await read(await sent.answer, timer);
+      if ("answer" in tried) this.#term = (tried.answer as Headed).header?.raft_term ?? this.#term;
       if ("answer" in tried || !tried.isStale || !this.#address.user) return tried;
       if (this.#token === asked) this.#token = undefined;
-      return { ...tried, error: new AyesError("unavailable", tried.error.message), isFinal: false };
+      return { ...tried, error: new AyesError("unavailable", withoutAdvice(tried.error)), isFinal: false };
     } catch (error) {
-      if (stop.signal.aborted) this.#closeIdle();
-      return lostAt(host, error, sent?.hasLeft() ?? false);
+      if (timer.signal.aborted) this.#closeIdle();
+      return lostAt(member.host, timer.signal.aborted ? timer.signal.reason : error, sent?.hasLeft() ?? false);
     } finally {
-      clearTimeout(late);
+      timer.end();
+    }
+  }
+
+  /**
+   * Buffers in the kernel and in proxies hide whether a large request still moves. So its member does not count as silent while it
+   * answers small reads on another connection. An election ends that, because etcd drops the writes that the old leader has not taken.
+   */
+  async #probe(member: URL, timer: SilenceTimer, until: number): Promise<void> {
+    const body = JSON.stringify({ key: Buffer.from(this.#address.prefix).toString("base64") });
+    const request: Request<Headed> = { path: "/v3/kv/range", body, read: readAnswer };
+    for (let term = this.#term; performance.now() < until; term ??= this.#term) {
+      await sleep(PROBE_MS, undefined, { ref: false });
+      if (!timer.isRunning) return;
+      const tried = await this.#try(member, request, new SilenceTimer(timer.silenceMs, Number.POSITIVE_INFINITY));
+      if ("answer" in tried && (term ?? this.#term) === this.#term) timer.reset();
     }
   }
 
@@ -145,12 +161,8 @@ export class EtcdGateway {
     for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
-  get #member(): URL {
-    return this.#address.members[this.#place] as URL;
-  }
-
-  #send(path: string, body: object, signal: AbortSignal, authorization?: string): Sent {
-    const request = (this.#isEncrypted ? requestTls : requestPlain)(new URL(path, this.#member), {
+  #send(url: URL, body: string, signal: AbortSignal, authorization?: string): Sent {
+    const request = (this.#isEncrypted ? requestTls : requestPlain)(url, {
       method: "POST",
       agent: this.#agent,
       signal,
@@ -171,16 +183,16 @@ export class EtcdGateway {
       request.once("response", resolve);
       request.on("error", reject);
     });
-    request.end(JSON.stringify(body));
+    request.end(body);
     return { answer, hasLeft: () => hasLeft };
   }
 
   /** The token of the user, if the address names one and etcd asks for users. Kept until it is too old. */
-  #login(signal: AbortSignal): Promise<Login> {
+  #login(member: URL, timer: SilenceTimer): Promise<Login> {
     const { user } = this.#address;
     if (!user) return NOBODY;
     if (this.#token) return this.#token;
-    const asked = this.#authenticate(user, signal);
+    const asked = this.#authenticate(member, timer);
     this.#token = asked;
     const forget = () => {
       if (this.#token === asked) this.#token = undefined;
@@ -189,14 +201,26 @@ export class EtcdGateway {
     return asked;
   }
 
-  async #authenticate(user: NonNullable<EtcdAddress["user"]>, signal: AbortSignal): Promise<Login> {
-    const response = await this.#send("/v3/auth/authenticate", user, signal).answer;
-    const said = await text(response);
-    const answer = response.statusCode === 200 ? answerIn<{ token: string }>(said) : undefined;
-    if (answer) return answer;
-    const failure = failureIn(response.statusCode, said);
-    return /authentication is not enabled/.test(failure.error.message) ? {} : failure;
+  async #authenticate(member: URL, timer: SilenceTimer): Promise<Login> {
+    const sent = this.#send(new URL("/v3/auth/authenticate", member), JSON.stringify(this.#address.user), timer.signal);
+    const tried = await readAnswer<{ token: string }>(await sent.answer, timer);
+    if ("answer" in tried) return tried.answer;
+    return /authentication is not enabled/.test(tried.error.message) ? {} : tried;
   }
+}
+
+function tryDeadline({ isTransfer }: AskOptions, until: number): number {
+  return isTransfer ? Number.POSITIVE_INFINITY : until;
+}
+
+async function readAnswer<Answer>(response: IncomingMessage, timer: SilenceTimer): Promise<Tried<Answer>> {
+  let said = "";
+  for await (const piece of response.setEncoding("utf8")) {
+    timer.reset();
+    said += piece;
+  }
+  const answer = response.statusCode === 200 ? answerIn<Answer>(said) : undefined;
+  return answer === undefined ? failureIn(response.statusCode, said) : { answer };
 }
 
 /** What all tries together say. The first one had the most time to learn a reason. */
@@ -207,7 +231,9 @@ function errorOf(failures: readonly Failure[], isRead: boolean): AyesError {
 }
 
 type Tried<Answer> = { answer: Answer } | Failure;
-type Read<Answer> = (response: IncomingMessage) => Promise<Tried<Answer>>;
+type Read<Answer> = (response: IncomingMessage, timer: SilenceTimer) => Promise<Tried<Answer>>;
+type Request<Answer> = { path: string; body: string; read: Read<Answer> };
+type Headed = { header?: { raft_term?: string } };
 type Login = { token?: string } | Failure;
 const NOBODY: Promise<Login> = Promise.resolve({});
 

@@ -75,8 +75,8 @@ export interface KeyTables {
   waitForWriters(numbers: Run): Promise<boolean>;
   /** A faster way to write keys than the statements of the dialect. It can appear after `make` and disappear again. */
   readonly write?: WriteKeys | undefined;
-  /** Runs statements outside of any transaction. */
-  ask: Ask;
+  /** Runs statements outside of any transaction. `withinMs` replaces the ten seconds that a server has for its answer. */
+  ask(statements: readonly Statement[], withinMs?: number): Promise<readonly Row[]>;
   /** Notifies all listening processes that keys have changed. */
   tell?(): Promise<unknown>;
   /** Calls `hear` for each notification, and once more when the connection is lost. Resolves with undefined if it cannot listen. */

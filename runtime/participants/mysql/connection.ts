@@ -53,8 +53,8 @@ export class Server {
   }
 
   /** Runs work of our own over a connection. It may run again over another one. */
-  use<Answer>(work: (connection: Connection) => Promise<Answer>): Promise<Answer> {
-    return this.open(PATIENCE_MS, async (connection) => {
+  use<Answer>(work: (connection: Connection) => Promise<Answer>, withinMs: number = PATIENCE_MS): Promise<Answer> {
+    return this.open(withinMs, async (connection) => {
       const answer = await work(connection);
       connection.release();
       return answer;

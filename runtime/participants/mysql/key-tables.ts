@@ -39,8 +39,8 @@ export class MysqlKeys implements KeyTables {
   }
 
   /** Without `autocommit`, a connection goes on showing the moment of its first read until that is undone. */
-  ask(statements: readonly Statement[]): Promise<readonly Row[]> {
-    return this.#server.use((connection) => this.askOver(connection, statements));
+  ask(statements: readonly Statement[], withinMs?: number): Promise<readonly Row[]> {
+    return this.#server.use((connection) => this.askOver(connection, statements), withinMs);
   }
 
   askOver(connection: Connection, statements: readonly Statement[]): Promise<readonly Row[]> {

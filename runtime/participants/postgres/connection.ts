@@ -33,8 +33,8 @@ export interface Database<Handle> {
   /** Begins a transaction with these settings. */
   begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
   readonly facts: PoolFacts;
-  /** Runs a statement outside of any transaction. */
-  run(statement: Statement): Promise<Answer>;
+  /** Runs a statement outside of any transaction. Its answer may take `withinMs`, which is `ANSWER_MS` by default. */
+  run(statement: Statement, withinMs?: number): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
   readonly isSingle?: boolean;
   /** Is set if the application has passed an object of such a library. */
@@ -120,11 +120,15 @@ export const ANSWER_MS = 10_000;
 export const LONGEST_MS = 2 ** 30;
 
 /** The answer to such a statement. A connection can die silently, and recovery would wait for it forever. */
-export async function answered<T>(answer: Promise<T>, database?: Database<unknown>): Promise<T> {
-  const result = await within(ANSWER_MS, answer);
+export async function answered<T>(
+  answer: Promise<T>,
+  database?: Database<unknown>,
+  withinMs: number = ANSWER_MS,
+): Promise<T> {
+  const result = await within(withinMs, answer);
   if (result !== TIMED_OUT) return result;
   database?.spares().watchdog?.alert();
-  throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
+  throw new AyesError("unavailable", `the database did not respond within ${withinMs} ms`);
 }
 
 /** Begins a transaction within its deadline, also where a pool would wait for a free connection forever. */
@@ -156,7 +160,9 @@ export function noConnection(database: Database<unknown>, waitedMs: number): Aye
     return new AyesError("unavailable", detail, { next: "keep transactions short, or raise deadlineMs" });
   }
   if (!database.isExhausted()) return new AyesError("unavailable", `the database did not respond ${waited}`);
-  const next = "make the pool larger, or look for code that holds connections for a long time";
+  // Connections to a silent server fill the pool too.
+  const next =
+    "check that the database is reachable. If it is, make the pool larger, or look for code that holds connections for a long time";
   return new AyesError("unavailable", `the database had no free connection in its pool ${waited}`, { next });
 }
 

@@ -50,9 +50,9 @@ export class PostgresKeys implements KeyTables {
     this.isSingle = database.isSingle ?? false;
   }
 
-  readonly ask = async (statements: readonly Statement[]): Promise<readonly Row[]> => {
+  readonly ask = async (statements: readonly Statement[], withinMs?: number): Promise<readonly Row[]> => {
     let rows: readonly Row[] = [];
-    for (const statement of statements) rows = rowsOf(await this.#database.run(statement));
+    for (const statement of statements) rows = rowsOf(await this.#database.run(statement, withinMs));
     return rows;
   };
 

@@ -142,10 +142,10 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     return this.#library.isExhausted?.() ?? false;
   }
 
-  run(statement: Statement): Promise<Answer> {
+  run(statement: Statement, withinMs?: number): Promise<Answer> {
     const sent = this.#library.describesFirst ? asOneText([statement]) : statement;
     const run: Run = (...given) => this.#library.run(undefined, ...given);
-    return answered(this.#sharing?.run(statement) ?? this.#send(sent, run), this)
+    return answered(this.#sharing?.run(statement) ?? this.#send(sent, run), this, withinMs)
       .catch((error: unknown) => retryAsRole(this, statement, error))
       .catch(this.#fail);
   }

@@ -91,12 +91,12 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     }
   }
 
-  run(statement: Statement): Promise<Answer> {
-    return this.#run(statement).catch((error: unknown) => retryAsRole(this, statement, error));
+  run(statement: Statement, withinMs?: number): Promise<Answer> {
+    return this.#run(statement, withinMs).catch((error: unknown) => retryAsRole(this, statement, error));
   }
 
   /** A client whose statement fails is closed, because it may be dead or lead to a standby. A missing privilege shows neither. */
-  async #run(statement: Statement): Promise<Answer> {
+  async #run(statement: Statement, withinMs?: number): Promise<Answer> {
     const connecting = connected(this.#pool) as Promise<Client>;
     const client = await within(ANSWER_MS, connecting);
     if (client === TIMED_OUT) {
@@ -104,7 +104,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       throw noConnection(this, ANSWER_MS);
     }
     try {
-      const result = await answered(sendAll(client, [statement], PreparedStatements.of(client)), this);
+      const result = await answered(sendAll(client, [statement], PreparedStatements.of(client)), this, withinMs);
       giveBack(client);
       return answerIn(result);
     } catch (error) {

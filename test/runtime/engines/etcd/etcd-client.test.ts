@@ -111,6 +111,7 @@ t.test("TLS, users and tokens that have ended", { skip: NO_ETCD }, async (t) => 
   t.equal(await client.claim("a", "1"), "1");
   await server.members[0]?.restart();
   t.equal(await client.claim("a", "2"), "1", "with a new token, since the server has forgotten the old one");
-  await t.rejects(new EtcdClient(url("root:wrong@"), { ca }).get("a"), { code: "unauthenticated" });
-  await t.rejects(plain.get("a"), { code: "unauthenticated" });
+  const refused = { code: "unauthenticated", next: /password of etcd in the URL/ };
+  await t.rejects(new EtcdClient(url("root:wrong@"), { ca }).get("a"), refused);
+  await t.rejects(plain.get("a"), refused);
 });
