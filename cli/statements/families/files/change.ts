@@ -95,7 +95,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   if (attempt.onlyReads) return { outcome: "committed" };
   const { read, written } = attempt.content;
   if (written.length > LIMITS.fileOperations) {
-    throw new Problem(
+    throw new TooMuch(
       `${written.length} files would change, but the limit for one transaction is ${LIMITS.fileOperations}. ${IN_PARTS}`,
     );
   }
@@ -105,7 +105,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   } catch (error) {
     if (isOfModes(error)) return cluster.transact(written.map(withoutMode), options);
     if (!(error instanceof AyesError) || error.code !== "too-large") throw error;
-    throw new Problem(`${error.message}. ${IN_PARTS}`);
+    throw new TooMuch(`${error.message}. ${IN_PARTS}`);
   }
 }
 
@@ -119,6 +119,9 @@ function withoutMode(operation: Operation): Operation {
   const { mode: _, ...rest } = operation;
   return rest;
 }
+
+/** The files do not fit into one transaction, and nothing was written. */
+export class TooMuch extends Problem {}
 
 /** Advice when a folder does not fit into one transaction. */
 export const IN_PARTS = "Copy the subfolders one at a time, or use --in-parts for a local folder";

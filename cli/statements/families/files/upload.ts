@@ -6,7 +6,7 @@ import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
-import { changeFiles, filesBelow, requireCommitted } from "./change.js";
+import { changeFiles, type Files, filesBelow, listFiles, requireCommitted, TooMuch } from "./change.js";
 import { type LocalFile, type Skipped, walk } from "./folder.js";
 import { lookAt } from "./ordinary.js";
 import { Outbox, type Outgoing } from "./outbox.js";
@@ -50,26 +50,27 @@ export async function uploadFile(
   return upload(cluster, [{ path: checkPath(path), place, ...about }], undefined, options);
 }
 
-/** Without a prefix it does not list the cluster's files. `all`: the paths that `mirror` keeps. */
+/** The files that the parts of a copy compare with, and the paths that one part deletes. */
+type Part = { there: Files; deleted: readonly string[] };
+
+/** Without a prefix it does not list the cluster's files. */
 async function upload(
   cluster: Cluster,
   files: readonly Outgoing[],
   prefix: string | undefined,
-  { mirror = false, type, transfer, filesInPart }: UploadOptions,
-  all = files,
+  { mirror = false, type, transfer }: UploadOptions,
+  part?: Part,
 ): Promise<Copied> {
   const outbox = new Outbox(cluster, transfer);
   const typed = type === undefined ? files : files.map((file) => ({ ...file, type }));
-  const kept = new Set(all.map(({ path }) => path));
   let operations: FileOperation[] = [];
   let skipped: readonly Skipped[] = [];
   try {
     const ending = await changeFiles(cluster, prefix === undefined ? [] : [prefix], async (there) => {
-      const below = filesBelow(prefix ?? "", there);
-      const extra = mirror ? [...below.files.keys()].filter((path) => !kept.has(path)) : [];
-      const deletions = extra.slice(0, filesInPart).map((path): FileOperation => ({ op: "deleteFile", path }));
-      skipped = mirror ? below.skipped : [];
-      operations = [...(await outbox.operations(typed, there)), ...deletions];
+      const extra = extraIn(there, mirror ? prefix : undefined, files);
+      const deletions = (part?.deleted ?? extra.paths).map((path): FileOperation => ({ op: "deleteFile", path }));
+      skipped = extra.skipped;
+      operations = [...(await outbox.operations(typed, part?.there ?? there)), ...deletions];
       return operations;
     });
     const written = operations.filter(({ op }) => op === "writeFile").map(({ path }) => path);
@@ -86,7 +87,20 @@ async function upload(
   }
 }
 
-/** Parts that are committed stay when a later one fails, and are not sent again the next time. */
+/** The files below a prefix that a mirror deletes. Without a prefix, there are none. */
+function extraIn(there: Files, prefix: string | undefined, files: readonly Outgoing[]): Extra {
+  if (prefix === undefined) return { paths: [], skipped: [] };
+  const { files: below, skipped } = filesBelow(prefix, there);
+  const kept = new Set(files.map(({ path }) => path));
+  return { paths: [...below.keys()].filter((path) => !kept.has(path)), skipped };
+}
+
+type Extra = { paths: readonly string[]; skipped: readonly Skipped[] };
+
+/**
+ * Parts that are committed stay when a later one fails, and are not sent again the next time. The target is listed only once, so the
+ * work grows in proportion to the number of files.
+ */
 async function uploadInParts(
   cluster: Cluster,
   files: readonly Outgoing[],
@@ -94,23 +108,39 @@ async function uploadInParts(
   { mirror = false, filesInPart = files.length, ...options }: UploadOptions,
 ): Promise<Copied> {
   const { transfer } = options;
-  let sum: Copied = { written: 0, same: 0, deleted: 0, bytes: 0, skipped: [] };
-  const add = async (part: readonly Outgoing[], how: UploadOptions) => {
-    const copied = await upload(cluster, part, prefix, how, files);
+  const there = await listFiles(cluster, prefix);
+  const { paths, skipped } = extraIn(there, mirror ? prefix : undefined, files);
+  let sum: Copied = { written: 0, same: 0, deleted: 0, bytes: 0, skipped };
+  const add = async (part: readonly Outgoing[], deleted: readonly string[]): Promise<void> => {
+    const copied = await upload(cluster, part, undefined, options, { there, deleted });
     requireCommitted(copied.ending);
     sum = added(sum, copied);
     transfer.changed = sum.written;
-    return copied;
   };
   try {
-    for (let start = 0; start < files.length; start += filesInPart) {
-      await add(files.slice(start, start + filesInPart), options);
-    }
-    for (let hasMore = mirror; hasMore; )
-      hasMore = (await add([], { ...options, mirror, filesInPart })).deleted === filesInPart;
-    return sum;
+    await inParts(files, filesInPart, (part) => add(part, []));
+    await inParts(paths, filesInPart, (part) => add([], part));
+    return { ending: { outcome: "committed" }, ...sum };
   } catch (error) {
     throw transfer.isStopped ? error : partly(error, sum.written, files.length - sum.same);
+  }
+}
+
+/** A part that is too large for one transaction is halved, and the later parts keep that size. */
+async function inParts<Item>(
+  items: readonly Item[],
+  most: number,
+  add: (part: Item[]) => Promise<void>,
+): Promise<void> {
+  for (let start = 0, size = most; start < items.length; ) {
+    const part = items.slice(start, start + size);
+    try {
+      await add(part);
+      start += part.length;
+    } catch (error) {
+      if (!(error instanceof TooMuch) || part.length === 1) throw error;
+      size = Math.ceil(part.length / 2);
+    }
   }
 }
 

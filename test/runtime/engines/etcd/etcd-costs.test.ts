@@ -1,12 +1,20 @@
-/** Idle watches and old jobs add little to the work of etcd. */
+/** Idle watches, old jobs and copies in parts add little to the work of etcd. */
 
+import { join } from "node:path";
+import { fileKey } from "../../../../actors/data/file.js";
+import { Transfer } from "../../../../cli/statements/families/files/transfer.js";
+import { uploadFolder } from "../../../../cli/statements/families/files/upload.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Operation } from "../../../../runtime/client.js";
 import { prefixOfIdsAt } from "../../../../runtime/encoding/ids.js";
+import { entryOf } from "../../../../runtime/engines/etcd/key-layout.js";
 import { finishedKey } from "../../../../runtime/jobs/keys/layout.js";
+import { openAsCluster } from "../../../../runtime/open-url.js";
+import { make } from "../../../cli/folders.js";
 import { connect } from "../../../fixture.js";
 import { EtcdProxy } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { clientOf } from "../../server/http/dashboard/shop.js";
 
@@ -40,6 +48,22 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
       return /^etcd_debugging_mvcc_watcher_total 1$/m.test(metrics);
     });
     await Promise.all(watches.map((watch) => watch.return()));
+  });
+
+  await t.test("a copy in parts lists its target once, and halves a part that is too large", async (t) => {
+    const names = Array.from({ length: 14 }, (_, index) => `${index}/a/b/c/d/e/f/g/h/i/j/k/page.html`);
+    const site = make(join(temporaryFolder(t), "site"), Object.fromEntries(names.map((name) => [name, name])));
+    await using cluster = await openAsCluster(url, {});
+    const target = Buffer.from(`test/${entryOf(fileKey("site/"))}`).toString("base64");
+    let listings = 0;
+    proxy.fault = ({ body }) => {
+      listings += Number(body.includes(`"request_range":{"key":"${target}"`) && body.includes('"limit":"32"'));
+      return undefined;
+    };
+    const copied = await uploadFolder(cluster, site, "site/", { transfer: new Transfer(), filesInPart: 12 });
+    t.match(copied, { ending: { outcome: "committed" }, written: 14 });
+    t.equal(listings, 1);
+    t.equal((await app.files.list({ prefix: "site/" })).files.length, 14);
   });
 
   await t.test("statistics and listings find the newest jobs, and etcd sorts nothing", async (t) => {
