@@ -5,10 +5,13 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AyesError } from "../api/errors.js";
 import type { Stores } from "../api/participants.js";
+import { within } from "../async/deadline.js";
 import type { MysqlPool } from "../participants/mysql/index.js";
 
 type Opened = { stores: Stores; end(): unknown };
 type Pool = { end(): unknown };
+
+const END_MS = 1000;
 
 /** Opens a database by the scheme of its URL. */
 const OPENERS: Readonly<Record<string, (url: string, schema?: string) => Promise<Opened>>> = {
@@ -43,14 +46,19 @@ async function openPostgres(url: string, schema?: string): Promise<Opened> {
   const { postgres } = await import("../participants/postgres/index.js");
   const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
   const pool = new Pool({ connectionString: url });
-  return { stores: { database: postgres(pool as never, { schema }) }, end: () => pool.end() };
+  return { stores: { database: postgres(pool as never, { schema }) }, end: () => endPool(pool) };
 }
 
 async function openMysql(url: string): Promise<Opened> {
   const { mysql } = await import("../participants/mysql/index.js");
   const { createPool } = await driver<{ createPool(url: string): MysqlPool & Pool }>("mysql2/promise");
   const pool = createPool(url);
-  return { stores: { database: mysql(pool) }, end: () => pool.end() };
+  return { stores: { database: mysql(pool) }, end: () => endPool(pool) };
+}
+
+/** The command has its result by now. With a silent server, `pg` would wait forever, and `mysql2` would reject. */
+function endPool(pool: Pool): Promise<unknown> {
+  return within(END_MS, Promise.resolve(pool.end())).catch(() => undefined);
 }
 
 /** Loads the driver of the project in the working directory, or else the driver that is installed with this package. */

@@ -19,6 +19,7 @@ export const SERVER_ERRORS = {
   readOnly: 1290,
   noSavepoint: 1305,
   duplicate: 1062,
+  tableFull: 1114,
   noSuchThread: 1094,
   /** Another transaction is open on this connection. */
   leftInTransaction: 1400,
@@ -90,12 +91,18 @@ export function numberOf(error: unknown): number | undefined {
   return numbers.find((errno): errno is number => typeof errno === "number" && errno > 0);
 }
 
+/** A table of the application can be full for other reasons, such as the limit of a MEMORY table. */
+function isOwnTableFull(errno: number, message: string): boolean {
+  return errno === SERVER_ERRORS.tableFull && message.includes("'ayes_");
+}
+
 export function explain(error: unknown): Why | undefined {
   if (causesOf(error).some((cause) => timeoutsOfApplication.has(cause))) return undefined;
   for (const cause of failuresIn(error)) {
     const [errno, code, message] = [Number(cause.errno), String(cause.code), String(cause.message)];
     const conflict = CONFLICTS[errno];
     if (conflict !== undefined) return { code: "conflict", detail: `${conflict}: ${message}` };
+    if (isOwnTableFull(errno, message)) return { code: "disk-full", detail: message };
     if (READ_ONLY.has(errno) && /read.only/i.test(message)) return readOnly(message);
     // After a deadlock the server refuses everything but a rollback.
     if (errno === SERVER_ERRORS.wrongState && message.includes("ROLLBACK ONLY")) {
