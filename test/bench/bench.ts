@@ -12,6 +12,7 @@ import { besideRows } from "./databases/beside-rows.js";
 import { hotKeyRows } from "./databases/hot-key.js";
 import { orderRows } from "./databases/orders.js";
 import { storeRows } from "./databases/stores.js";
+import { etcdRows } from "./etcd.js";
 import { fileRows } from "./files.js";
 import { hostRows } from "./hosts.js";
 import { clusterJobRows, workerRows } from "./jobs/cluster-jobs.js";
@@ -71,6 +72,7 @@ const NAMED: typeof USUAL = {
   tracing: () => tracingRows(ROUNDS, FOR_MS),
   machines: () => machineRows(ROUNDS),
   uploads: async () => (await import("./databases/uploads.js")).uploadRows(ROUNDS, FOR_MS),
+  etcd: () => etcdRows(ROUNDS),
   opening: () => openingRows(ROUNDS),
   sizing: sizingRows,
 };
