@@ -18,6 +18,9 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
 const SLACK_MS = 5000;
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
+/** The calls that carry the pieces of files and backups. */
+const TRANSFERS: ReadonlySet<Method> = new Set(["upload", "readFile", "readBackup"]);
+
 const LOST = new AyesError("gateway-lost", "the connection was lost");
 
 /** Codes of calls that the cluster has not answered. */
@@ -44,6 +47,7 @@ export class LinkCalls {
   readonly #cluster: string;
   readonly #client: string;
   readonly #waiting = new Map<number, Waiting>();
+  readonly #transfers = new Set<Waiting>();
   /** The calls that have not been sent, in order. A call that has been rejected must never be sent. */
   #queue = new Set<Waiting>();
   #scheduled = false;
@@ -83,6 +87,7 @@ export class LinkCalls {
       const timer = setTimeout(() => this.#onDeadline(id, deadlineMs), deadlineMs);
       const waiting = { id, method, args, weight: weigh(args), sent: false, signal, timer, resolve, reject };
       this.#waiting.set(id, waiting);
+      if (TRANSFERS.has(method)) this.#transfers.add(waiting);
       this.#queue.add(waiting);
       this.#schedule();
     });
@@ -111,7 +116,8 @@ export class LinkCalls {
     // After a stall of the event loop, this timer runs before the scheduled flush.
     if (!waiting.sent) this.#flush();
     if (waiting.sent) {
-      waiting.timer = setTimeout(() => this.#onSilence(waiting, deadlineMs), SLACK_MS);
+      const ahead = [...this.#transfers].filter((transfer) => transfer !== waiting);
+      waiting.timer = setTimeout(() => this.#onSilence(waiting, deadlineMs, ahead), SLACK_MS);
       return;
     }
     const { message } = this.#whyAway;
@@ -120,9 +126,15 @@ export class LinkCalls {
     this.#reject(waiting, "no-cluster", detail, this.#whyAway);
   }
 
-  #onSilence(waiting: Waiting, deadlineMs: number): void {
+  /** The answer can be queued behind the pieces in `ahead`. So the call waits for them, as long as the server is not silent. */
+  #onSilence(waiting: Waiting, deadlineMs: number, ahead: readonly Waiting[]): void {
+    const isSilent = performance.now() - this.#heardAt >= SLACK_MS;
+    if (!isSilent && ahead.some((transfer) => this.#transfers.has(transfer))) {
+      waiting.timer.refresh();
+      return;
+    }
     this.#reject(waiting, "timeout", `${this.#url.origin} did not respond within ${deadlineMs + SLACK_MS} ms`);
-    if (performance.now() - this.#heardAt >= SLACK_MS) this.#probe ??= this.#replaceIfDead();
+    if (isSilent) this.#probe ??= this.#replaceIfDead();
   }
 
   /**
@@ -262,6 +274,7 @@ export class LinkCalls {
   #forget(waiting: Waiting): void {
     clearTimeout(waiting.timer);
     this.#waiting.delete(waiting.id);
+    this.#transfers.delete(waiting);
     this.#queue.delete(waiting);
   }
 }
