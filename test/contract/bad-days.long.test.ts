@@ -84,10 +84,11 @@ async function fullDay(t: Test, setting: Setting, isEtcd: boolean): Promise<void
   const started = await sceneOf(t, setting);
   // A database may still have room in its pages for the small writes.
   const work = { ...writes(running, "full", randomBytes(4 * 1024 * 1024)), later: () => started.app.put("later", 1) };
-  const failures = await failuresOf(work);
-  t.ok(failures["write a file"], "the storage is full");
-  for (const [name, error] of Object.entries(failures))
-    t.match(error, { code: "disk-full", message: remedy.advice }, `${name}: ${error.message}`);
+  // A job that was sent may have to wait for room before a worker can run it.
+  const { "run a job": job, ...others } = work as Work;
+  const waiting = failuresOf({ "run a job": job } as Work);
+  const early = await failuresOf(others);
+  t.ok(early["write a file"], "the storage is full");
   await requireSuccess(t, reads(started), "an application that starts now can read, and the data can leave");
   const members = async (): Promise<unknown> => JSON.parse(await command(started.url, "status", "--json")).members;
   if (isEtcd) {
@@ -95,6 +96,9 @@ async function fullDay(t: Test, setting: Setting, isEtcd: boolean): Promise<void
     t.match(await members(), [{ alarms: ["NOSPACE"], sizeBytes: Number, quotaBytes: 24 * 1024 * 1024 }]);
   }
   await remedy.carryOut();
+  const failures = { ...early, ...(await waiting) };
+  for (const [name, error] of Object.entries(failures))
+    t.match(error, { code: "disk-full", message: remedy.advice }, `${name}: ${error.message}`);
   await requireSuccess(t, only(work, failures), "the advice ends each failure");
   if (isEtcd) t.match(await members(), [{ alarms: [] }]);
 }

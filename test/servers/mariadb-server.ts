@@ -29,8 +29,11 @@ export class MariadbServer extends ServerProcess {
     super("maria", "mysql", SQL_FOLDER);
   }
 
-  /** Starts one with an empty database `test`. `diskMb` gives it a disk of its own, which needs root. */
-  static async start(settings: Settings = {}, diskMb?: number): Promise<MariadbServer> {
+  /**
+   * Starts one with an empty database `test`. `diskMb` gives it a disk of its own, which needs root. `tmpdir` keeps its temporary
+   * tables off that disk.
+   */
+  static async start(settings: Settings = {}, diskMb?: number, tmpdir?: string): Promise<MariadbServer> {
     const server = new MariadbServer();
     if (diskMb !== undefined) server.limitDisk(diskMb);
     const set = Object.entries({ ...SMALL, ...settings }).map(([name, value]) => `--${name}=${value}`);
@@ -39,7 +42,12 @@ export class MariadbServer extends ServerProcess {
     await server.initialize(INSTALLER, [...words, "--auth-root-authentication-method=normal"]);
     await server.startWith({
       program: SERVER,
-      words: [...words, `--socket=${server.options.socketPath}`, "--skip-networking"],
+      words: [
+        ...words,
+        `--socket=${server.options.socketPath}`,
+        "--skip-networking",
+        `--tmpdir=${tmpdir ?? server.folder}`,
+      ],
       ready: /ready for connections/,
       stillThere: /Unable to lock|another mariadbd|Resource temporarily unavailable/,
     });

@@ -19,6 +19,7 @@ export const SERVER_ERRORS = {
   readOnly: 1290,
   noSavepoint: 1305,
   duplicate: 1062,
+  diskFull: 1021,
   tableFull: 1114,
   noSuchThread: 1094,
   /** Another transaction is open on this connection. */
@@ -92,8 +93,8 @@ export function numberOf(error: unknown): number | undefined {
 }
 
 /** A table of the application can be full for other reasons, such as the limit of a MEMORY table. */
-function isOwnTableFull(errno: number, message: string): boolean {
-  return errno === SERVER_ERRORS.tableFull && message.includes("'ayes_");
+function isDiskFull(errno: number, message: string): boolean {
+  return errno === SERVER_ERRORS.diskFull || (errno === SERVER_ERRORS.tableFull && message.includes("'ayes_"));
 }
 
 export function explain(error: unknown): Why | undefined {
@@ -102,7 +103,7 @@ export function explain(error: unknown): Why | undefined {
     const [errno, code, message] = [Number(cause.errno), String(cause.code), String(cause.message)];
     const conflict = CONFLICTS[errno];
     if (conflict !== undefined) return { code: "conflict", detail: `${conflict}: ${message}` };
-    if (isOwnTableFull(errno, message)) return { code: "disk-full", detail: message };
+    if (isDiskFull(errno, message)) return { code: "disk-full", detail: message };
     if (READ_ONLY.has(errno) && /read.only/i.test(message)) return readOnly(message);
     // After a deadlock the server refuses everything but a rollback.
     if (errno === SERVER_ERRORS.wrongState && message.includes("ROLLBACK ONLY")) {

@@ -1,6 +1,7 @@
 /** The engines of the contract: how to start each one, how to reach it through a proxy, and how to fill its storage. */
 
 import { execFile } from "node:child_process";
+import { chmodSync, existsSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { promisify } from "node:util";
 import { createPool } from "mysql2/promise";
@@ -9,6 +10,7 @@ import { type EtcdUrl, mysql, postgres, type ThrowingStore } from "../../../runt
 import { textOf } from "../../documents/pages.js";
 import { connect, join, open, serve } from "../../fixture.js";
 import { timeLimit } from "../../limits.js";
+import { skipWithout } from "../../requirements.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import type { Target } from "../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
@@ -38,7 +40,7 @@ const MANUAL = "docs/operations/beyond-one-machine.md";
 const QUOTA_BYTES = 24 * 1024 * 1024;
 
 export const ENGINES: Record<string, { skip: string | false; start(t: Test): Promise<Running> }> = {
-  etcd: { skip: NO_ETCD, start: startEtcd },
+  etcd: { skip: NO_ETCD || skipWithout("etcdctl", existsSync("/usr/bin/etcdctl")), start: startEtcd },
   PostgreSQL: { skip: NO_POSTGRES, start: startPostgres },
   MariaDB: { skip: NO_MARIADB, start: startMariadb },
   connect: { skip: false, start: startCluster },
@@ -80,12 +82,13 @@ async function startPostgres(): Promise<Running> {
   };
 }
 
-async function startMariadb(): Promise<Running> {
+async function startMariadb(t: Test): Promise<Running> {
+  // As the manual says, MariaDB answers some reads only if it has room for temporary tables.
+  const tmpdir = temporaryFolder(t);
+  chmodSync(tmpdir, 0o777);
   // With a file for each table, MariaDB 10.11 can crash on a full disk when it rolls back any large row.
-  const server = await MariadbServer.start(
-    { innodb_file_per_table: 0, innodb_autoextend_increment: 1 },
-    SERVER_DISK_MB,
-  );
+  const settings = { innodb_file_per_table: 0, innodb_autoextend_increment: 1 };
+  const server = await MariadbServer.start(settings, SERVER_DISK_MB, tmpdir);
   return {
     target: server.options.socketPath,
     urlAt: (port) => `mysql://root@127.0.0.1:${port}/test`,

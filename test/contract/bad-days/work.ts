@@ -3,6 +3,7 @@
 import { deepStrictEqual } from "node:assert";
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
+import { poll } from "../../../cli/terminal/polling.js";
 import type { ThrowingStore } from "../../../runtime/client.js";
 import { runAyes } from "../../cli/ayes.js";
 
@@ -53,7 +54,12 @@ export function writes({ app }: Scene, day: string, content: Uint8Array, deadlin
     // The manual says to repeat a write under its id if the outcome is unknown, and under a new id after an abort.
     async "write a key"() {
       const isFirst = tries++ === 0;
-      if (!isFirst && (await app.outcome(id)).outcome === "aborted") id += " again";
+      const lookUp = () =>
+        poll(
+          () => app.outcome(id),
+          ({ outcome }) => outcome !== "undecided",
+        );
+      if (!isFirst && (await lookUp()).outcome === "aborted") id += " again";
       await app.transact([{ op: "add", key: day, delta: 1 }], { id, ...(isFirst && deadlineMs && { deadlineMs }) });
       deepStrictEqual((await app.get(day)).value, 1);
     },
