@@ -8,7 +8,7 @@ import { atMost, type Row } from "./applications.js";
 import { median } from "./median.js";
 
 const UPLOADS = 20;
-const PATIENT = { deadlineMs: 60_000 };
+const LONG = { deadlineMs: 60_000 };
 const PAUSE_MOST_MS = 5000;
 
 export async function etcdRows(rounds: number): Promise<Row[]> {
@@ -28,7 +28,7 @@ async function uploadRows(server: EtcdServer, rounds: number): Promise<Row[]> {
   const app = await connectTo(server.url());
   const photo = randomBytes(4_000_000);
   const paths = Array.from({ length: UPLOADS }, (_, index) => `photos/${index}.jpg`);
-  const upload = (path: string): Promise<unknown> => app.files.write(path, photo, PATIENT);
+  const upload = (path: string): Promise<unknown> => app.files.write(path, photo, LONG);
   const kinds = {
     together: () => Promise.all(paths.map(upload)),
     async inRow() {
@@ -79,7 +79,7 @@ async function pauseOf(server: EtcdServer, fault: string, role: string, first: n
   const place = ((await server.leader()) + (role === "leader" ? 0 : 1)) % 3;
   const app = await connectAt(server, (place + first) % 3);
   const [content, member] = [randomBytes(2_000_000), server.members[place]];
-  const write = (): Promise<unknown> => app.files.write("report.pdf", content, PATIENT);
+  const write = (): Promise<unknown> => app.files.write("report.pdf", content, LONG);
   await write();
   let failedAt = Number.POSITIVE_INFINITY;
   const failing = sleep(Math.random() * 500).then(async () => {

@@ -13,7 +13,7 @@ import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy, slowLink } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 
-const PATIENT = { isRepeatable: true, withinMs: GENEROUS.deadlineMs };
+const REPEATED = { isRepeatable: true, withinMs: GENEROUS.deadlineMs };
 const SILENCE = { trouble: "silence", isLate: false } as const;
 
 async function proxied(t: Test, server: EtcdServer, prefix: string) {
@@ -52,10 +52,10 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     const client = new EtcdClient(url);
     t.teardown(() => client.close());
     const seen = silence();
-    await t.rejects(client.transact({ do: [{ get: "a" }] }, { isRepeatable: false, withinMs: PATIENT.withinMs }), {
+    await t.rejects(client.transact({ do: [{ get: "a" }] }, { isRepeatable: false, withinMs: GENEROUS.deadlineMs }), {
       code: "unavailable",
     });
-    await client.transact({ do: [{ get: "a" }] }, PATIENT);
+    await client.transact({ do: [{ get: "a" }] }, REPEATED);
     t.equal(seen.silent.length, 1);
   });
 
@@ -81,8 +81,8 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     await using app = await connect(server.url("expired"));
     const client = server.client("expired");
     t.teardown(() => client.close());
-    const { found } = await client.transact({ do: [{ get: "programs/", end: "programs0" }] }, PATIENT);
-    await client.gateway.ask("/v3/lease/revoke", { ID: found[0]?.entries[0]?.lease }, PATIENT);
+    const { found } = await client.transact({ do: [{ get: "programs/", end: "programs0" }] }, REPEATED);
+    await client.gateway.ask("/v3/lease/revoke", { ID: found[0]?.entries[0]?.lease }, REPEATED);
     t.match(await app.transact([{ op: "add", key: "paid", delta: 5 }], { id: "payment" }), { outcome: "committed" });
     t.equal((await app.get("paid")).value, 5);
   });
@@ -100,9 +100,9 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     t.test(`a slow ${"put" in action ? "request" : "response"} is not given up while it moves`, async (t) => {
       const [near, far] = [server.client("slow"), new EtcdClient(await slowUrl(t, "slow"))];
       t.teardown(() => [near.close(), far.close()]);
-      await near.transact({ do: [{ put: "down", value }] }, PATIENT);
+      await near.transact({ do: [{ put: "down", value }] }, REPEATED);
       const once = () =>
-        far.transact({ do: [action] }, { ...PATIENT, isRepeatable: false }).then(({ held }) => held, String);
+        far.transact({ do: [action] }, { ...REPEATED, isRepeatable: false }).then(({ held }) => held, String);
       t.equal(await repeatedAfterStalls(once, (result) => result === true), true);
     });
   }
