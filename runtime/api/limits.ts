@@ -52,6 +52,8 @@ export const LIMITS = {
 
 /** How long a call waits unless its caller says. */
 export const DEFAULT_DEADLINE_MS = 5000;
+/** A sender cannot see its bytes move. It takes a request to have arrived when a link of 128 kbit/s would have carried it. */
+export const SLOWEST_BYTES_PER_MS = 16;
 /** An upload, or its staged content, is dropped when it has not been used for this long. */
 export const UPLOAD_IDLE_MS: number = 10 * 60_000;
 /** Entries of a page unless its caller says. */

@@ -7,6 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 const HOST = "127.0.0.1";
 /** The connections of a slow link take turns after this many bytes, as the packets on a real link do. */
 const SLICE_BYTES = 8192;
+/** A slow link makes up for late timers, so that a busy machine does not lower its bandwidth. */
+const CATCH_UP_MS = 250;
 
 /** The path of a Unix socket, or a port on loopback. */
 export type Target = string | number;
@@ -101,8 +103,8 @@ export function slowLink(bitsPerSecond: number): Rule {
       async (chunk, forward) => {
         for (let start = 0; start < chunk.length && !client.destroyed; start += SLICE_BYTES) {
           const slice = chunk.subarray(start, start + SLICE_BYTES);
-          freeAt = Math.max(freeAt, performance.now()) + (8000 * slice.length) / bitsPerSecond;
-          await sleep(Math.max(1, freeAt - performance.now()));
+          freeAt = Math.max(freeAt, performance.now() - CATCH_UP_MS) + (8000 * slice.length) / bitsPerSecond;
+          if (freeAt > performance.now()) await sleep(Math.max(1, freeAt - performance.now()));
           forward(slice);
         }
       };

@@ -4,7 +4,9 @@ import type { Socket } from "node:net";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import { SLOWEST_BYTES_PER_MS } from "../../api/limits.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { newId, newIdNamed } from "../../encoding/ids.js";
 import type { FrameReader } from "../../network/frames.js";
 import type { Method } from "../calls/table.js";
@@ -64,6 +66,7 @@ export class LinkCalls {
   #heardAt = 0;
   /** Runs while the connection may be dead. */
   #probe: Promise<void> | undefined;
+  readonly #greeting = new SingleFlight<boolean>();
   #closed = false;
 
   constructor(url: URL, options: ConnectOptions, link: DialedLink) {
@@ -117,7 +120,7 @@ export class LinkCalls {
     if (!waiting.sent) this.#flush();
     if (waiting.sent) {
       const ahead = [...this.#transfers].filter((transfer) => transfer !== waiting);
-      waiting.timer = setTimeout(() => this.#onSilence(waiting, deadlineMs, ahead), SLACK_MS);
+      waiting.timer = setTimeout(() => void this.#onSilence(waiting, deadlineMs, ahead), SLACK_MS);
       return;
     }
     const { message } = this.#whyAway;
@@ -126,15 +129,17 @@ export class LinkCalls {
     this.#reject(waiting, "no-cluster", detail, this.#whyAway);
   }
 
-  /** The answer can be queued behind the pieces in `ahead`. So the call waits for them, as long as the server is not silent. */
-  #onSilence(waiting: Waiting, deadlineMs: number, ahead: readonly Waiting[]): void {
-    const isSilent = performance.now() - this.#heardAt >= SLACK_MS;
-    if (!isSilent && ahead.some((transfer) => this.#transfers.has(transfer))) {
-      waiting.timer.refresh();
-      return;
-    }
+  /** The answer can be queued behind the pieces in `ahead`. So the call waits for as long as they can still be moving. */
+  async #onSilence(waiting: Waiting, deadlineMs: number, ahead: readonly Waiting[]): Promise<void> {
+    const pieces = ahead.filter((transfer) => this.#transfers.has(transfer));
+    const quietMs = performance.now() - this.#heardAt;
+    // The server sends nothing while it receives a piece, so a new connection must show that the server is running.
+    const maySend = pieces.some(({ method, weight }) => method === "upload" && quietMs < weight / SLOWEST_BYTES_PER_MS);
+    const isMoving = quietMs < SLACK_MS ? pieces.length > 0 : maySend && (await this.#greets());
+    if (!this.#waiting.has(waiting.id)) return;
+    if (isMoving) return void waiting.timer.refresh();
     this.#reject(waiting, "timeout", `${this.#url.origin} did not respond within ${deadlineMs + SLACK_MS} ms`);
-    if (isSilent) this.#probe ??= this.#replaceIfDead();
+    if (quietMs >= SLACK_MS) this.#probe ??= this.#replaceIfDead();
   }
 
   /**
@@ -143,10 +148,16 @@ export class LinkCalls {
    */
   async #replaceIfDead(): Promise<void> {
     const [socket, heardAt] = [this.#socket, this.#heardAt];
-    const link = await dial(this.#url, this.#options).catch(() => undefined);
-    link?.socket.destroy();
-    if (link && this.#heardAt === heardAt) socket?.destroy();
+    if ((await this.#greets()) && this.#heardAt === heardAt) socket?.destroy();
     this.#probe = undefined;
+  }
+
+  #greets(): Promise<boolean> {
+    return this.#greeting.run(async () => {
+      const link = await dial(this.#url, this.#options).catch(() => undefined);
+      link?.socket.destroy();
+      return link !== undefined;
+    });
   }
 
   /** Sends all calls of one turn of the event loop together. */

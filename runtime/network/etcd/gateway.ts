@@ -8,6 +8,7 @@ import { request as requestTls, Agent as TlsAgent } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError, withoutAdvice } from "../../api/errors.js";
+import { SLOWEST_BYTES_PER_MS } from "../../api/limits.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
@@ -33,8 +34,6 @@ const WITHIN_MS = 5000;
 /** How long a member may be silent before the next member is asked. It grows with each round, because all members may be slow. */
 const SILENCE_MS = 2000;
 const PROBE_MS = 500;
-/** A request is taken to have arrived when a link of 128 kbit/s would have carried it. */
-const SLOWEST_BYTES_PER_MS = 16;
 /** After each round in which all members have failed. */
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 500 };
 /** The least time for another try: an answer that comes too late would turn a refusal into a doubt. */
