@@ -15,7 +15,7 @@ for (const membership of ["all", "up-set"]) {
     const old = join(await releasedPackage("0.6.0"), "dist/bundled/cli-main.cjs");
     const cwd = temporaryFolder(t);
     const names = ["archived", "upgraded", "restored", "rolled-back", "again"];
-    /** Writes a key, and resolves with the names that exist. The large values fill more than one file of the journal. */
+    /** Writes a key, and resolves with the names that exist. The large values make the storage grow. */
     const write = async (main: string, name: string) => {
       const large = name === "upgraded" ? Array(24).fill(`put filler ${"x".repeat(100_000)}`) : [];
       const statements = [...large, `put ${name} 1`].map((statement) => `tx --deadline 60000 ${statement}`);

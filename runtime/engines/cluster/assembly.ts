@@ -27,7 +27,7 @@ import { Commits } from "./commit/commits.js";
 import { StoreClaims } from "./commit/last-resource-decisions.js";
 import type { ClusterFacts } from "./commit/variant.js";
 import { writeShape } from "./data-folder/cluster-file.js";
-import { type CleanStop, Epochs } from "./data-folder/epochs.js";
+import { Epochs } from "./data-folder/epochs.js";
 import { DecisionService } from "./decisions/decision-log.js";
 import { DoubtService, type StoreDoubts } from "./decisions/in-doubt.js";
 import type { ReadLog } from "./decisions/stored-evidence.js";
@@ -332,19 +332,18 @@ export class Assembly {
     if (this.#transport instanceof SocketTransport) await this.#transport.listen();
     finishPlacements(folder, nodesOf(shape));
     this.files.begin();
-    let stop: CleanStop;
     try {
       this.tracing.begin();
       const specs = specsFor(this.#parts, this.#epochs.recall(), readRules(folder));
-      stop = this.#epochs.lastCleanStop();
+      const stop = this.#epochs.lastCleanStop();
       await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape, isRebuilt));
       if (this.#outdated.error) await this.supervisor.stop().then(() => Promise.reject(this.#outdated.error));
+      if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop, folder);
     } catch (error) {
       this.router.close();
       this.#transport.close();
       throw this.#outdated.error ?? withSalvageAdvice(error, this.supervisor.children(), shape);
     }
-    if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop);
     if (isRebuilt) await this.repairs.rebuild(shape.coordinators.join());
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);

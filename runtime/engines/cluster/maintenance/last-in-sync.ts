@@ -5,11 +5,13 @@
  * that.
  */
 
+import { AyesError } from "../../../api/errors.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import { callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { CleanStop, Epochs } from "../data-folder/epochs.js";
-import { waitUntilServing } from "../status/serving-replicas.js";
+import { isDoubtfulCopy } from "../data-folder/lock-file.js";
+import { servingOf, waitUntilServing } from "../status/serving-replicas.js";
 
 /** How long the in-sync replicas may take to agree which of them serve. */
 export const SERVING_WITHIN_MS = 5000;
@@ -26,8 +28,13 @@ export async function stopInSync(supervisor: Supervisor, epochs: Epochs): Promis
 }
 
 /** Waits until the replicas serve. To be called before any client can write. */
-export async function resumeInSync(supervisor: Supervisor, { inSync, unchanged }: CleanStop): Promise<void> {
+export async function resumeInSync(
+  supervisor: Supervisor,
+  { inSync, unchanged }: CleanStop,
+  folder: string,
+): Promise<void> {
   await waitUntilServing(supervisor, SERVING_WITHIN_MS);
+  if (isDoubtfulCopy(folder)) await refuseTornCopy(supervisor);
   const children = supervisor.children().filter(({ spec }) => inSync.includes(spec.self));
   const lost = unchanged.filter((node) =>
     children.some(({ spec, state }) => spec.self === node && state === "gave-up"),
@@ -37,4 +44,17 @@ export async function resumeInSync(supervisor: Supervisor, { inSync, unchanged }
   const order = { kind: "outlive" as const, nodes: lost };
   await Promise.all(running.map((child) => callIfUp(child, (control) => control.obey(order))));
   await waitUntilServing(supervisor, SERVING_WITHIN_MS, lost);
+}
+
+/**
+ * The logs of an up-set may differ, so only the replicas themselves find out that they were copied at different moments. The newest
+ * one would then wait forever for the older ones.
+ */
+async function refuseTornCopy(supervisor: Supervisor): Promise<void> {
+  const children = supervisor.children();
+  if (!children.some(({ code }) => code === "stale-store")) return;
+  const nodes = children.map(({ spec }) => spec.self);
+  if ((await servingOf(nodes, supervisor)).length > 0) return;
+  await supervisor.stop();
+  throw new AyesError("live-copy");
 }

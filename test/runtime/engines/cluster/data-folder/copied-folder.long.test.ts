@@ -26,9 +26,9 @@ async function copied(data: string, target: string, nodes: readonly string[], be
   writeFileSync(join(target, "lock"), JSON.stringify({ ...note, startedAt: "another computer/1" }));
 }
 
-async function running(t: Test, protocol: "2pc" | "3pc") {
+async function running(t: Test, protocol: "2pc" | "3pc", membership: "all" | "up-set" = "all") {
   const data = join(temporaryFolder(t), "data");
-  const cluster = await open({ data, protocol, replicas: 2 });
+  const cluster = await open({ data, protocol, membership, replicas: 2 });
   t.teardown(() => cluster.close());
   const write = async (options?: { protocol: "2pc" }) => {
     let last = "";
@@ -85,6 +85,13 @@ t.test(
     t.match(await verifyFolder(voted, { what: "verify", done: 0, of: 0 }), { whole: true });
   },
 );
+
+t.test("in-sync replicas of several moments are refused, also at the second try", async (t) => {
+  const { data, write } = await running(t, "3pc", "up-set");
+  const copy = join(temporaryFolder(t), "copy");
+  await copied(data, copy, ["n1", "n2"], write);
+  for (const _ of [1, 2]) await t.rejects(open({ data: copy, log: () => undefined }), refusal);
+});
 
 t.test("the only replica decides without its coordinator, and a copy of one moment is opened", async (t) => {
   const [data, copy] = [join(temporaryFolder(t), "data"), join(temporaryFolder(t), "copy")];
