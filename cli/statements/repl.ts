@@ -1,11 +1,10 @@
 /** The interactive prompt: line editing, history, completion and Ctrl keys around a runner. */
 
-import { homedir } from "node:os";
-import { join } from "node:path";
 import { type REPLServer, Recoverable, start } from "node:repl";
 import { Transform, type TransformCallback } from "node:stream";
 import type { ReadStream } from "node:tty";
 import { isYes } from "../terminal/confirm.js";
+import { atHome } from "../terminal/home-path.js";
 import { Problem } from "../terminal/problem.js";
 import { complete, type Names } from "./complete.js";
 import type { Link } from "./link.js";
@@ -182,7 +181,7 @@ export class Repl {
 
   /** A history that cannot be kept is no reason not to start; the line editor says so itself. */
   #loadHistory(): Promise<void> {
-    const file = process.env.AYES_HISTORY ?? join(homedir(), ".ayes_history");
+    const file = process.env.AYES_HISTORY ?? atHome(".ayes_history") ?? "";
     return new Promise((resolve) => this.#server.setupHistory(file, () => resolve()));
   }
 }

@@ -3,10 +3,17 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { tryOr } from "../../runtime/support/thrown-values.js";
 import { Problem } from "./problem.js";
 
 const HOME = /^(~|\$HOME|\$\{HOME\})(?=$|[\\/])/;
 const UNEXPANDED = /^(~[\w.-]+|\$\w+|\$\{\w+\})(?=\/)/;
+
+/** Returns a path below the home folder. A user without an account and without `HOME`, as in a container, has no such folder. */
+export function atHome(path: string): string | undefined {
+  const home = tryOr("", homedir);
+  return home === "" ? undefined : join(home, path);
+}
 
 export function expandHome(path: string): string {
   const [start] = HOME.exec(path) ?? UNEXPANDED.exec(path) ?? [];
@@ -16,6 +23,12 @@ export function expandHome(path: string): string {
     process.stderr.write(`warning: ${path} means ${resolve(path)}, because that exists. Write the full path\n`);
     return path;
   }
-  if (HOME.test(path)) return join(homedir(), path.slice(start.length));
+  if (HOME.test(path)) {
+    const expanded = atHome(path.slice(start.length));
+    if (expanded !== undefined) return expanded;
+    throw new Problem(
+      `${JSON.stringify(path)} needs a home folder, and this user has none. Write the full path, or set HOME`,
+    );
+  }
   throw new Problem(`Ayes does not expand ${start} in ${JSON.stringify(path)}. Write the full path, or ./${path}`);
 }

@@ -1,11 +1,10 @@
 /** Reads settings files, which have one `name = value` a line. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { LINE_END } from "../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
-import { expandHome } from "./home-path.js";
+import { atHome, expandHome } from "./home-path.js";
 import { Problem } from "./problem.js";
 import { readTextFile, textOf } from "./text-file.js";
 
@@ -22,8 +21,9 @@ const COMMENTED = /^(?:(.*?)\s+)?#.*$/;
 /** Reads a file or, without a name, `.ayesrc` in this folder and the one at home. */
 export function readSettings(named?: string): Setting[][] {
   if (named !== undefined) return [settingsIn(named, readTextFile("the configuration file", named))];
-  return [tryOr(".", () => process.cwd()), homedir()].map((folder) => {
-    const path = join(folder, FILE);
+  const here = tryOr(".", () => process.cwd());
+  return [join(here, FILE), atHome(FILE)].map((path) => {
+    if (path === undefined) return [];
     // Most people have none.
     const bytes = tryOr(undefined, () => readFileSync(path));
     return bytes ? settingsIn(path, textOf(bytes, path)) : [];

@@ -1,5 +1,6 @@
 /** A path that begins with `~` means the home folder, wherever it was written. */
 
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -24,6 +25,25 @@ t.test("the home of another user is refused", async (t) => {
   const alias = await runAyes(project, ["participant", "--wal=~ann/shop"], { HOME });
   t.match(alias, { code: 2, err: /does not expand ~ann/ }, "also after the other name of --data");
 });
+
+t.test(
+  "a user without a home folder",
+  { skip: process.getuid?.() !== 0 && "only root can become such a user" },
+  async (t) => {
+    // The modules are loaded first, because that user may not read the checkout.
+    const program = `import { expandHome } from "${new URL("../../../cli/terminal/home-path.js", import.meta.url)}";
+    import { readSettings } from "${new URL("../../../cli/terminal/settings-file.js", import.meta.url)}";
+    process.setuid(54321);
+    console.log(JSON.stringify(readSettings()));
+    expandHome("~/shop");`;
+    const run = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
+      cwd: project,
+      env: {},
+      encoding: "utf8",
+    });
+    t.match(run, { stdout: "[[],[]]\n", stderr: contains('"~/shop" needs a home folder, and this user has none') });
+  },
+);
 
 t.test("a folder that an earlier release has created under the literal name stays in use", async (t) => {
   mkdirSync(join(project, "~", "shop"), { recursive: true });
