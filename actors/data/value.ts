@@ -2,6 +2,8 @@
 
 import type { Value, Why } from "../transaction.js";
 
+export const INEXACT_SUM = "the sum cannot be stored exactly, because the value has a fraction or the sum is too large";
+
 /** Compares values. JSON texts are equal when they mean the same, whatever their spacing or key order. */
 export function sameValue(left: Value, right: Value): boolean {
   if (typeof left === "string" && typeof right === "string") {
@@ -17,7 +19,7 @@ export function addTo(value: Value | undefined, delta: number): string | Pick<Wh
   if (typeof base !== "number") return { code: "not-a-number", detail: "cannot add to a value that is not a number" };
   const sum = base + delta;
   if (!Number.isSafeInteger(Math.trunc(sum)) || sum - delta !== base) {
-    return { code: "out-of-range", detail: "the sum is too large or too precise to be stored exactly" };
+    return { code: "out-of-range", detail: INEXACT_SUM };
   }
   return JSON.stringify(sum);
 }

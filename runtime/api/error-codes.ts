@@ -70,8 +70,8 @@ export const ERRORS = {
     "store a number in the key first, or use another key",
   ),
   "out-of-range": rule(
-    "the result of an addition is too large to be stored exactly",
-    "keep the value between -(2^53 - 1) and 2^53 - 1",
+    "the result of an addition cannot be stored exactly: it has a fraction, or is too large",
+    "store whole numbers, such as cents, between -(2^53 - 1) and 2^53 - 1",
   ),
   vetoed: rule(
     "a validator rejected the transaction",

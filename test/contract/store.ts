@@ -74,6 +74,9 @@ rule("ranges, deletions and sums", async (t, [shop, other]) => {
   t.match(await stand(), { outcome: "aborted", why: { range: checks[7]?.range } }, "one of many ranges has changed");
   await shop.put("text", "a");
   t.match(await shop.transact([{ op: "add", key: "text", delta: 1 }]), { why: { code: "not-a-number" } });
+  await shop.put("balance", 9.99);
+  const inexact = { why: { code: "out-of-range", detail: /has a fraction/ } };
+  t.match(await shop.transact([{ op: "add", key: "balance", delta: 10 }]), inexact);
 });
 
 rule("functions of two programs lose no update", async (t, [shop, other]) => {

@@ -1,5 +1,6 @@
 /** Lets a statement refuse its transaction, so that a check can travel in the same message as the commit. */
 
+import { INEXACT_SUM } from "../../../actors/data/value.js";
 import type { AyesError } from "../../api/errors.js";
 import { refusal } from "../../encoding/user-keys.js";
 import { type Fragment, q } from "../database/fragment.js";
@@ -21,9 +22,10 @@ export function refusedIn(error: unknown): AyesError | undefined {
   if (existing) return refusal({ code: "check-failed", key: keyIn(existing), detail: "the key exists" });
   if (failed) return leaseLost();
   const [, code, key, detail = ""] = REFUSED.exec(messageOf(error)) ?? [];
-  return code === undefined
-    ? undefined
-    : refusal({ code: code as "not-a-number" | "out-of-range", key: keyIn(key), detail });
+  if (code === undefined) return undefined;
+  // The stored function may be that of an earlier release, whose message names no cause.
+  if (code === "out-of-range") return refusal({ code, key: keyIn(key), detail: INEXACT_SUM });
+  return refusal({ code: "not-a-number", key: keyIn(key), detail });
 }
 
 export function throwRefusal(error: unknown): never {
