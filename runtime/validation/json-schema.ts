@@ -1,7 +1,16 @@
 /** Checks JSON Schemas (2020-12) of constraints, and whether a value fits one, by ajv. */
 
 import { createRequire } from "node:module";
-import type { Ajv2020, AnySchema, Logger, Options, ValidateFunction } from "ajv/dist/2020.js";
+import type {
+  Ajv2020,
+  AnySchema,
+  AnySchemaObject,
+  Format,
+  KeywordDefinition,
+  Logger,
+  Options,
+  ValidateFunction,
+} from "ajv/dist/2020.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import { edits } from "../encoding/text/nearest.js";
@@ -18,10 +27,28 @@ const OPTIONS: Options = {
   strictTypes: false,
   strictTuples: false,
   strictRequired: false,
+  ownProperties: true,
   logger: false,
 };
 /** For schemas of committed constraints, which were checked before: unknown words in them are notes. */
 const TRUSTED: Options = { ...OPTIONS, strictSchema: false, meta: false, validateSchema: false };
+
+/** Ajv divides binary fractions, by which 19.99 is no multiple of 0.01. */
+const MULTIPLE_OF: KeywordDefinition = {
+  keyword: "multipleOf",
+  type: "number",
+  errors: false,
+  error: { message: ({ schema }) => `must be multiple of ${schema}` },
+  validate: (step: number, value: number): boolean => {
+    const [dividend, divisor] = [decimalOf(value), decimalOf(step)];
+    const least = Math.min(dividend.exponent, divisor.exponent);
+    const scaled = ({ digits, exponent }: Decimal): bigint => digits * 10n ** BigInt(exponent - least);
+    return scaled(dividend) % scaled(divisor) === 0n;
+  },
+};
+
+/** The number is `digits` times ten to the power of `exponent`. */
+type Decimal = { digits: bigint; exponent: number };
 
 const compiled = new Map<string, ValidateFunction>();
 
@@ -59,11 +86,12 @@ export function misfit(schema: string, value: string): string | undefined {
 
 function reasonAgainst(text: string): string | undefined {
   try {
-    const { $schema, ...own } = JSON.parse(text) as { $schema?: unknown };
+    const { $schema, ...own } = JSON.parse(text, refuseProto) as { $schema?: unknown };
     const isOlder = isDraft07($schema);
     // A misspelt keyword would have no effect, so everything that ajv passes over is checked.
     const remarks: string[] = [];
     const ajv = compilerOf({ ...OPTIONS, strictSchema: "log", logger: listener(remarks) });
+    ajv.removeKeyword("format").addKeyword(formatCheck(Object.keys(ajv.formats)));
     const isAsync = ajv.compile(isOlder || $schema === undefined ? own : { $schema, ...own }).schemaEnv.$async === true;
     if (isAsync) return "$async is not supported";
     const strange = strangeIn(remarks, Object.keys(ajv.RULES.keywords));
@@ -76,9 +104,26 @@ function reasonAgainst(text: string): string | undefined {
   }
 }
 
+/** Ajv would skip this property without a remark. */
+function refuseProto(keyword: string, value: unknown): unknown {
+  if (keyword !== "properties" || !Object.hasOwn(Object(value), "__proto__")) return value;
+  throw new Error('properties cannot check __proto__. Use patternProperties with "^__proto__$"');
+}
+
+/** Refuses a format that nothing would check. Zod writes formats of its own, next to one pattern or to an `allOf` of several. */
+function formatCheck(known: readonly string[]): KeywordDefinition {
+  const compile = (format: string, schema: AnySchemaObject): (() => boolean) => {
+    const hasPattern = [schema, ...(schema.allOf ?? [])].some(({ pattern }) => pattern !== undefined);
+    if (hasPattern || known.includes(format)) return () => true;
+    throw new Error(
+      `unknown format "${format}". Use a format that docs/reference/api-cluster.md lists, or add a "pattern"`,
+    );
+  };
+  return { keyword: "format", type: ["string", "number"], compile };
+}
+
 /** Messages of ajv that do not name the cause or the remedy. */
 const CAUSES: readonly [RegExp, (message: string) => string][] = [
-  [/^unknown format/, () => '"format" is not supported. Use "pattern" instead'],
   [/^can't resolve/, (message) => `${message}. Only references within the schema are supported`],
   [
     /^no schema with key/,
@@ -96,7 +141,13 @@ function differenceIn(schema: AnySchema): string | undefined {
   const remarks: string[] = [];
   const logger = listener(remarks);
   // Draft-07 ignores everything beside a reference, and ajv then names what does.
-  const ajv = compilerOf({ ...TRUSTED, strictSchema: "log", ignoreKeywordsWithRef: true, logger });
+  const ajv = compilerOf({
+    ...TRUSTED,
+    strictSchema: "log",
+    ignoreKeywordsWithRef: true,
+    validateFormats: false,
+    logger,
+  });
   for (const word of CHANGED) ajv.removeKeyword(word);
   ajv.compile(schema);
   const word = remarks.map(unknownIn).find((unknown) => unknown !== undefined && CHANGED.includes(unknown));
@@ -119,7 +170,19 @@ function validatorOf(text: string): ValidateFunction {
  */
 function compilerOf(options: Options): Ajv2020 {
   const ajv = createRequire(import.meta.url)("ajv/dist/2020.js") as { Ajv2020: typeof Ajv2020 };
-  return new ajv.Ajv2020(options);
+  const { fullFormats } = createRequire(import.meta.url)("ajv-formats/dist/formats.js");
+  // The library has deprecated `url`, which is no format of JSON Schema and refuses private addresses.
+  const { url: _, ...formats }: Record<string, Format> = fullFormats;
+  const compiler = new ajv.Ajv2020({ ...options, formats });
+  compiler.removeKeyword("multipleOf").addKeyword(MULTIPLE_OF);
+  return compiler;
+}
+
+/** Uses the shortest decimal that reads back as this number, which is the one in its JSON text. */
+function decimalOf(number: number): Decimal {
+  const [mantissa = "", exponent] = number.toExponential().split("e");
+  const [whole, fraction = ""] = mantissa.split(".");
+  return { digits: BigInt(whole + fraction), exponent: Number(exponent) - fraction.length };
 }
 
 function listener(remarks: string[]): Logger {

@@ -1,5 +1,6 @@
 /** JSON Schema: what may be demanded, what is refused and why, and what cannot be judged. */
 
+import { z } from "zod";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { checkSchema, misfit } from "../../../runtime/validation/json-schema.js";
 import { type Test, t } from "../../tap.js";
@@ -42,7 +43,9 @@ t.test("what cannot be judged is refused, with the reason", async (t) => {
     /can't resolve reference .*Only references within the schema/,
   );
   refuses(t, { $ref: "#/$defs/none" }, "invalid", /can't resolve/);
-  refuses(t, { type: "string", format: "email" }, "invalid", /"format" is not supported/);
+  refuses(t, { type: "string", format: "emial" }, "invalid", /unknown format "emial".*add a "pattern"/);
+  refuses(t, { items: { type: "integer", format: "uint8" } }, "invalid", /unknown format "uint8"/);
+  refuses(t, { properties: { ["__proto__"]: false } }, "invalid", /cannot check __proto__.*patternProperties/);
   refuses(t, { pattern: "(" }, "invalid", /Invalid regular expression/);
   refuses(t, { $async: true }, "invalid", /\$async/);
   refuses(
@@ -56,6 +59,43 @@ t.test("what cannot be judged is refused, with the reason", async (t) => {
   const loop: Record<string, unknown> = {};
   loop.not = loop;
   refuses(t, loop, "invalid", /contains a circular reference/);
+});
+
+function fitting(schema: unknown, values: readonly unknown[]): unknown[] {
+  const text = checkSchema(JSON.parse(JSON.stringify(schema)), "shape");
+  return values.filter((value) => misfit(text, JSON.stringify(value)) === undefined);
+}
+
+t.test("the formats that Zod writes are checked, by name or by their pattern", async (t) => {
+  const cases: [z.ZodType, string, string][] = [
+    [z.email(), "ann@example.com", "ann"],
+    [z.url(), "https://example.com/ann", "no address"],
+    [z.iso.datetime(), "2028-02-29T12:00:00Z", "2027-02-29T12:00:00Z"],
+    [z.ipv6(), "::1", "::g"],
+    [z.e164(), "+4930123456", "030 123456"],
+    [z.string().startsWith("a").endsWith("z"), "abz", "ab"],
+  ];
+  for (const [schema, right, wrong] of cases) {
+    for (const target of ["draft-2020-12", "draft-07"])
+      t.same(fitting(z.toJSONSchema(schema, { target }), [right, wrong]), [right]);
+  }
+  t.same(fitting({ format: "date" }, ["2027-01-31", "2027-02-31", 5]), ["2027-01-31", 5]);
+});
+
+t.test("multipleOf compares decimals", async (t) => {
+  const prices = [0, 0.07, 1.15, 4.35, 19.99, -19.99, 123456789.07, 9999999999999.99, 1e21, 1e308];
+  t.same(fitting({ multipleOf: 0.01 }, [...prices, 19.999, 0.1 + 0.2, 9999999999.999, 1e-7, 5e-324]), prices);
+  t.same(fitting({ multipleOf: 1.5 }, [4.5, 4, 3e30, 1e30, "text"]), [4.5, 3e30, "text"]);
+  t.same(fitting({ multipleOf: 1e-8 }, [3e-8, 3.5e-8]), [3e-8]);
+  t.equal(misfit('{"items":{"multipleOf":0.01}}', "[0.001]"), "/0 must be multiple of 0.01");
+  refuses(t, { multipleOf: 0 }, "invalid", /must be > 0/);
+});
+
+t.test("only the own fields of an object count", async (t) => {
+  const values: unknown[] = [{}, { constructor: "Ann" }, { constructor: 1 }];
+  t.same(fitting({ required: ["constructor"] }, values), values.slice(1));
+  t.same(fitting({ properties: { constructor: { type: "string" } } }, values), values.slice(0, 2));
+  t.same(fitting({ patternProperties: { "^__proto__$": false } }, [{}, { ["__proto__"]: 1 }]), [{}]);
 });
 
 t.test("notes change nothing", async (t) => {
