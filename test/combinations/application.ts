@@ -100,7 +100,8 @@ export async function startApplication(
 async function startFirst(configuration: Configuration, servers: Servers, defer: Defer): Promise<Part> {
   const { library, role, charset, privileges, pool } = configuration;
   const settings = { database: configuration.database, role, charset, defaultLevel: levelBy(configuration, "default") };
-  const database = await createDatabase(servers, { side: "first", ...settings });
+  const checksSnapshots = configuration.isolation === "innodb_snapshot_isolation";
+  const database = await createDatabase(servers, { side: "first", ...settings, checksSnapshots });
   defer("the first database", () => database.close());
   let { address } = database;
   if (privileges !== "owner") address = { ...address, user: await migrate(configuration, database) };

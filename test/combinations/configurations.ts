@@ -41,6 +41,7 @@ export const DIMENSIONS = {
     "serializable by t.join",
     "repeatable read by default",
     "serializable by default",
+    "innodb_snapshot_isolation",
   ],
   charset: ["UTF-8", "latin1 database", "utf8mb3 pool"],
   // A role with the documented privileges cannot create the job tables that an earlier release did not have.
@@ -90,6 +91,10 @@ const RULES: readonly Rule[] = [
   {
     reason: "SQLite has no default isolation level to set",
     excludes: { database: ["SQLite"], isolation: ["repeatable read by default", "serializable by default"] },
+  },
+  {
+    reason: "only MariaDB has innodb_snapshot_isolation",
+    excludes: { database: ["PostgreSQL", "PGlite", "MySQL", "SQLite"], isolation: ["innodb_snapshot_isolation"] },
   },
   {
     reason: "embedded databases store UTF-8",

@@ -130,13 +130,16 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
   const { joinsDeciderLast, sendsJob } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
+  // MariaDB's setting protects the application's rows from the first read on, but never causes a retry for a key.
+  const hasRead = configuration.keys === "first" && readsPrice(scenario);
+  const protectsRows = hasSnapshot || (configuration.isolation === "innodb_snapshot_isolation" && hasRead);
   // A function that gets no second connection is retried, because the application may return one.
   if (lacksSecondConnection(configuration, scenario) && ending === "commit") return { least: 1, most: 2 };
   if (ending === "commit without a spare connection" && needsSecondConnection(configuration, scenario))
     return { least: 1, most: 4 };
   const isStale =
     (ending === "key conflict" && readsPrice(scenario)) ||
-    (ending === "row conflict" && hasSnapshot && contestedSide(configuration, scenario) === "first");
+    (ending === "row conflict" && protectsRows && contestedSide(configuration, scenario) === "first");
   // A blind write over a snapshot may be applied to the latest value or be retried.
   const mayBeStale = ending === "key conflict" && hasSnapshot && configuration.keys === "first";
   // The first commit of a job finds out that this role cannot have job tables, and its function is retried to write keys.

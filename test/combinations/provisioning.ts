@@ -19,6 +19,8 @@ export type Settings = {
   role: Role;
   charset?: Configuration["charset"];
   defaultLevel?: Level | undefined;
+  /** Turns on `innodb_snapshot_isolation` in MariaDB. */
+  checksSnapshots?: boolean;
 };
 
 export type OwnedDatabase = {
@@ -97,6 +99,7 @@ async function createMysql(servers: Servers, kind: "MariaDB" | "MySQL", settings
     use ${name}; ${ORDERS}; set global transaction isolation level ${defaultLevel};
     set session transaction isolation level read committed`);
   const query = async (text: string) => (await owner.query(text))[0] as Record<string, unknown>[];
+  if (kind === "MariaDB") await query(`set global innodb_snapshot_isolation = ${settings.checksSnapshots ?? false}`);
   const recover = kind === "MariaDB" ? "xa recover format = 'SQL'" : "xa recover";
   // MySQL cannot prepare for a user without XA_RECOVER_ADMIN, even if that user owns the database.
   const user = kind === "MySQL" && role === "cannot prepare" ? `${name}_owner` : options.user;

@@ -5,10 +5,11 @@ import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import { tagOf } from "../database/branch-name.js";
 import type { Statement } from "../database/fragment.js";
+import { reasonIn } from "../error-causes.js";
 import { withinText } from "../error-labels.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
-import { askOne, type Product, send } from "./session.js";
+import { askOne, type Product, SNAPSHOT_SETTING, send } from "./session.js";
 
 export type Connection = DriverConnection &
   Product & {
@@ -26,12 +27,14 @@ type Asking = Pick<DriverConnection, "ask">;
 const PATIENCE_MS = 10_000;
 /** Connections that are tried while the pool gives such as are of no use: it has ten unless told otherwise. */
 const TRIES = 11;
+const FIND_SNAPSHOT_SETTING = `set statement sql_select_limit = 1, sql_big_selects = 1 for show variables like '${SNAPSHOT_SETTING}'`;
 
 export class Server {
   /** Only keys and jobs make large statements, so the key tables read this setting. */
   packetBytes: number = Number.POSITIVE_INFINITY;
   readonly #pool: DriverPool;
   #isMariadb: boolean | undefined;
+  #hasSnapshotSetting: boolean | undefined;
   #database: string | undefined;
   #databaseTag = "";
 
@@ -78,7 +81,11 @@ export class Server {
         connection.destroy();
         const why = explain(error);
         const isLost = why?.code === "unavailable" && reasonOf(why) !== "read-only";
-        const isUseless = isLost || numberOf(error) === SERVER_ERRORS.leftInTransaction;
+        // A failover can lead to an older server.
+        const isOlder =
+          numberOf(error) === SERVER_ERRORS.unknownVariable && reasonIn(error).includes("innodb_snapshot");
+        if (isOlder) this.#hasSnapshotSetting = undefined;
+        const isUseless = isLost || isOlder || numberOf(error) === SERVER_ERRORS.leftInTransaction;
         if (!isUseless || tries === TRIES || performance.now() >= until) throw error;
       }
     }
@@ -109,7 +116,8 @@ export class Server {
   /** Asks over this connection, unless the answer is known. */
   async productOf(connection: Asking): Promise<Product> {
     this.#isMariadb ??= /mariadb/i.test(String((await connection.ask("select version() limit 1"))[0]?.[0]));
-    return { isMariadb: this.#isMariadb, packetBytes: this.packetBytes };
+    this.#hasSnapshotSetting ??= this.#isMariadb && (await connection.ask(FIND_SNAPSHOT_SETTING)).length > 0;
+    return { isMariadb: this.#isMariadb, hasSnapshotSetting: this.#hasSnapshotSetting, packetBytes: this.packetBytes };
   }
 
   /** Drivers wait for ever, or for a time of their own, while all connections are taken. */

@@ -22,6 +22,7 @@ export const SERVER_ERRORS = {
   diskFull: 1021,
   tableFull: 1114,
   noSuchThread: 1094,
+  unknownVariable: 1193,
   /** Another transaction is open on this connection. */
   leftInTransaction: 1400,
 } as const;

@@ -18,7 +18,11 @@ import { requireRoom } from "../database/statements.js";
 import { numberOf, SERVER_ERRORS } from "./errors.js";
 
 /** What is known about the server. `packetBytes` is its `max_allowed_packet`. */
-export type Product = { readonly isMariadb: boolean; readonly packetBytes: number };
+export type Product = {
+  readonly isMariadb: boolean;
+  readonly hasSnapshotSetting: boolean;
+  readonly packetBytes: number;
+};
 type Ask = (text: string) => Promise<readonly Row[]>;
 
 const ALL_ROWS = "18446744073709551615";
@@ -32,7 +36,12 @@ const OVERRIDES: readonly string[] = [
 ];
 const IN_MARIADB = `set statement ${OVERRIDES.join(", ")}`;
 /** A timeout would end a commit's wait for the replica. */
-const UNTIMED = `${IN_MARIADB}, max_statement_time = 0`;
+const UNTIMED = ", max_statement_time = 0";
+/**
+ * Our locking statements must see the latest rows. With this setting on, as it is by default from MariaDB 11.6.2, they would roll back the
+ * application's transaction if a row is newer than its snapshot. MySQL and older versions of MariaDB lack the setting.
+ */
+export const SNAPSHOT_SETTING = "innodb_snapshot_isolation";
 const HINTS = OVERRIDES.map((override) => `set_var(${override})`).join(" ");
 /** As a hint, zero would mean the limit of the session. */
 const NO_TIME_LIMIT = `max_execution_time(${2 ** 31 - 1})`;
@@ -89,9 +98,14 @@ export async function send(ask: Ask, product: Product, statements: readonly Stat
   const checks = texts.includes(ON_PRIMARY) ? checksFor(texts) : [];
   if (!product.isMariadb) return sendToMysql(ask, texts, checks);
   const all = [...checks.map((check, index) => failIf(check, FIRST_UNSAFE + index, "unsafe setting")), ...texts];
-  const block = blockOf(all);
+  const block = blockOf(product, all);
   try {
-    return await (block.length < product.packetBytes / 2 ? ask(block) : askEach(ask, all.map(forMariadb)));
+    return await (block.length < product.packetBytes / 2
+      ? ask(block)
+      : askEach(
+          ask,
+          all.map((text) => forMariadb(product, text)),
+        ));
   } catch (error) {
     const number = numberOf(error) ?? 0;
     // In such a character set, MariaDB cannot parse the check itself.
@@ -101,15 +115,15 @@ export async function send(ask: Ask, product: Product, statements: readonly Stat
 }
 
 /** Runs one statement that needs no block. */
-export function askOne(ask: Ask, { isMariadb }: Product, text: string): Promise<readonly Row[]> {
-  return askEach(ask, isMariadb ? [forMariadb(text)] : forMysql(text));
+export function askOne(ask: Ask, product: Product, text: string): Promise<readonly Row[]> {
+  return askEach(ask, product.isMariadb ? [forMariadb(product, text)] : forMysql(text));
 }
 
 /** The messages for a transaction of the application. With MariaDB that is a single block, because nothing may run in between. */
 export function messagesOf(product: Product, statements: readonly Statement[]): string[] {
   const texts = textsOf(statements, product);
   if (!product.isMariadb) return texts.flatMap(forMysql);
-  const block = blockOf(texts);
+  const block = blockOf(product, texts);
   requireRoom([block], packetLimitOf(product));
   return [block];
 }
@@ -138,13 +152,17 @@ function refusalOf(index: number): AyesError | undefined {
 }
 
 /** SET STATEMENT would undo what `limit` and `unlimit` do to the same variable. MariaDB stops the timer anyway once a block has begun. */
-function blockOf(texts: readonly string[]): string {
+function blockOf(product: Product, texts: readonly string[]): string {
   const setsTimeouts = texts.some((text) => text.startsWith("set ") && text.includes("max_statement_time"));
-  return `${setsTimeouts ? IN_MARIADB : UNTIMED} for begin not atomic ${texts.join("; ")}; end`;
+  return `${overridesOf(product)}${setsTimeouts ? "" : UNTIMED} for begin not atomic ${texts.join("; ")}; end`;
 }
 
-function forMariadb(text: string): string {
-  return /^(?:if|set) /.test(text) ? blockOf([text]) : `${UNTIMED} for ${text}`;
+function forMariadb(product: Product, text: string): string {
+  return /^(?:if|set) /.test(text) ? blockOf(product, [text]) : `${overridesOf(product)}${UNTIMED} for ${text}`;
+}
+
+function overridesOf({ hasSnapshotSetting }: Product): string {
+  return hasSnapshotSetting ? `${IN_MARIADB}, ${SNAPSHOT_SETTING} = 0` : IN_MARIADB;
 }
 
 /** SHOW takes no hints. */

@@ -39,7 +39,8 @@ export const PLAIN_POSTGRES: Database = {
 const MARIADB: Database = {
   skip: NO_MARIADB,
   async start() {
-    const server = await MariadbServer.start();
+    // This is the default from MariaDB 11.6.2 on.
+    const server = await MariadbServer.start({ innodb_snapshot_isolation: "ON" });
     const pools: { end(): Promise<void> }[] = [];
     return {
       stores() {
