@@ -2,6 +2,10 @@
 
 const DATABASES = ["postgres", "mariadb", "mysql", "sqlite", "pglite", "etcd"] as const;
 
+/** The newest client libraries, which `examples/projects` installs, need this major version of Node or a later one. */
+export const LIBRARIES_NODE = 22;
+export const RUNS_LIBRARIES = Number.parseInt(process.versions.node, 10) >= LIBRARIES_NODE;
+
 const isCi = !["", "0", "false"].includes(process.env.CI ?? "");
 const onlyDatabase = process.env.AYES_TEST_DATABASE || undefined;
 

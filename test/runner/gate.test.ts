@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { LIBRARIES_NODE } from "../requirements.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
@@ -77,6 +78,21 @@ t.test("the oldest and the newest Node run the short suite, and all take turns a
   }
 });
 
+t.test("no file that needs the newest client libraries runs on a Node that is too old for them", async (t) => {
+  const needsThem = (file: string) => file.includes("/examples/projects/") || /HAS_LIBRARIES\b/.test(read(file));
+  const files = FILES.filter((file) => !file.startsWith("test/runner/") && needsThem(file));
+  const passes = [
+    ...NUMBERS.flatMap((turn) => gate(turn)),
+    ...passesOf(FILES, { turn: 0, changed: new Set(), runsAll: true }),
+  ];
+  const onOldNode = filesOf(passes.filter(({ node }) => node < LIBRARIES_NODE));
+  t.ok(files.length > 30);
+  t.same(
+    files.filter((file) => onOldNode.includes(file)),
+    [],
+  );
+});
+
 t.test("the script and the manual name the versions of the passes", async (t) => {
   t.match(read(".ci/run"), contains(`\nnodes=(${NODES.join(" ")})\n`));
   t.match(read("docs/integrations/tested.md"), contains(`Node ${NODES.slice(0, -1).join(", ")} and ${NODES.at(-1)}`));
@@ -86,7 +102,7 @@ t.test("--all runs every file, and the short suite on every version", async (t) 
   const program = fileURLToPath(new URL("./passes.js", import.meta.url));
   const lines = execFileSync(process.execPath, [program, "--all"], { cwd: ROOT, encoding: "utf8" }).trim().split("\n");
   const passes = lines.map((line) => line.split(" "));
-  t.same(passes[0]?.slice(2).sort(), FILES);
+  t.same([...new Set(passes.slice(0, 2).flatMap((words) => words.slice(2)))].sort(), FILES);
   const complete = passes.filter((words) => [...SHORT_SUITE.keys()].every((file) => words.includes(file)));
   t.same(
     complete.map((words) => words.slice(0, 2).join(" ")),

@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
+import { LIBRARIES_NODE } from "../requirements.js";
 import { TURN_FILE, TURNS } from "../turn.js";
 import { EXPENSIVE_FILES, SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
 
@@ -19,6 +20,13 @@ const ALWAYS = [
 const LONG = /\.long\.test\.ts$|^test\/examples\/projects\//;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
+/** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */
+const WITH_LIBRARIES = [
+  /^test\/(examples\/projects|combinations\/(runs|sessions))\//,
+  /^test\/(combinations\/files|releases\/releases|workload\/(embedded|postgres))\./,
+  /^test\/runtime\/(jobs\/tables\/(orm-sends|tenant-sends|wake-ups)|uploads\/libraries)\./,
+  /^test\/runtime\/participants\/(keep-alive|database\/(open-streams|private-members)|postgres\/(newer-libraries|roles))\./,
+];
 /** This file lists the methods of the SQLite drivers, and neither version of Node loads all of those drivers. */
 const ON_OLDEST_AND_NEWEST = "test/runtime/participants/database/lent-methods.test.ts";
 /** Any four bytes of a path's hash would do. With these, the three turns cost about the same. */
@@ -36,8 +44,9 @@ export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }
     const isOldestOrNewest = node === oldest || node === newest;
     if (SHORT_SUITE.has(file) && (runsAll || isOldestOrNewest)) return true;
     if (file === ON_OLDEST_AND_NEWEST) return isOldestOrNewest;
-    if (!VERSIONED.test(file)) return node === oldest;
-    return runsAll ? isOldestOrNewest : node === NODES[turn % NODES.length];
+    const first = WITH_LIBRARIES.some((pattern) => pattern.test(file)) ? LIBRARIES_NODE : oldest;
+    if (!VERSIONED.test(file)) return node === first;
+    return runsAll ? node === first || node === newest : node === Math.max(first, NODES[turn % NODES.length] ?? 0);
   };
   const byVersion = NODES.map(
     (node): Pass => ({

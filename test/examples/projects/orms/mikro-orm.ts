@@ -15,7 +15,7 @@ const emails = app.queue<{ orderId: string }>("emails");
 const orderId = crypto.randomUUID();
 await orm.em.transactional(async (em) => {
   em.create(Order, { id: orderId, item: "tea" });
-  // MikroORM 6 runs on Knex, and this is its `trx`.
+  // This is the `trx` of Kysely in MikroORM 7, and that of Knex in MikroORM 6.
   await emails.send({ orderId }, { transaction: em.getTransactionContext() });
 });
 

@@ -77,7 +77,9 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     await refused(drizzle(client));
     const lent = Object.assign(Object.create(client), { query: client.query.bind(client), release: ignore });
     await refused(
-      new Kysely({ dialect: new PostgresDialect({ pool: { connect: async () => lent, end: async () => undefined } }) }),
+      new Kysely({
+        dialect: new PostgresDialect({ pool: { connect: async () => lent, end: async () => undefined, options: {} } }),
+      }),
     );
     await LIBRARIES.Drizzle(server.options).transaction(refused);
     await LIBRARIES.Kysely(server.options).transaction().execute(refused);

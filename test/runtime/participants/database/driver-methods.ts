@@ -15,14 +15,14 @@ const ENDINGS = "release end close destroy dispose asyncDispose";
 
 export const METHODS = {
   "SQLite connection": {
-    refused: `exec prepare transaction pragma createTagStore createSession applyChangeset open location backup serialize deserialize
+    refused: `exec prepare transaction pragma explain createTagStore createSession applyChangeset open location backup serialize deserialize
       function aggregate table authorizer setAuthorizer loadExtension enableLoadExtension enableDefensive defaultSafeIntegers unsafeMode
       interrupt sync syncUntil maxWriteReplicationIndex inspect`,
     ignored: "close dispose",
   },
   "SQLite statement": {
     refused: `run get all iterate columns bind pluck expand raw safeIntegers interrupt stat resetStats setReadBigInts setReturnArrays
-      setAllowBareNamedParameters setAllowUnknownNamedParameters`,
+      setAllowBareNamedParameters setAllowUnknownNamedParameters toString`,
     ignored: "close dispose",
   },
   "SQLite rows": { refused: "next", local: "return iterator" },
@@ -36,6 +36,7 @@ export const METHODS = {
   },
   "postgres.js transaction": {
     refused: "savepoint begin rollback prepare notify",
+    ignored: "cancel",
     local: "unsafe file batch identifier array json typed types",
   },
   "PGlite transaction": { refused: "query sql exec rollback listen" },
