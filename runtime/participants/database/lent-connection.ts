@@ -24,7 +24,7 @@ export type Refuse = (
 
 export type Call = (form: object, method: PropertyKey, given: readonly unknown[]) => unknown;
 
-const callAsIs: Call = (form, method, given) => Reflect.apply(Reflect.get(form, method, form), form, given);
+export const callAsIs: Call = (form, method, given) => Reflect.apply(Reflect.get(form, method, form), form, given);
 /** Methods of drivers that send nothing: a function may use them at any time. */
 const SENDS_NOTHING =
   /^(?:on|once|off|emit|\w+Listeners?|listenerCount|eventNames|escape\w*|format|[gs]etTypeParser|isValid|serverVersion|to\w+|valueOf)$/;

@@ -5,7 +5,7 @@
 
 import { readFile } from "node:fs/promises";
 import { deferred } from "../../../async/deferred.js";
-import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
+import { type Call, callAsIs, lend, type Refuse } from "../../database/lent-connection.js";
 import { call, propertyAt } from "../../database/library-objects.js";
 import { KYSELY_EXECUTOR, requireMembers } from "../../database/private-members.js";
 import { type Gate, passPieces, refused, refusing } from "../../database/statement-gate.js";
@@ -85,10 +85,11 @@ function lendKysely(connection: object, gate: Gate, onCutOff: () => void): objec
   });
   const refuse: Refuse = (error, { method }) => (method === "streamQuery" ? failing(error) : refused(error));
   const sendOrStream: Call = (form, method, given) => {
-    const answer = send(form, method, given);
-    return method === "streamQuery"
-      ? guardKyselyStream(answer as AsyncIterableIterator<unknown>, gate, onCutOff)
-      : answer;
+    if (method === "streamQuery")
+      return guardKyselyStream(send(form, method, given) as AsyncIterableIterator<unknown>, gate, onCutOff);
+    // Kysely releases its connection after a rejection, but not after an exception. Only a compiled query has SQL to check.
+    const hasSql = typeof propertyAt(given[0], "sql") === "string";
+    return refusing(() => (hasSql ? send(form, method, given) : callAsIs(form, method, given)));
   };
   return lend(connection, { gate, ignored: [], call: sendOrStream, refuse });
 }
@@ -101,8 +102,8 @@ function sending(gate: Gate, passed: (asked: unknown) => unknown): Call {
   };
 }
 
-function failing(error: unknown): AsyncIterable<never> {
-  return { [Symbol.asyncIterator]: () => ({ next: () => refused(error) }) };
+function failing(error: unknown): AsyncIterableIterator<never> {
+  return { next: () => refused(error), [Symbol.asyncIterator]: () => failing(error) };
 }
 
 /** PGlite: also its tagged texts, and its own way to roll back. */
@@ -151,6 +152,8 @@ function guardScope(sql: object, gate: Gate, own: Readonly<Record<PropertyKey, S
       if (Object.hasOwn(own, key)) return own[key];
       if (key === "prepare") return () => lateRefusal(gate) ?? gate.pass("prepare transaction");
       if (key === "notify") return (...given: unknown[]) => lateRefusal(gate) ?? Reflect.apply(value, sql, given);
+      // A timer can call this late, when it would cancel our commit.
+      if (key === "cancel") return () => (gate.isClosed ? undefined : Reflect.apply(value, sql, []));
       if (key === "savepoint" || key === "begin") return begin(value as Sql);
       if (key === "file") return (...given: unknown[]) => fileQuery(sql, gate, given);
       return Object.assign((...given: unknown[]) => guardQuery(Reflect.apply(value, sql, given), gate), value);

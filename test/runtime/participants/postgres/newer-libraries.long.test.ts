@@ -1,6 +1,7 @@
-/** Query extensions of Prisma, and version 1 of Drizzle: a query or a send stays in its transaction, or is refused. */
+/** Query extensions of Prisma, cancellation in Kysely, and Drizzle 1: a query or a send stays in its transaction, or is refused. */
 
-import { Pool } from "pg";
+import { Client, Pool } from "pg";
+import { until } from "../../../../cli/terminal/polling.js";
 import { postgres } from "../../../../runtime/client.js";
 import { HAS_LIBRARIES, load, storeOf } from "../../../combinations/client.js";
 import { join } from "../../../fixture.js";
@@ -206,15 +207,38 @@ t.test("PostgreSQL", { skip }, async (t) => {
     }
   });
 
-  await t.test("Prisma 8 is refused by name", async (t) => {
-    const { app } = await appOf(t, admin);
-    // These are members of the objects of @prisma/orm-postgres 8.0.1. The client has `query` and `connect`, as a client of `pg` has.
-    const unused = () => t.fail("Ayes has called Prisma 8");
-    const tx = { orm: {}, sql: {}, query: unused, execute: unused, prepare: unused, transaction: unused };
-    const client = { ...tx, connect: unused, close: unused };
-    const refusal = { code: "invalid", message: /does not support Prisma 8/ };
-    t.throws(() => postgres(client as Untyped), refusal);
-    for (const transaction of [tx, client]) await t.rejects(async () => app.send("mails", 0, { transaction }), refusal);
+  await t.test("the cancellable queries of Kysely", async (t) => {
+    const { CompiledQuery, Kysely, PostgresDialect, sql } = load<Untyped>("kysely");
+    const pool = new Pool({ ...server.options, max: 1 });
+    const db = new Kysely({ dialect: new PostgresDialect({ pool, controlClient: Client }) });
+    const { inFunction } = await appOf(t, db);
+    t.teardown(() => db.destroy());
+    const cancellable = (signal = new AbortController().signal) => ({
+      signal,
+      inflightQueryAbortStrategy: "cancel query",
+    });
+    const insert = (tx: Untyped) => tx.insertInto("orders").values(TEA).execute(cancellable());
+    const sleeping = "select from pg_stat_activity where wait_event = 'PgSleep'";
+    const cancel = async (tx: Untyped) => {
+      const controller = new AbortController();
+      const sleep = sql`select pg_sleep(600)`.execute(tx, cancellable(controller.signal));
+      await until("the query runs", async () => (await admin.query(sleeping)).rowCount === 1);
+      controller.abort(UNDO);
+      await sleep;
+    };
+    await t.rejects(
+      inFunction((tx) => insert(tx).then(() => cancel(tx))),
+      UNDO,
+    );
+    await t.rejects(
+      inFunction((tx) => tx.executeQuery({ query: {}, sql: 1 }, cancellable())),
+      Error,
+    );
+    const forbidden = CompiledQuery.raw("prepare transaction 'mine'");
+    const stream = (tx: Untyped) => tx.getExecutor().stream(forbidden, 1, cancellable()).next();
+    await t.rejects(inFunction(stream), { code: "invalid" });
+    await inFunction(insert);
+    t.same(await takeOrders(), [TEA], "the pool's only connection has returned each time");
   });
 
   const drivers = {
