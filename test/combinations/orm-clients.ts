@@ -1,6 +1,6 @@
 /** The ORMs whose transactions Ayes takes only in the option `transaction`. Their store is a plain pool of the driver. */
 
-import { call } from "../../runtime/participants/database/library-objects.js";
+import { call, prisma8Plan } from "../../runtime/participants/database/library-objects.js";
 import { takesAll } from "../sample.js";
 import { type Client, type ClientOptions, load, withTransact } from "./client.js";
 import type { Database } from "./configurations.js";
@@ -78,6 +78,24 @@ function prisma({ address, connections }: ClientOptions): Orm {
   };
 }
 
+function prisma8({ address, connections }: ClientOptions): Orm {
+  const { defineContract, postgres15, postgresDriver } = load<Untyped>("@prisma/orm-postgres/contract-builder");
+  const contract = defineContract({ requiredCapabilities: [...postgres15, ...postgresDriver] }, () => ({ models: {} }));
+  const pool = new (load<Untyped>("pg").Pool)({ ...address, max: connections });
+  const db = load<Untyped>("@prisma/orm-postgres/runtime").default({
+    contract,
+    pg: pool,
+    verifyContractSignature: false,
+  });
+  return {
+    db,
+    begin: (work) => db.transaction(work),
+    nest: async (tx, work) => call(tx, "transaction", work),
+    query: async (tx, text, values = []) => call(tx, "execute", prisma8Plan(tx, text.split("?"), values)),
+    close: () => db.close().then(() => pool.end()),
+  };
+}
+
 function beside(
   driver: (options: ClientOptions) => Client<never>,
   open: (options: ClientOptions) => Orm | Promise<Orm>,
@@ -95,6 +113,7 @@ function beside(
 
 export const ORMS = {
   "Sequelize over pg": { on: ["PostgreSQL"], open: beside(pgClient, (options) => sequelize("postgres", options)) },
+  "Prisma 8": { on: ["PostgreSQL"], open: beside(pgClient, prisma8) },
   "Sequelize over mysql2": { on: BOTH, open: beside(mysql2Client, (options) => sequelize("mysql", options)) },
   "Sequelize over mariadb": { on: ["MariaDB"], open: beside(mysql2Client, (options) => sequelize("mariadb", options)) },
   "Knex over mysql2": { on: BOTH, open: beside(mysql2Client, (options) => knex("mysql2", options)) },

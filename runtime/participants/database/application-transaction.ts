@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../support/json-shape.js";
 import { messageOf } from "../../support/thrown-values.js";
-import { call, hasAll, objectAt, propertyAt } from "./library-objects.js";
+import { call, hasAll, objectAt, prisma8Plan, propertyAt } from "./library-objects.js";
 
 export type DatabaseKind = "PostgreSQL" | "MariaDB or MySQL" | "SQLite";
 export type LibraryName = keyof typeof LIBRARIES;
@@ -32,6 +32,15 @@ const KINDS: Readonly<Record<string, DatabaseKind>> = {
 
 /** The first library whose shape fits is the right one. */
 const LIBRARIES = {
+  // Its client also has the shape of a client of `pg`.
+  "Prisma 8": {
+    shape: ["query", "execute"],
+    kindOf: (given) =>
+      hasAll(objectAt(given, "raw"), ["sql"])
+        ? KINDS[String(propertyAt(prisma8Plan(given, ["select 1"]), "meta", "target"))]
+        : undefined,
+    wanted: "the `tx` of `db.transaction(async (tx) => ...)`",
+  },
   Prisma: {
     shape: ["$queryRawUnsafe"],
     kindOf: (given) => KINDS[String(propertyAt(given, "_activeProvider") ?? "postgresql")],
@@ -112,7 +121,9 @@ const LOOKALIKES: Readonly<Record<string, (given: object) => boolean>> = {
     !String(propertyAt(given, "sequelize", "constructor", "version")).startsWith("6."),
 };
 
-export const NO_PRISMA_8 = "Ayes does not support Prisma 8, only Prisma 5 to 7";
+/** Prisma 8 on top of a driver's transaction would look right, and would lose atomicity. */
+const WITHOUT_PRISMA_8 =
+  "write these rows with the driver's own SQL, and pass the driver's transaction. Do not run Prisma 8 inside that transaction, because its nested writes send their own COMMIT";
 /** Jobs, events and uploads take the option `transaction`, so this sentence must fit all three. */
 export const NOT_WRITTEN = "This call has written nothing";
 const NOT_OPEN = "is not an open transaction";
@@ -124,14 +135,11 @@ export function recognize<Name extends LibraryName>(
   kind: DatabaseKind,
   supported: readonly Name[],
 ): Name {
-  if (isOfPrisma8(given)) {
-    throw refusal(
-      `cannot be used: ${NO_PRISMA_8}`,
-      "write the rows in a transaction of the driver, and pass that transaction",
-    );
-  }
   const name = libraryNameOf(Object(given));
-  const next = (): string => `pass an open transaction of one of these libraries: ${supported.join(", ")}`;
+  const next = (): string =>
+    name === "Prisma 8"
+      ? WITHOUT_PRISMA_8
+      : `pass an open transaction of one of these libraries: ${supported.join(", ")}`;
   const lookalike = lookalikeOf(Object(given));
   if (lookalike) throw unsupported(lookalike, kind, next());
   const found = name && LIBRARIES[name].kindOf(Object(given));
@@ -179,15 +187,12 @@ export function describeClient(given: unknown): string {
   return name === undefined || name === "pg" ? describe(given) : `an object of ${name}`;
 }
 
-/** Recognizes the client and its transactions. The client also has the shape of a client of `pg`. */
-export function isOfPrisma8(given: unknown): boolean {
-  return "orm" in Object(given) && hasAll(Object(given), ["query", "execute", "transaction"]);
-}
-
 export function libraryNameOf(given: object): LibraryName | undefined {
   const names = Object.keys(LIBRARIES) as LibraryName[];
-  const fits = (name: LibraryName): unknown =>
-    name === "Sequelize" ? sequelizeOf(given) : name !== "TypeORM" || dataSourceOf(given);
+  const fits = (name: LibraryName): unknown => {
+    if (name === "Prisma 8") return "orm" in given;
+    return name === "Sequelize" ? sequelizeOf(given) : name !== "TypeORM" || dataSourceOf(given);
+  };
   return names.find((name) => hasAll(given, LIBRARIES[name].shape) && fits(name));
 }
 

@@ -42,3 +42,9 @@ export function runPrisma(at: object, text: string, parameters: readonly string[
 export function prismaScopesOf(tx: object): readonly unknown[] {
   return (propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeState", "stack") ?? []) as readonly unknown[];
 }
+
+/** Builds a raw query of Prisma 8. The plan declares no columns, so `query` returns the rows as the driver has read them. */
+export function prisma8Plan(at: object, pieces: readonly string[], values: readonly string[] = []): unknown {
+  const raw = call(objectAt(at, "raw"), "sql", Object.assign([...pieces], { raw: pieces }), ...values) as object;
+  return call(call(raw, "affectedCount") as object, "build");
+}

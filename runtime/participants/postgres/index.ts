@@ -3,13 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/participants.js";
 import { warnOfOptions } from "../../validation/options.js";
-import {
-  clientNameOf,
-  describeClient,
-  isOfPrisma8,
-  lookalikeOf,
-  NO_PRISMA_8,
-} from "../database/application-transaction.js";
+import { clientNameOf, describeClient, lookalikeOf } from "../database/application-transaction.js";
 import { hasAll, propertyAt } from "../database/library-objects.js";
 import type { Database } from "./connection.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
@@ -20,7 +14,13 @@ import { checkSchema, POSTGRES_RULES } from "./options.js";
 import { PostgresParticipant } from "./participant.js";
 
 const WANTED =
-  "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma instance for PostgreSQL";
+  "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma 5 to 7 instance for PostgreSQL";
+/** The advice for the libraries that only the option `transaction` takes. */
+const INSTEAD: Readonly<Record<string, string>> = {
+  Sequelize: "pass a pg Pool for the same database. The option `transaction` still takes the transactions of Sequelize",
+  "Prisma 8":
+    "pass a pg Pool for the same database. The option `transaction` takes the `tx` of `db.transaction()`, and docs/integrations/orms.md shows how to use Prisma 8 in a transaction function",
+};
 
 type PoolOption = {
   /**
@@ -43,7 +43,7 @@ export function postgres<Given extends object>(
 ): Decider<TransactionOf<Given>>;
 /**
  * Wraps a PostgreSQL database so that it can take part in transactions. `db` is a `pg` pool, or a postgres.js, Drizzle, Kysely,
- * Knex, TypeORM or Prisma instance. `t.join` resolves with a client of the pool, or with that library's transaction object.
+ * Knex, TypeORM or Prisma 5 to 7 instance. `t.join` resolves with a client of the pool, or with that library's transaction object.
  *
  * If `max_prepared_transactions` is 0, which is PostgreSQL's default, the database cannot prepare transactions. It then becomes
  * the deciding database of each transaction that uses it. A transaction can include only one such database.
@@ -84,12 +84,6 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
     if (library) return new CallbackDatabase(library);
     if (isPool(db)) return new PoolDatabase(db);
   }
-  if (isOfPrisma8(db)) throw new AyesError("invalid", `postgres(): ${NO_PRISMA_8}`, { next: "pass a pg Pool instead" });
-  const next =
-    "pass a pg Pool for the same database. The option `transaction` still takes the transactions of Sequelize";
-  throw new AyesError(
-    "invalid",
-    `${WANTED}, not ${describeClient(db)}`,
-    clientNameOf(db) === "Sequelize" ? { next } : {},
-  );
+  const next = INSTEAD[String(clientNameOf(db))];
+  throw new AyesError("invalid", `${WANTED}, not ${describeClient(db)}`, next ? { next } : {});
 }

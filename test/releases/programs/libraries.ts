@@ -55,7 +55,8 @@ async function orderWithAll(
     if (ruleAgainst({ library, database }) || (library === "node:sqlite" && !isBuiltin(library))) continue;
     await order(scene, library, await open(options));
   }
-  for (const [name, open] of ormsOn(database, true))
+  // Releases up to 0.7.0 refuse Prisma 8.
+  for (const [name, open] of ormsOn(database, true).filter(([name]) => name !== "Prisma 8"))
     await order(scene, name, { ...(await open(options)), insert: undefined });
   scene.see("rows", await query("select id from orders order by id"));
 }

@@ -2,6 +2,7 @@
 
 import type { Ask, Row } from "../../database/adapter.js";
 import {
+  endedDuringCall,
   type LibraryName,
   libraryNameOf,
   notATransaction,
@@ -11,7 +12,7 @@ import {
 import type { ApplicationTransaction } from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
-import { call, hasAll, objectAt, propertyAt, runPrisma } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, prisma8Plan, propertyAt, runPrisma } from "../../database/library-objects.js";
 import { requireMembers } from "../../database/private-members.js";
 import { outermostOf, sequelizeTransaction } from "../../database/sequelize-transaction.js";
 import { runEach } from "../../database/statements.js";
@@ -55,6 +56,8 @@ const ENDED =
   /The transaction has ended|transaction was rolled back with|Transaction is closed|on a committed transaction|transaction that was rolled back|Transaction not found/;
 /** A serialization failure and a deadlock. */
 const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
+/** `argumentsOf` numbers the parameters in their order, and casts each. */
+const PLACEHOLDER = /\$\d+(?=::text)/;
 
 const LIBRARIES = {
   pg: (client, end) => together(inPgClient(client, "pg", end), client),
@@ -75,6 +78,7 @@ const LIBRARIES = {
   Knex: (trx, end) => together(inKnex(trx, end)),
   TypeORM: (given, end) => together(inTypeorm(given, end)),
   Prisma: inPrisma,
+  "Prisma 8": inPrisma8,
   Sequelize: inSequelize,
 } satisfies Partial<Record<LibraryName, (given: object, end: End) => AskAs>>;
 
@@ -235,6 +239,23 @@ function inPrisma(tx: object, end: End): AskAs {
       throw error;
     }
   });
+}
+
+/** Prisma 8 sends no query after it has ended the transaction or the savepoint. It does not notice a COMMIT in raw SQL. */
+function inPrisma8(tx: object): AskAs {
+  if (!("invalidated" in tx)) throw notATransaction("Prisma 8");
+  const run = async (text: string, parameters?: string[]): Promise<unknown> => {
+    try {
+      return await call(tx, "query", prisma8Plan(tx, parameters ? text.split(PLACEHOLDER) : [text], parameters));
+    } catch (error) {
+      throw propertyAt(error, "code") === "RUNTIME.TRANSACTION_CLOSED" ? notOpen("Prisma 8", error) : error;
+    }
+  };
+  return async (statements, pool) => {
+    await run(PROBE_TRANSACTION);
+    // Prisma also fails a query that has run, if its rows arrive after the end.
+    return apart(tx, run)(statements, pool).catch((error: unknown) => Promise.reject(endedDuringCall(error)));
+  };
 }
 
 function inSequelize(transaction: object, end: End): AskAs {

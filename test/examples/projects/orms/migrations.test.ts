@@ -56,7 +56,8 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
     const database = await createShop();
     const { prisma, write, folder } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
-    const [, diff = ""] = /^```diff\n(.*?)^```/ms.exec(readFileSync("../../../docs/start/tutorial.md", "utf8")) ?? [];
+    const [, diff = ""] =
+      /^```diff\n( import \{ PrismaPg.*?)^```/ms.exec(readFileSync("../../../docs/start/tutorial.md", "utf8")) ?? [];
     expect(diff.match(/^[+-]/gm)?.join("")).toBe("+++++");
     write("shop.mjs", diff.replace(/^[+ ]/gm, ""));
     const { output } = start([process.execPath, join(folder, "shop.mjs")], database.env);
@@ -74,7 +75,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
     const database = await createShop();
     const { prisma, followManual } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
-    expect(await followManual("Prisma")).toMatchObject({ status: 0 });
+    expect(await followManual("Prisma 5 to 7")).toMatchObject({ status: 0 });
     await expectOwnSchema(database);
     await runRecipe("prisma", database);
     expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject(IN_SYNC);

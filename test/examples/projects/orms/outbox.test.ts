@@ -7,6 +7,7 @@ import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { compiled, type Database, ORDERS, POLLING, run, start, TIMEOUT_MS, usePostgres } from "../harness.js";
 
+const RECIPES = ["pg", "prisma", "prisma-8", "drizzle", "kysely", "knex", "typeorm", "sequelize", "mikro-orm"];
 /** Makes the COMMIT fail, after the row and the job were both written. */
 const REFUSE_AT_COMMIT = [
   "create table items (item text primary key)",
@@ -16,7 +17,7 @@ const REFUSE_AT_COMMIT = [
 describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(["pg", "prisma", "drizzle", "kysely", "knex", "typeorm", "sequelize", "mikro-orm"])("%s", async (name) => {
+  test.for(RECIPES)("%s", async (name) => {
     const database = await createDatabase(ORDERS, ...REFUSE_AT_COMMIT);
     const command = [process.execPath, compiled(`orms/${name}`)];
     if (name === "sequelize" || name === "mikro-orm") database.env.DATABASE_URL = await overTcp(database);

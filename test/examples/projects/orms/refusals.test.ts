@@ -26,6 +26,11 @@ const ANYWHERE: [object, RegExp][] = [
   [oldMysql.createConnection({}), /an object of the package mysql, which Ayes does not support/],
   [knex({ client: "mssql" }), /an object of Knex with this driver, which Ayes does not support/],
   [{ execute: nothing }, UNKNOWN],
+  // These are the members of a transaction of @prisma/orm-sqlite, which has no stable release.
+  [
+    { orm: {}, sql: {}, query: nothing, execute: nothing },
+    /an object of Prisma 8 with this.*driver's own SQL.*Do not run Prisma 8/,
+  ],
 ];
 const NOT_ON_POSTGRES: [object, RegExp][] = [
   [new Client(), /an object of pg that belongs to PostgreSQL/],
@@ -71,7 +76,7 @@ describe("the option transaction", () => {
   test("a transaction of a second copy of SQLite is refused, even in the same version", async () => {
     const folder = temporaryFolder();
     const [file, nativeBinding] = [`${folder}/shop.db`, `${folder}/copy.node`];
-    const binding = createRequire(import.meta.url).resolve("better-sqlite3/build/Release/better_sqlite3.node");
+    const binding = `node_modules/better-sqlite3/prebuilds/${process.platform}-${process.arch}.node`;
     copyFileSync(binding, nativeBinding);
     const { drained, send } = await appOn({ adapter: sqlite(() => new Sqlite(file, { nativeBinding })) });
     const same = closing(new Sqlite(file, { nativeBinding }), (db) => db.close());

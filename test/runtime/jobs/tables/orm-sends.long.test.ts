@@ -1,4 +1,4 @@
-/** Sends in the transactions of Sequelize, and of Knex, TypeORM and Prisma on MariaDB and MySQL: what each library could get wrong. */
+/** Sends in the transactions of Sequelize and Prisma 8, and of Knex, TypeORM and Prisma on MariaDB and MySQL: what each library could get wrong. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -204,8 +204,8 @@ async function checkAll(scene: Scene, database: string): Promise<void> {
   await checkScopes(scene);
   await checkOvertaken(scene);
   if (name.startsWith("TypeORM")) await checkUnstarted(scene);
-  if (/^(Sequelize|Prisma)/.test(name)) await checkOtherVersion(scene);
-  if (name.startsWith("Prisma")) await checkUnawaited(scene);
+  if (/^(Sequelize|Prisma over)/.test(name)) await checkOtherVersion(scene);
+  if (name.startsWith("Prisma over")) await checkUnawaited(scene);
   if (name.startsWith("Sequelize")) await checkUnmanaged(scene);
   if (database !== "PostgreSQL") for (const loser of ["send", "update"] as const) await checkDeadlock(scene, loser);
   if (/^(Sequelize|TypeORM)/.test(name)) await checkSlowHooks(scene);

@@ -40,10 +40,10 @@ const ABSENT: Record<string, string[]> = {
 };
 /** The other names that the source looks up: public members of the libraries, an error code, and members of Node. */
 const PUBLIC =
-  `$client $connect $extends $primary $queryRawUnsafe $transaction P2034 _handle begin beginTransaction closed code
+  `$client $connect $extends $primary $queryRawUnsafe $transaction P2034 _handle affectedCount begin build beginTransaction closed code
   createEntityManager createQueryRunner dataSource destroy emit end escapeIdentifier exec fields getConnection idleCount inTransaction
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
-  off on once onConnect pipeline prependListener promise queryRunner raw refreshMaterializedView release releaseConnection reserve rollback rows
+  off on once onConnect pipeline prependListener promise query queryRunner target raw refreshMaterializedView release releaseConnection reserve rollback rows
   addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
