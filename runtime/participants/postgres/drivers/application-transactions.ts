@@ -35,7 +35,7 @@ import { marking } from "./transaction-marks.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
 /** Runs the statements as the pool's role. Without the pool's facts, it leaves the role alone. */
-type AskAs = (statements: readonly Statement[], pool: SessionFacts | undefined) => ReturnType<Ask>;
+type AskAs = (statements: readonly Statement[], pool: SessionFacts | undefined, isMark?: boolean) => ReturnType<Ask>;
 /** Where a library shows the end of its transaction. Some libraries provide their connection only with the first statement. */
 type End = {
   listeners?: EndListeners | undefined;
@@ -88,7 +88,7 @@ export function applicationTransaction(given: unknown, facts: PoolFacts): Applic
   const askAs = LIBRARIES[name](Object(given), end);
   const ask = async (statements: readonly Statement[], keepsRole = false): ReturnType<Ask> => {
     try {
-      return await askAs(statements, keepsRole ? undefined : facts.known);
+      return await askAs(statements, keepsRole ? undefined : facts.known, keepsRole);
     } catch (error) {
       // An ORM may have wrapped the refusal of the pin.
       if (stateOf(error) === undefined) end.pin.requireOpen();
@@ -251,7 +251,9 @@ function inPrisma8(tx: object): AskAs {
       throw propertyAt(error, "code") === "RUNTIME.TRANSACTION_CLOSED" ? notOpen("Prisma 8", error) : error;
     }
   };
-  return async (statements, pool) => {
+  return async (statements, pool, isMark) => {
+    // A mark must keep its place among the application's statements, and is harmless outside of a transaction.
+    if (isMark) return apart(tx, run)(statements, pool);
     await run(PROBE_TRANSACTION);
     // Prisma also fails a query that has run, if its rows arrive after the end.
     return apart(tx, run)(statements, pool).catch((error: unknown) => Promise.reject(endedDuringCall(error)));
