@@ -81,10 +81,8 @@ t.test("the oldest and the newest Node run the short suite, and all take turns a
 t.test("no file that needs the newest client libraries runs on a Node that is too old for them", async (t) => {
   const needsThem = (file: string) => file.includes("/examples/projects/") || /HAS_LIBRARIES\b/.test(read(file));
   const files = FILES.filter((file) => !file.startsWith("test/runner/") && needsThem(file));
-  const passes = [
-    ...NUMBERS.flatMap((turn) => gate(turn)),
-    ...passesOf(FILES, { turn: 0, changed: new Set(), runsAll: true }),
-  ];
+  // The number 0 is the turn of Node 20.
+  const passes = [...gate(0, FILES), ...passesOf(FILES, { turn: 0, changed: new Set(), runsAll: true })];
   const onOldNode = filesOf(passes.filter(({ node }) => node < LIBRARIES_NODE));
   t.ok(files.length > 30);
   t.same(

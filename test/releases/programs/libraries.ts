@@ -137,7 +137,7 @@ export const LIBRARY_PROGRAMS = {
       const options = {
         dbName,
         user,
-        driverOptions: { connection: { host } },
+        driverOptions: { host },
         discovery: { warnWhenNoEntities: false },
       };
       const orm = await load("@mikro-orm/postgresql").MikroORM.init(options);
