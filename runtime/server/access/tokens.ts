@@ -44,7 +44,7 @@ export class Tokens {
 
   /**
    * Lets the data folder remember whether tokens are required. Earlier releases have not recorded that, and a folder can be emptied while
-   * its server runs. Without a token file it waits for the cluster's own files, because somebody may be deleting the folder.
+   * its server runs. Without a token file it waits for the cluster's own files, because the folder may be in the middle of its deletion.
    */
   remember(): void {
     this.#refresh();
