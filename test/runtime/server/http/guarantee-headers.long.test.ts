@@ -10,7 +10,7 @@ import { GENEROUS, join, open, serve } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
-const cluster = await open({ temporary: true, replicas: 1, chaos: true });
+const cluster = await open({ temporary: true, replicas: 2, chaos: true });
 const serving = await serve(cluster, { chaos: true });
 const file = joinPath(temporaryFolder(t), "shop.db");
 const database = await join({ shop: sqlite(() => new Database(file)) });
@@ -125,7 +125,9 @@ t.test("any form of an idempotency key works, and an id in the request wins", as
 
 t.test("concurrent payments with idempotency keys all commit, as they do without the header", async (t) => {
   await cluster.put("paid", 0);
-  const body = JSON.stringify({ ...JSON.parse(PAYMENT), ...GENEROUS });
+  // Additions alone never conflict.
+  const operations = [...JSON.parse(PAYMENT).operations, { op: "put", key: "last-payment", value: 10 }];
+  const body = JSON.stringify({ operations, ...GENEROUS });
   const keys = Array.from(
     { length: 30 },
     (_, index): Headers => (index % 3 ? { "idempotency-key": `rush-${index}` } : {}),
