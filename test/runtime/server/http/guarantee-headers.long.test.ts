@@ -123,24 +123,17 @@ t.test("any form of an idempotency key works, and an id in the request wins", as
   t.match(retried, { status: 200 }, "it does not select a job");
 });
 
-t.test("concurrent payments with idempotency keys all commit, as they do without the header", async (t) => {
-  await cluster.put("paid", 0);
-  // Additions alone never conflict.
-  const operations = [...JSON.parse(PAYMENT).operations, { op: "put", key: "last-payment", value: 10 }];
-  const body = JSON.stringify({ operations, ...GENEROUS });
-  const keys = Array.from(
-    { length: 30 },
-    (_, index): Headers => (index % 3 ? { "idempotency-key": `rush-${index}` } : {}),
-  );
-  const repeated = keys.filter((headers) => "idempotency-key" in headers);
-  const replies = await Promise.all(
-    [...keys, ...repeated].map((headers) => toServer("POST", "/v1/transactions", headers, body)),
-  );
-  t.same(
-    replies.filter(({ status }) => status !== 200),
-    [],
-  );
-  t.equal((await cluster.get("paid")).value, 300);
+t.test("concurrent puts with idempotency keys all commit, as they do without the header", async (t) => {
+  const put = (index: number) =>
+    toServer(
+      "PUT",
+      `/v1/keys/hot?deadlineMs=${GENEROUS.deadlineMs}`,
+      index % 3 ? { "idempotency-key": `rush-${index}` } : {},
+      String(index),
+    );
+  const replies = await Promise.all(Array.from({ length: 60 }, (_, index) => put(index % 30)));
+  t.same(new Set(replies.map(({ status }) => status)), new Set([200]));
+  t.equal(new Set(replies.map(({ body }) => body.txn)).size, 40, "each of the 20 keys is one transaction");
 });
 
 t.test("every route that cannot check a precondition refuses it", async (t) => {
