@@ -1,5 +1,6 @@
 /** Starts our threads and child processes independently of how the application was started, and interprets their exits. */
 
+import type { ChildProcess } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { createRequire } from "node:module";
 
@@ -27,6 +28,11 @@ export function nodeEnvironment(): Record<string, string> {
 /** The only flags of the application that a child needs: under Yarn Plug'n'Play, Node finds no package without Yarn's hook. */
 export function childFlags(): string[] {
   return process.versions.pnp ? ["--require", createRequire(import.meta.url).resolve("pnpapi")] : [];
+}
+
+/** If the process could not be created, Node 20 would send the signal to an arbitrary process, or to the application's whole group. */
+export function killChild(child: ChildProcess): void {
+  if (child.pid !== undefined) child.kill("SIGKILL");
 }
 
 /** `process.cwd()` cannot answer this, because it returns a cached path. */

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
-import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../support/child-programs.js";
+import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../support/child-programs.js";
 import { programOf } from "../../support/entry-files.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -53,7 +53,7 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     board.abandon(spec.self);
     return ended;
   };
-  return { kind: "process", pid: child.pid, control, abandon, kill: () => child.kill("SIGKILL") };
+  return { kind: "process", pid: child.pid, control, abandon, kill: () => killChild(child) };
 }
 
 function forkNode(flushSign: FlushSignReader): ChildProcess {

@@ -9,8 +9,10 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
 import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
-import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../../support/child-programs.js";
+import { LACK } from "../../../nodes/supervisor/restart-policy.js";
+import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
+import { messageOf } from "../../../support/thrown-values.js";
 import { storedSpecsOf } from "../data-folder/specs.js";
 import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
 
@@ -40,19 +42,28 @@ export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
   child.on("message", (message: ExaminerMessage) => {
     if (hasAnyField(message, "ready", "progress", "done", "failed")) hear(message);
   });
-  child.on("error", (error) => fail(new AyesError("storage-failed", error.message)));
+  child.on("error", (error) => {
+    // A process that could not be created has no exit event.
+    if (child.pid === undefined) exit(notStarted(error));
+    else fail(new AyesError("storage-failed", error.message));
+  });
   child.on("exit", (code, signal) => exit(reasonOf(folder, code, signal)));
   return {
     send: (order) => {
       if ("open" in order) folder = order.open.folder;
-      child.send(order);
+      if (child.pid !== undefined) child.send(order);
     },
     close: (isIdle) => {
       if (isIdle && child.connected) child.disconnect();
-      else child.kill("SIGKILL");
+      else killChild(child);
     },
   };
 };
+
+function notStarted(error: unknown): AyesError {
+  const detail = `the process that reads the storage could not be started: ${messageOf(error)}`;
+  return new AyesError(LACK.test(detail) ? "overloaded" : "storage-failed", detail);
+}
 
 function reasonOf(folder: string, code: number | null, signal: NodeJS.Signals | null): AyesError {
   const crash = crashOf(code, signal);
@@ -72,19 +83,20 @@ export class Examiner {
   /** Resolves when the process runs, or has ended. */
   readonly ready: Promise<void> = this.#ready.promise;
   readonly ended: Promise<void> = this.#ended.promise;
-  readonly #channel: ExaminerChannel;
+  readonly #channel: ExaminerChannel | undefined;
   #waiting: Waiting | undefined;
   #over: AyesError | undefined;
 
   constructor(start: StartExaminer = examineHere) {
-    this.#channel = start({
-      hear: (message) => this.#hear(message),
-      fail: (error) => this.#end(error),
-      exit: (error) => {
-        this.#end(error);
-        this.#ended.resolve();
-      },
-    });
+    const exit = (error: AyesError): void => {
+      this.#end(error);
+      this.#ended.resolve();
+    };
+    try {
+      this.#channel = start({ hear: (message) => this.#hear(message), fail: (error) => this.#end(error), exit });
+    } catch (error) {
+      exit(notStarted(error));
+    }
   }
 
   /** Opens a snapshot in place of the last one. Rejects with what is wrong with the store as a whole. */
@@ -153,14 +165,14 @@ export class Examiner {
   close(): void {
     const idle = this.#waiting === undefined;
     this.#end(new AyesError("closed", "the storage check was cancelled"));
-    this.#channel.close(idle);
+    this.#channel?.close(idle);
   }
 
   #ask(order: Order, onProgress: (done: number) => void = () => undefined): Promise<unknown> {
     if (this.#over) return Promise.reject(this.#over);
     return new Promise((resolve, reject) => {
       this.#waiting = { onProgress, resolve, reject };
-      this.#channel.send(order);
+      this.#channel?.send(order);
     });
   }
 

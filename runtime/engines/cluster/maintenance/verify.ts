@@ -100,8 +100,8 @@ async function attempt(one: Seen, work: () => Promise<void>): Promise<void> {
     await work();
   } catch (error) {
     const { code, message } = asAyesError(error);
-    // Another machine is away, which says nothing about its store.
-    if (code === "unavailable") throw error;
+    // An unreachable machine, a shortage of descriptors or a closing cluster says nothing about the store.
+    if (code === "unavailable" || code === "overloaded" || code === "closed") throw error;
     one.failure = [{ code, message }];
   }
 }
