@@ -7,6 +7,7 @@ import type { Digest } from "../../actors/data/file.js";
 import { contentsFolder } from "./contents.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = constants;
+const SHORTAGES: readonly unknown[] = ["EMFILE", "ENFILE", "ENOMEM"];
 
 export class ContentReader {
   /** The size of the file, which may not be the right one. */
@@ -18,15 +19,16 @@ export class ContentReader {
     this.size = size;
   }
 
-  /** Undefined when it is not there, or is no file. */
+  /** Undefined when it is not there, or is no file. Rejects during a shortage of descriptors or memory. */
   static async open(node: string, digest: Digest, folderIn = contentsFolder): Promise<ContentReader | undefined> {
     try {
       const handle = await open(join(folderIn(node), digest), O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
       const found = await handle.stat();
       if (found.isFile()) return new ContentReader(handle, found.size);
       await handle.close();
-    } catch {
-      // An error here means that the content cannot be read.
+    } catch (error) {
+      // Any other error means that the content cannot be read.
+      if (SHORTAGES.includes((error as NodeJS.ErrnoException).code)) throw error;
     }
     return undefined;
   }

@@ -8,6 +8,7 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { ContentReader } from "../../../../storage/contents/content-reader.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { canStage, StagedFile, unstage } from "../../../../storage/contents/staging.js";
+import { AyesError } from "../../../api/errors.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { type Flaw, flawIn } from "../examiner/content-examination.js";
 
@@ -68,7 +69,15 @@ export class FolderKeeper implements Keeper {
   }
 
   open(name: Digest | string, place: Place = "kept"): Promise<Reading | undefined> {
-    return ContentReader.open(this.#folder, name, place === "kept" ? contentsFolder : stagedFolder);
+    return ContentReader.open(this.#folder, name, place === "kept" ? contentsFolder : stagedFolder).catch(
+      (error: Error) => {
+        const next = "try again when the process has free descriptors and memory (see `ulimit -n`)";
+        throw new AyesError("unavailable", `${this.node} could not open a file: ${error.message}`, {
+          node: this.node,
+          next,
+        });
+      },
+    );
   }
 
   flawIn(content: Content): Promise<Flaw | undefined> {

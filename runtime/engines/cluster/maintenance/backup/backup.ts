@@ -104,7 +104,8 @@ async function* bytesOf(
     const bytes = new VerifiedContent(content, keepers, () => undefined);
     try {
       for (let position = 0; position < size; ) {
-        const chunk = await bytes.read(position).catch(() => {
+        const chunk = await bytes.read(position).catch((error: unknown) => {
+          if (error instanceof AyesError && error.code === "unavailable") throw error;
           const detail = `no replica has an intact copy of the file with digest ${digest}`;
           const next = "run `ayes verify` to find the damaged file";
           throw new AyesError("corrupt-data", detail, { next });
