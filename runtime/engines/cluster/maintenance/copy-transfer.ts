@@ -10,6 +10,7 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { flushFolder } from "../../../../storage/system.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Line } from "../../../network/connection.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { Examiner } from "../examiner/examiner.js";
 import { draftOf, place } from "./placement.js";
@@ -29,7 +30,8 @@ export function offerCopy(line: Line, target: Target, copy: Copy): { hear(): voi
     const { value } = await pieces.next();
     if (value) line.send(value);
   };
-  const clean = () => rmSync(copy.folder, { recursive: true, force: true });
+  // A failure here would end the process. The next copy for the same node removes what is left.
+  const clean = (): void => tryOr(undefined, () => rmSync(copy.folder, { recursive: true, force: true }));
   return {
     hear: () => void send().catch((error: unknown) => line.refuse(asAyesError(error))),
     end: () => void pieces.return(undefined).then(clean, clean),
