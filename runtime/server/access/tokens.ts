@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { SHAPE_FILE } from "../../engines/cluster/data-folder/cluster-file.js";
+import { LACK } from "../../nodes/supervisor/restart-policy.js";
 import { digestOf } from "./secret.js";
 import { markRequired, readTokenFile, type Token } from "./token-file.js";
 
@@ -85,7 +86,9 @@ export class Tokens {
 
   #refresh(): void {
     const stamp = this.#stampNow();
-    if (stamp === this.#stamp) return;
+    // A shortage of descriptors passes without a change of the file.
+    const isRetry = stamp === this.#stamp;
+    if (isRetry && !(this.#flaw !== undefined && LACK.test(this.#flaw))) return;
     this.#stamp = stamp;
     try {
       this.#load();
@@ -94,7 +97,9 @@ export class Tokens {
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
     } catch (error) {
       this.#tokens = [];
+      const known = this.#flaw;
       this.#flaw = asAyesError(error).message;
+      if (isRetry && this.#flaw === known) return;
       this.#log?.({ level: "error", event: "tokens-unusable", says: `all clients are refused: ${this.#flaw}` });
     }
   }
