@@ -53,7 +53,9 @@ export async function boundsIn(query: Query, hasKey: Probe): Promise<Bounds> {
   if (name === undefined) return bounds;
   const strings = Object.fromEntries(arrays.map((name) => [name, query[name]]));
   const isPrefix = name === "prefix";
-  if (!(await hasKey(isPrefix ? strings : { ...LIKE_ARRAYS, ...strings }))) {
+  // A range from an array into the strings would also take those that sort before the text of its start.
+  const reachesStrings = bounds.end === undefined || (typeof bounds.end === "string" && bounds.end > LIKE_ARRAYS.start);
+  if (!(await hasKey(isPrefix ? strings : { ...LIKE_ARRAYS, ...(!reachesStrings && strings) }))) {
     if (name === "start" && isStringEnd(query, bounds)) throw mixedRange();
     return bounds;
   }
