@@ -79,9 +79,9 @@ function scanOf(given: Record<string, string>, bounds: Bounds): ScanQuery {
   return compact({ ...bounds, limit, reverse: flagOf(given.reverse) }) as ScanQuery;
 }
 
-/** True or false, or the text as it is for the message that refuses it. */
+/** True or false, or the text as it is for the message that refuses it. Python writes the flags of `next` as `True` and `False`. */
 function flagOf(text: string | undefined): boolean | string | undefined {
-  return text === "true" || text === "false" ? text === "true" : text;
+  return /^(true|false)$/i.test(text ?? "") ? text?.toLowerCase() === "true" : text;
 }
 
 type PageBody = { entries: object[]; next?: SnapshotScan };

@@ -75,6 +75,12 @@ t.test("a scan and a deletion select what the library selects", async (t) => {
     }
 });
 
+t.test("the flags of a next page may come back in Python's spelling", async (t) => {
+  await fill(ARRAYS);
+  const { body } = await ask("GET", { prefix: '["logs"]', limit: 1, reverse: "True", values: "False" });
+  t.same(body.entries, [{ key: ["logs", 10] }]);
+});
+
 t.test("a range whose ends cannot be meant together is refused, and deletes nothing", async (t) => {
   await fill([...ARRAYS, ...STRINGS]);
   const before = await stored();
@@ -96,7 +102,10 @@ t.test("a range whose ends cannot be meant together is refused, and deletes noth
 });
 
 t.test("string keys that look like arrays keep their meaning", async (t) => {
-  await fill([...LIKE_ARRAYS, "A", "[2024] b"]);
+  await fill([...LIKE_ARRAYS, "A"]);
+  t.match(await ask("DELETE", { start: '["logs",4]' }), { body: { deleted: 0 } }, "a start after the last such key");
+  t.same(await paged({ start: '["logs",4]', end: "z" }), []);
+  await cluster.put("[2024] b", 1);
   t.same(await paged({ prefix: '["logs",2]' }), ['["logs",2]']);
   t.same(await paged({ start: '["logs",1]', end: '["logs",3]' }), LIKE_ARRAYS.slice(0, 2));
   t.match(await ask("DELETE", { start: '["logs",1]', end: '["logs",2]' }), { body: { deleted: 1 } });
