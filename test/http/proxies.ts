@@ -39,6 +39,8 @@ export const PROXIES = {
         words: (file) => ["-e", "stderr", "-p", join(file, ".."), "-c", file],
         configuration: (address) =>
           "daemon off; master_process off; pid nginx.pid; error_log stderr notice; events {}\nhttp { access_log off;\n" +
+          // Debian's nginx.conf compresses responses too.
+          "gzip on;\n" +
           ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`).join("\n") +
           `\nserver { listen ${address};\n${manual("nginx", url)}} }`,
       }),

@@ -116,6 +116,17 @@ t.test("the manual's Python program prints what the page shows", { skip: CLIENTS
   t.equal(stdout, blockOf(page, "text", ""));
 });
 
+t.test("the ETag of a download is good for if-match through each proxy", async (t) => {
+  for (const entrance of Object.values(entrances)) {
+    const url = `${entrance}/v1/files/page.html?deadlineMs=${GENEROUS.deadlineMs}`;
+    const put = (headers = {}) =>
+      fetch(url, { method: "PUT", body: entrance.repeat(10), headers: { "content-type": "text/html", ...headers } });
+    await put();
+    const etag = (await fetch(url)).headers.get("etag");
+    t.equal((await put({ "if-match": etag })).status, 200, entrance);
+  }
+});
+
 t.test("connect works through each proxy, and a stranger does not get in", async (t) => {
   token = (await addToken((await cluster.status()).data, { name: "app", role: "client" })).secret;
   for (const url of Object.values(entrances)) {
