@@ -78,6 +78,8 @@ export async function requireOneMoment(folder: string): Promise<void> {
     }
     if (areOfOneMoment(logs, shape)) return;
   } catch (error) {
+    // A copy that could not be examined must not pass as sound.
+    if (asAyesError(error).code === "overloaded") throw error;
     // `stale-store`: its epoch was copied later than the store. Its node reports other errors when it starts.
     if (asAyesError(error).code !== "stale-store") return;
   } finally {

@@ -65,8 +65,13 @@ export async function boundsIn(query: Query, hasKey: Probe): Promise<Bounds> {
   });
 }
 
-/** Every array key sorts before every string, so a deletion whose `end` is a mistyped array would take all later array keys. */
+/**
+ * Every array key sorts before every string. So a deletion whose `end` is a mistyped array would take all later array keys, and a
+ * deletion from an array without an `end` would take all strings.
+ */
 export async function requireMeantEnd(query: Query, bounds: Bounds, hasKey: Probe): Promise<void> {
+  const isOpen = "start" in query && Array.isArray(bounds.start) && bounds.end === undefined;
+  if (isOpen && (await hasKey({ start: AFTER_ARRAYS }))) throw mixedRange();
   if (!isStringEnd(query, bounds)) return;
   if (Array.isArray(bounds.start) || (query.end?.startsWith("[") && (await hasKey(arraysWithin(bounds)))))
     throw mixedRange();
@@ -106,6 +111,7 @@ function arraysWithin({ start, end }: Bounds): Bounds {
 
 function mixedRange(): AyesError {
   const detail = "the range starts among the array keys, but end is not a JSON array. Nothing was changed";
-  const next = 'write end as JSON, such as ["logs",3]. If the range should reach the string keys, use endJson="TEXT"';
+  const next =
+    'write end as JSON, such as ["logs",3]. If the range should reach the string keys, use startJson, and endJson="TEXT" or no end';
   return new AyesError("invalid", detail, { next });
 }

@@ -93,7 +93,12 @@ t.test("a range whose ends cannot be meant together is refused, and deletes noth
   ];
   for (const query of never) t.match(await ask("GET", query), { status: 400 }, JSON.stringify(query));
   // A shell removes the quotes, and Python writes a list with other quotes.
-  const mistyped = [{ end: "[logs,3]" }, { end: "['logs', 3]" }, { startJson: '["logs"]', end: "logs/3" }];
+  const mistyped = [
+    { start: '["users"]' },
+    { end: "[logs,3]" },
+    { end: "['logs', 3]" },
+    { startJson: '["logs"]', end: "logs/3" },
+  ];
   for (const query of [...never, ...mistyped])
     t.match(await ask("DELETE", query), { status: 400 }, JSON.stringify(query));
   t.same(await stored(), before);
