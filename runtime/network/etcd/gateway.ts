@@ -97,7 +97,7 @@ export class EtcdGateway {
 
   async #untilAnswered<Answer>(request: Request<Answer>, how: AskOptions): Promise<Answer> {
     const { isRepeatable, isRead = false, withinMs = WITHIN_MS, onLost } = how;
-    const until = performance.now() + withinMs;
+    let until = performance.now() + withinMs;
     const failures: Failure[] = [];
     for (;;) {
       const round = 1 + Math.floor(failures.length / this.#address.members.length);
@@ -105,6 +105,7 @@ export class EtcdGateway {
       const tried = await this.#tryPreferred(request, timer);
       if ("answer" in tried) return tried.answer;
       failures.push(tried);
+      until = laterDeadline(how, until, failures.length);
       this.breaks += 1;
       if (tried.isLost) onLost?.();
       const mayRepeat = !tried.isFinal && (isRepeatable || !tried.isLost) && !this.#isClosed;
@@ -210,6 +211,11 @@ export class EtcdGateway {
 
 function tryDeadline({ isTransfer }: AskOptions, until: number): number {
   return isTransfer ? Number.POSITIVE_INFINITY : until;
+}
+
+/** The first try of a transfer has no deadline, so it must not use up the time of the later tries. */
+function laterDeadline({ isTransfer, withinMs = WITHIN_MS }: AskOptions, until: number, failures: number): number {
+  return isTransfer && failures === 1 ? performance.now() + withinMs : until;
 }
 
 async function readAnswer<Answer>(response: IncomingMessage, timer: SilenceTimer): Promise<Tried<Answer>> {

@@ -69,6 +69,18 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     t.match(await client.transact({ do: [put] }, { isRepeatable: true, withinMs: 60_000 }), { held: true });
   });
 
+  t.test("a transfer is repeated even if its first try has outlasted the time for all tries", async (t) => {
+    const once = async () => {
+      const { url, silence } = await twoMembers(t, server, "transfer");
+      const client = new EtcdClient(url);
+      t.teardown(() => client.close());
+      silence();
+      const how = { isRepeatable: true, isTransfer: true, withinMs: 1900 };
+      return client.transact({ do: [{ get: "a" }] }, how).then(({ held }) => held, String);
+    };
+    t.equal(await repeatedAfterStalls(once, (result) => result === true), true);
+  });
+
   t.test("the heartbeat of an idle process leaves a silent member", async (t) => {
     const { url, silence } = await twoMembers(t, server, "idle");
     await using _app = await connect(url, { log: () => undefined });
