@@ -173,9 +173,14 @@ function compilerOf(options: Options): Ajv2020 {
   const { fullFormats } = createRequire(import.meta.url)("ajv-formats/dist/formats.js");
   // The library has deprecated `url`, which is no format of JSON Schema and refuses private addresses.
   const { url: _, ...formats }: Record<string, Format> = fullFormats;
-  const compiler = new ajv.Ajv2020({ ...options, formats });
+  const compiler = new ajv.Ajv2020({ ...options, formats: { ...formats, byte: isBase64 } });
   compiler.removeKeyword("multipleOf").addKeyword(MULTIPLE_OF);
   return compiler;
+}
+
+/** The library accepts any text as `byte` if one of its lines is base64 or empty. */
+function isBase64(text: string): boolean {
+  return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text);
 }
 
 /** Uses the shortest decimal that reads back as this number, which is the one in its JSON text. */

@@ -82,6 +82,12 @@ t.test("the formats that Zod writes are checked, by name or by their pattern", a
   t.same(fitting({ format: "date" }, ["2027-01-31", "2027-02-31", 5]), ["2027-01-31", 5]);
 });
 
+t.test("the format byte checks the whole string", async (t) => {
+  const base64 = ["", "QQ==", "QUI=", "QUJD", "+/09".repeat(200_000)];
+  const others = ["not base64!\n", "!!\nQUJD", "QUJD\n", "QUJ", "Q===", "QQ==QUJD", "QU-_"];
+  t.same(fitting({ format: "byte" }, [...base64, ...others]), base64);
+});
+
 t.test("multipleOf compares decimals", async (t) => {
   const prices = [0, 0.07, 1.15, 4.35, 19.99, -19.99, 123456789.07, 9999999999999.99, 1e21, 1e308];
   t.same(fitting({ multipleOf: 0.01 }, [...prices, 19.999, 0.1 + 0.2, 9999999999.999, 1e-7, 5e-324]), prices);
