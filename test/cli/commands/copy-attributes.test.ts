@@ -198,6 +198,23 @@ async function versionsIn(prefix: string): Promise<string[]> {
   return files.map(({ version }) => version);
 }
 
+t.test("a mirror in parts replaces files and folders with each other, while its target changes", async (t) => {
+  const contents = { a: "a", "b/c": "c", d: "d" };
+  for (const path of ["a/1", "a/2", "a/deep/3", "b", "extra", "vanishes"])
+    await cluster.files.write(`swap/${path}`, "old");
+  const transfer = new Transfer();
+  let deletion: Promise<unknown> | undefined;
+  // The first phase begins after the target has been listed.
+  transfer.begin = () => {
+    deletion ??= cluster.files.delete("swap/vanishes");
+  };
+  const source = make(join(folder, "swap"), contents);
+  const copied = await uploadFolder(cluster, source, "swap/", { filesInPart: 2, mirror: true, transfer });
+  await deletion;
+  t.match(copied, { ending: { outcome: "committed" }, written: 3 });
+  t.same(await contentsIn(cluster, "swap/"), contents);
+});
+
 t.test("too many files for one transaction are refused before anything is read or sent", async (t) => {
   const transfer = new Transfer();
   const outbox = new Outbox(cluster, transfer);

@@ -3,6 +3,7 @@
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
+import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
@@ -110,20 +111,30 @@ async function uploadInParts(
   const { transfer } = options;
   const there = await listFiles(cluster, prefix);
   const { paths, skipped } = extraIn(there, mirror ? prefix : undefined, files);
+  const isInTheWay = obstaclesTo(files);
+  const [first, last] = [paths.filter(isInTheWay), paths.filter((path) => !isInTheWay(path))];
   let sum: Copied = { written: 0, same: 0, deleted: 0, bytes: 0, skipped };
   const add = async (part: readonly Outgoing[], deleted: readonly string[]): Promise<void> => {
     const copied = await upload(cluster, part, undefined, options, { there, deleted });
     requireCommitted(copied.ending);
     sum = added(sum, copied);
-    transfer.changed = sum.written;
+    transfer.changed = sum.written + sum.deleted;
   };
   try {
+    await inParts(first, filesInPart, (part) => add([], part));
     await inParts(files, filesInPart, (part) => add(part, []));
-    await inParts(paths, filesInPart, (part) => add([], part));
+    await inParts(last, filesInPart, (part) => add([], part));
     return { ending: { outcome: "committed" }, ...sum };
   } catch (error) {
-    throw transfer.isStopped ? error : partly(error, sum.written, files.length - sum.same);
+    throw transfer.isStopped ? error : partly(error, sum.written + sum.deleted, files.length - sum.same + paths.length);
   }
+}
+
+/** No path can be both a file and a folder. So a mirror deletes these paths before it writes, and all others afterwards. */
+function obstaclesTo(files: readonly Outgoing[]): (path: string) => boolean {
+  const paths = new Set(files.map(({ path }) => path));
+  const folders = new Set([...paths].flatMap(parentsOf));
+  return (path) => folders.has(path) || parentsOf(path).some((parent) => paths.has(parent));
 }
 
 /** A part that is too large for one transaction is halved, and the later parts keep that size. */
