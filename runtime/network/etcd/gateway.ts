@@ -125,9 +125,9 @@ export class EtcdGateway {
       const login = await asked;
       // It was not sent, whatever has become of the question for a token.
       if ("error" in login) return { ...login, isLost: false };
-      sent = this.#send(new URL(path, member), body, timer.signal, login.token);
       const sendingMs = body.length / SLOWEST_BYTES_PER_MS;
-      if (sendingMs > PROBE_MS) void this.#probe(member, timer, performance.now() + sendingMs);
+      const probe = (): void => void this.#probe(member, timer, performance.now() + sendingMs);
+      sent = this.#send(new URL(path, member), body, timer.signal, login.token, sendingMs > PROBE_MS && probe);
       const tried = await read(await sent.answer, timer);
       if ("answer" in tried) this.#term = (tried.answer as Headed).header?.raft_term ?? this.#term;
       if ("answer" in tried || !tried.isStale || !this.#address.user) return tried;
@@ -146,6 +146,7 @@ export class EtcdGateway {
    * answers small reads on another connection. An election ends that, because etcd drops the writes that the old leader has not taken.
    */
   async #probe(member: URL, timer: SilenceTimer, until: number): Promise<void> {
+    timer.reset();
     const body = JSON.stringify({ key: Buffer.from(this.#address.prefix).toString("base64") });
     const request: Request<Headed> = { path: "/v3/kv/range", body, read: readAnswer };
     for (let term = this.#term; performance.now() < until; term ??= this.#term) {
@@ -161,13 +162,20 @@ export class EtcdGateway {
     for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
-  #send(url: URL, body: string, signal: AbortSignal, authorization?: string): Sent {
+  /** `onAlive` runs when the member confirms the head of the request. A connection that a firewall has dropped never gets that far. */
+  #send(url: URL, body: string, signal: AbortSignal, authorization?: string, onAlive?: false | (() => void)): Sent {
+    const expecting = onAlive && { expect: "100-continue", "content-length": Buffer.byteLength(body) };
     const request = (this.#isEncrypted ? requestTls : requestPlain)(url, {
       method: "POST",
       agent: this.#agent,
       signal,
-      headers: { "content-type": "application/json", ...(authorization !== undefined && { authorization }) },
+      headers: {
+        "content-type": "application/json",
+        ...(authorization !== undefined && { authorization }),
+        ...expecting,
+      },
     });
+    if (onAlive) request.once("continue", onAlive);
     let hasLeft = false;
     const leave = () => {
       hasLeft = true;

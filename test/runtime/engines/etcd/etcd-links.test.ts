@@ -69,6 +69,18 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     t.match(await client.transact({ do: [put] }, { isRepeatable: true, withinMs: 60_000 }), { held: true });
   });
 
+  t.test("a large request leaves a connection that a firewall has dropped, although its member answers", async (t) => {
+    const { proxy, url } = await proxied(t, server, "dropped");
+    const client = new EtcdClient(url);
+    t.teardown(() => client.close());
+    let tries = 0;
+    proxy.fault = ({ steps }) => (steps.includes("put a") && ++tries === 1 ? SILENCE : undefined);
+    // The slowest link would need longer than the deadline for this request.
+    const put = { put: "a", value: "x".repeat(1_000_000) };
+    t.match(await client.transact({ do: [put] }, { isRepeatable: true, withinMs: 60_000 }), { held: true });
+    t.ok(tries > 1);
+  });
+
   t.test("a transfer is repeated even if its first try has outlasted the time for all tries", async (t) => {
     const once = async () => {
       const { url, silence } = await twoMembers(t, server, "transfer");
