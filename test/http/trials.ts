@@ -132,7 +132,7 @@ const SCAN = {
 const CLEAR = {
   prefix: cleared('["r"]', 3, {}, -1),
   start: cleared('["r",2]', 2, { end: '["s"]' }, 3),
-  end: cleared('["r",3]', 2, { start: '["r"]', limit: "4" }, 4),
+  end: cleared('["r",3]', 2, { startJson: '["r"]', limit: "4" }, 4),
 };
 const withJson = (operation: string, trials: Record<string, Trial>) =>
   Object.fromEntries(
