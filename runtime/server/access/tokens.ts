@@ -17,7 +17,7 @@ export class Tokens {
   /** Size and time of the file when it was read. */
   #stamp: string | undefined;
   /** Why the file cannot be used: then no token is valid. */
-  #flaw: string | undefined;
+  #failure: string | undefined;
   /** Only a file that allows anonymous clients resets this, so deleting or emptying the file opens nothing. */
   #isClosed = false;
   #warning: string | undefined;
@@ -32,7 +32,7 @@ export class Tokens {
 
   get areRequired(): boolean {
     this.#refresh();
-    return this.#isClosed || this.#flaw !== undefined;
+    return this.#isClosed || this.#failure !== undefined;
   }
 
   /** Why every client is refused, if the reason is a missing file. */
@@ -49,7 +49,7 @@ export class Tokens {
    */
   remember(): void {
     this.#refresh();
-    if (this.#path === undefined || this.#flaw !== undefined) return;
+    if (this.#path === undefined || this.#failure !== undefined) return;
     const folder = dirname(this.#path);
     try {
       if (this.#stamp !== undefined || (this.#isClosed && existsSync(join(folder, SHAPE_FILE))))
@@ -88,19 +88,19 @@ export class Tokens {
     const stamp = this.#stampNow();
     // A shortage of descriptors passes without a change of the file.
     const isRetry = stamp === this.#stamp;
-    if (isRetry && !(this.#flaw !== undefined && LACK.test(this.#flaw))) return;
+    if (isRetry && !(this.#failure !== undefined && LACK.test(this.#failure))) return;
     this.#stamp = stamp;
     try {
       this.#load();
-      this.#flaw = undefined;
+      this.#failure = undefined;
       const says = `the token file has changed and now has ${this.#tokens.length} ${this.#tokens.length === 1 ? "token" : "tokens"}`;
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
     } catch (error) {
       this.#tokens = [];
-      const known = this.#flaw;
-      this.#flaw = asAyesError(error).message;
-      if (isRetry && this.#flaw === known) return;
-      this.#log?.({ level: "error", event: "tokens-unusable", says: `all clients are refused: ${this.#flaw}` });
+      const known = this.#failure;
+      this.#failure = asAyesError(error).message;
+      if (isRetry && this.#failure === known) return;
+      this.#log?.({ level: "error", event: "tokens-unusable", says: `all clients are refused: ${this.#failure}` });
     }
   }
 
