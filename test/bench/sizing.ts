@@ -72,7 +72,7 @@ async function serverRows(data: string): Promise<Row[]> {
   await repeat(50_000, 256, put);
   await measure("200,000 commits");
   await until("the server traces again", async () => (await app.status()).traced === true);
-  await repeat(5000, 1, (index) => Promise.all([put(index), sleep(22)]));
+  await repeat(5000, 1, (index) => Promise.all([put(index), sleep(12)]));
   await measure("5,000 traces");
   await app.close();
   server.disconnect();

@@ -24,10 +24,8 @@ export type TracerOptions = TraceBookOptions & {
 
 /** Events of nodes that `status` shows. */
 const LATELY = 30;
-/** Up to this rate, in transactions a second, all transactions of a short burst are traced. */
+/** Up to this rate, in transactions a second, all are traced. */
 const FEW = 200;
-/** The rate that is traced for any length of time. Tracing adds a fifth to a commit, which a client that never pauses would notice. */
-const STEADY = 50;
 /** At a higher rate, about so many a second: people read no faster, and the others are not slowed down. */
 const SHOWN = 25;
 const PACE_MS = 500;
@@ -56,8 +54,6 @@ export class Tracer implements Tracing {
   readonly #reported = new Set<TxnId>();
   /** Transactions a second, recently. */
   #rate = 0;
-  /** A leaky bucket of the transactions that have exceeded the steady rate. It drains to a burst within a second. */
-  #excess = 0;
   #share = 0;
   #deferred: JournalLine[] = [];
   /** The number of events in these lines. */
@@ -222,8 +218,6 @@ export class Tracer implements Tracing {
     const rate = (count * 1000) / Math.max(MIN_PACE_MS, now - this.#pacedAt);
     // The rate falls slowly, and not before a burst has ended: otherwise its rest, or the next burst, would be traced as a whole.
     this.#rate = Math.max(rate, this.#options.unfinished() > BURST ? this.#rate : this.#rate / 2);
-    const excess = this.#excess + count - (STEADY * (now - this.#pacedAt)) / 1000;
-    this.#excess = Math.min(BURST + STEADY, Math.max(0, excess));
     [this.#begun, this.#pacedAt] = [0, now];
     this.#reported.clear();
     this.#adjust();
@@ -231,10 +225,10 @@ export class Tracer implements Tracing {
 
   /** Traces all transactions while there are few; of many a share, and only for observers. */
   #adjust(): void {
-    const isMuch = this.#rate > FEW || this.#excess > BURST;
+    const isMuch = this.#rate > FEW;
     // The whole journal costs its time in any case.
     if (this.#options.whole) this.#take(1);
-    else if (this.#observers.size > 0) this.#take(isMuch ? Math.min(1, SHOWN / this.#rate) : 1);
+    else if (this.#observers.size > 0) this.#take(isMuch ? SHOWN / this.#rate : 1);
     else this.#take(this.#options.always && !isMuch ? 1 : 0);
   }
 

@@ -1,7 +1,6 @@
 /** Tracing under a burst: its work grows linearly, it stops before the nodes are flooded, and its memory has a bound. */
 
 import type { Event } from "../../../../../actors/protocol.js";
-import { until } from "../../../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
 import { TraceBook } from "../../../../../runtime/engines/cluster/tracing/trace-book.js";
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
@@ -65,25 +64,6 @@ t.test("tracing stops when the nodes report on a backlog, although no transactio
     tracer.hear(lineWith(Array.from({ length: 500 }, (_, n) => ack(`t${turn}-${n}`))));
   t.equal(tracer.isOn, false);
   t.ok((await tracer.traces({ limit: 5000 })).length <= 2000);
-});
-
-t.test("a client that never pauses is not traced for long, and a person afterwards is", async (t) => {
-  const heading = () => t.fail("nothing is recorded") as never;
-  const listen = (): void => undefined;
-  const tracer = new Tracer({ ...OPTIONS, always: true, whole: undefined, record: undefined, heading, listen });
-  t.teardown(() => tracer.close());
-  tracer.begin();
-  const beginUntil = async (isOn: boolean, perSecond: number) => {
-    const since = performance.now();
-    let begun = 0;
-    await until(`tracing is ${isOn ? "on" : "off"}`, () => {
-      for (; begun < ((performance.now() - since) * perSecond) / 1000; begun += 1) tracer.noteBegin();
-      return tracer.isOn === isOn;
-    });
-    return begun;
-  };
-  t.ok((await beginUntil(false, 120)) > 100, "the first hundred are traced");
-  await beginUntil(true, 20);
 });
 
 t.test("an observer does not make a burst of additions commit one by one", async (t) => {
