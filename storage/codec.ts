@@ -10,7 +10,6 @@ import { type ChangeRow, spanOf } from "./changes.js";
 import type { LogRows } from "./lmdb/log-table.js";
 import type { DataRow, RowSlice } from "./lmdb/redo.js";
 import { Packing } from "./packing.js";
-import { RecordPacking } from "./record-packing.js";
 import { areRecords } from "./record-shape.js";
 
 // With these options a row of many records names their fields once.
@@ -18,15 +17,11 @@ const packr = new Packr({ useRecords: true, maxSharedStructures: 0, moreTypes: f
 const CHECKSUM_BYTES = 4;
 
 // Rows of one kind share memory, since they are needed for about as long.
-const logRows = new Packing();
 const changeRows = new Packing();
 const frames = new Packing();
-const recordPacking = new RecordPacking(logRows);
 
 export function encodeRecords(place: string, records: readonly LogRecord[]): Buffer {
-  logRows.start();
-  logRows.skip(CHECKSUM_BYTES);
-  return recordPacking.add(records) ? sealed(place, logRows.row) : seal(place, packr.pack(records));
+  return seal(place, packr.pack(records));
 }
 
 /** Undefined when the bytes are not what was written at this place, or no records that this version knows. */
