@@ -13,12 +13,9 @@ import { type Readable, ReplicaView } from "./replica-view.js";
 export class DirectReads {
   readonly #cluster: string;
   readonly #views = new Map<NodeId, ReplicaView>();
+  /** The same views, so that a random choice allocates nothing. */
+  #listed: ReplicaView[] = [];
   readonly #yielding = new Yielding();
-  /**
-   * The replica to read unless the caller names one: chosen at random, and kept as long as it serves. Each replica that
-   * is read has to be followed, so several would cost more and help nothing.
-   */
-  #favourite: ReplicaView | undefined;
 
   constructor(cluster: string) {
     this.#cluster = cluster;
@@ -28,13 +25,14 @@ export class DirectReads {
   add(readable: Readable): void {
     this.remove(readable.node);
     this.#views.set(readable.node, new ReplicaView(readable));
+    this.#listed = [...this.#views.values()];
   }
 
   remove(node: NodeId): void {
     const view = this.#views.get(node);
     if (!view) return;
     this.#views.delete(node);
-    if (this.#favourite === view) this.#favourite = undefined;
+    this.#listed = [...this.#views.values()];
     view.close();
   }
 
@@ -61,7 +59,7 @@ export class DirectReads {
    * its data.
    */
   #answer(question: ReadQuestion): ReadAnswer | undefined {
-    const view = question.replica === undefined ? this.#favoured() : this.#views.get(question.replica);
+    const view = question.replica === undefined ? this.#random() : this.#views.get(question.replica);
     if (!view) return undefined;
     try {
       const seen = view.look(question);
@@ -72,12 +70,15 @@ export class DirectReads {
     }
   }
 
-  #favoured(): ReplicaView | undefined {
-    if (this.#favourite?.isServing) return this.#favourite;
-    const serving = [...this.#views.values()].filter((view) => view.isServing);
-    this.#favourite = serving[Math.floor(Math.random() * serving.length)];
-    return this.#favourite;
+  /** A random replica answers each read, as in `routing/reads.ts`. */
+  #random(): ReplicaView | undefined {
+    const chosen = anyOf(this.#listed);
+    return chosen?.isServing ? chosen : anyOf(this.#listed.filter((view) => view.isServing));
   }
+}
+
+function anyOf(views: readonly ReplicaView[]): ReplicaView | undefined {
+  return views[Math.floor(Math.random() * views.length)];
 }
 
 /** Keys that may be read without a pause, and what an entry of a page counts as. */
