@@ -87,7 +87,7 @@ export class LockTable {
     return this.#expiries.size > 0 && this.#expiries.has(this.conflict(footprint())?.winner ?? "");
   }
 
-  /** The first conflict of this footprint with a transaction that came before. */
+  /** The first arrival wins. This returns the first key of the footprint that an earlier transaction has locked. */
   conflict({ writes, reads, ranges }: Footprint): Conflict | undefined {
     for (const key of writes) {
       const winner = this.#holder(key);

@@ -1,4 +1,4 @@
-/** Validators: rules by which a replica votes no. */
+/** A validator is a rule by which a replica votes no, such as a minimum for a balance. */
 
 import { isOwnKey } from "./data/key-order.js";
 import { type Demand, flawOf, type Sight } from "./data/value-rules.js";

@@ -1,6 +1,6 @@
 /**
- * Files. Each has a row of data under a key of the cluster's own. A small file stands in its row; a larger one has a
- * content: bytes that each replica keeps beside its store, named by their digest.
+ * A file commits as a key: it has a row of data under one of the cluster's own keys. A small file is stored in its row. A larger
+ * file has a content, which each replica keeps next to its storage and names by its digest.
  *
  * FILE1. A replica promises a row only when it holds the content that the row names, on disk.
  * FILE2. Beside the row a mark says that the file needs the content. Row and mark change in one commit.

@@ -1,5 +1,5 @@
 /**
- * Three-phase commit: the coordinator, which is a participant too when it holds data.
+ * The coordinator of three-phase commit, which is a participant too when it holds data. Its phases are vote, pre-commit and commit.
  *
  * 1. `begin`: vote first if it holds data, then ask the participants to `prepare` (3PC1).
  * 2. All vote yes: force `precommitted`, then tell all to `precommit` (3PC3). One votes no, or goes down before it has

@@ -1,14 +1,14 @@
 /**
- * Two-phase commit with presumed abort (Mohan, Lindsay, Obermarck 1986, "R*"): the coordinator.
+ * Two-phase commit with presumed abort (Mohan, Lindsay, Obermarck 1986, "R*"): the coordinator. A commit needs every vote.
  *
  * 1. `begin`: register, ask every replica to `prepare`. Nothing is recorded yet (PA1).
  * 2. All vote yes: force `decided committed`, then tell the participants and the client (PA2). All vote read: committed,
  *    nobody is told. A no, or one is down or late: aborted, not forced (PA3).
  * 3. All have acknowledged: `ended`, not forced (PA4).
  *
- * Recovery: a `decided committed` without `ended` is told again until it is acknowledged. A transaction that is neither
- * in flight nor recorded is aborted, and only this role may presume so (PA5): a commit is forgotten only after all that
- * could be in doubt have acknowledged it. Other ways to a decision change parts of this page (`ways.ts`).
+ * A restart sends the logged decision again: a `decided committed` without `ended` is sent until it is acknowledged. A
+ * transaction that is neither in flight nor recorded is aborted, and only this role may presume so (PA5): a commit is
+ * forgotten only after all that could be in doubt have acknowledged it. Other ways to a decision change parts of this page (`ways.ts`).
  */
 
 import { objectionToDeciding } from "../disk-space.js";

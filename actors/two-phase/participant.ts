@@ -6,8 +6,8 @@
  * 2. `decide commit`: `concluded` and the data take effect at once. They are forced together with other work, then
  *    acknowledged (PA8). `decide abort`: `concluded`, not forced, not acknowledged (PA9).
  *
- * In doubt (after a yes vote, no decision in time, or after a restart): ask the coordinator and all peers, and again
- * until one knows (Bernstein, Hadzilacos, Goodman 7.4, cooperative termination): a peer that has concluded tells (CT1),
+ * A participant in doubt asks its peers and the coordinator, if no decision follows its yes vote in time, or after a restart. It
+ * asks until one knows (Bernstein, Hadzilacos, Goodman 7.4, cooperative termination): a peer that has concluded tells (CT1),
  * a peer that has not voted aborts and tells (CT2), but not while the coordinator has time, since its request may be on
  * the way (CT5); a peer that is merely prepared is no information (CT3). A time-out never decides after a yes vote (CT4).
  */

@@ -1,4 +1,4 @@
-/** Runs files of statements by several clients at once, each with a connection of its own: `ayes run --clients N`. */
+/** `ayes run --clients N` runs files of statements concurrently. Each client has its own connection. */
 
 import { once } from "node:events";
 import { SingleFlight } from "../../runtime/async/single-flight.js";

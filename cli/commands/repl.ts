@@ -1,4 +1,4 @@
-/** `ayes repl`: a prompt on a running cluster. */
+/** `ayes repl` opens a prompt on a running cluster. The prompt is a client, and is the same for nodes in threads and in processes. */
 
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";

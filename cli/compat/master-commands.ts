@@ -1,4 +1,4 @@
-/** Runs the commands of the master, and answers them. */
+/** Runs the commands of the master, and answers them. A command can plan a crash at a named step. */
 
 import { type Command, type Flag, parseCommand } from "./command.js";
 import type { Answer, Line } from "./lines.js";

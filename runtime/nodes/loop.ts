@@ -1,6 +1,6 @@
 /**
  * The turn of a node: take what the mailbox holds, step the core, commit once, and only then send. The one place with
- * that order.
+ * that order. So a node flushes before it answers.
  */
 
 import type { Envelope, Message } from "../../actors/message.js";

@@ -40,6 +40,7 @@ function checkText(text: unknown, name: string): string {
   throw new AyesError("too-large", `${name} has ${Buffer.byteLength(normal)} bytes; the limit is ${LIMITS.pathBytes}`);
 }
 
+/** A missing file is an error for a read and for a deletion, although a missing key is not. */
 export function noFile(path: string): AyesError {
   return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
 }

@@ -1,4 +1,4 @@
-/** Opens the LMDB environment of a node with its tables. The one place that uses the package `lmdb`. */
+/** A node keeps its data and its log in LMDB. This file opens their tables, and is the only one that uses the package `lmdb`. */
 
 import { statSync } from "node:fs";
 import { createRequire } from "node:module";

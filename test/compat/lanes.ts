@@ -2,6 +2,8 @@
 
 import { createServer, type Server } from "node:net";
 import { LANE_PORTS, PEER_PORTS } from "../../cli/commands/grade/playlist/cases.js";
+import { PATIENCE_MS, poll } from "../../cli/terminal/polling.js";
+import type { Test } from "../tap.js";
 
 const MASTER_PORTS = 10_000;
 /** As many as a script uses at most. */
@@ -16,6 +18,12 @@ export async function freeLanes(count: number): Promise<number> {
     if (await isOurs(lanes)) return first;
   }
   throw new Error("no ports are free");
+}
+
+/** Waits until no other test runs `ayes grade` on the playlist, whose scripts have fixed ports. The lane is free again when the test ends. */
+export async function takeCommandLane(t: Pick<Test, "teardown">): Promise<void> {
+  const sign = await poll(() => listening(MASTER_PORTS + LANE_PORTS - 1), Boolean, 10 * PATIENCE_MS);
+  t.teardown(() => sign?.close());
 }
 
 /** The last port of each lane says that it is taken, also before anybody listens on the others. */

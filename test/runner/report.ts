@@ -15,17 +15,20 @@ export type Format = {
 
 const SUBTEST = /^( *)# Subtest: /;
 const PASSED = /^( *)ok \d/;
+/** A passed test of `scenarios/table.ts`. A skipped test has another remark than its time. */
+const REQUIREMENT = /^ok \d+ - requirement: ([^#\n]*?)(?: # time=.*)?$/gm;
 /** An empty line, a plan, or a stack frame inside of tap. */
 const NOISE = /^\s*$|^ *1\.\.\d+$|node_modules\/tap\/index\.js:\d+:\d+\)?$/;
 
 export const READABLE: Format = {
   opening: () => "",
-  file: ({ file, passed, totals, tookMs, workedMs }) => {
+  file: ({ file, passed, totals, tookMs, workedMs, output }) => {
     const counts = [`${totals.pass} passed`];
     if (totals.fail > 0) counts.push(`${totals.fail} failed`);
     if (totals.skip > 0) counts.push(`${totals.skip} skipped`);
     const times = workedMs > 0 ? `${seconds(tookMs)}, processor time ${seconds(workedMs)}` : seconds(tookMs);
-    return `${passed ? "ok  " : "FAIL"} ${file}: ${counts.join(", ")} (${times})\n`;
+    const requirements = [...output.matchAll(REQUIREMENT)].map(([, words]) => `     ok: ${words}\n`);
+    return `${passed ? "ok  " : "FAIL"} ${file}: ${counts.join(", ")} (${times})\n${requirements.join("")}`;
   },
   remark: (line) => `${line}\n`,
   closing: ({ pass, fail }) => `${pass} passed, ${fail} failed\n`,

@@ -1,4 +1,4 @@
-/** `ayes participant`: keeps one replica of a cluster whose coordinator is on another machine. */
+/** `ayes participant` runs one replica of a cluster whose coordinator is on another machine. Each machine has its own log. */
 
 import { X509Certificate } from "node:crypto";
 import { Option } from "commander";

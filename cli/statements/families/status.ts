@@ -1,4 +1,4 @@
-/** `status` and `locks`: the state of nodes, and their locked keys. */
+/** `status` shows the state of each node, and `locks` shows their locked keys. */
 
 import { validatorText } from "../../../actors/validator.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";

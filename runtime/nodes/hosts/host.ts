@@ -1,4 +1,4 @@
-/** Hosts: a thread or a process in which a node runs, and what it reports. */
+/** Each node has its own host, which is a worker thread or a process. This file defines what a host reports. */
 
 import type { NodeId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";

@@ -1,6 +1,6 @@
 /**
- * Keeps nodes running: starts each one again when it ends (one-for-one, with back-off and a bound), and reports to the
- * others which are up. `lifecycle.ts` decides each change of a node's state, and this class carries out the effects.
+ * The supervisor restarts a crashed node (one-for-one, with backoff and a bound), and reports to the other nodes
+ * which of them are up. `lifecycle.ts` decides each change of a node's state, and this class carries out the effects.
  */
 
 import type { MessagePort } from "node:worker_threads";

@@ -1,4 +1,4 @@
-/** The file of a person among those of the cluster: `room/NAME.txt`, with a line for each text that was committed. */
+/** Each person has a file in the cluster, `room/NAME.txt`, with a line for each committed text. It outlasts a logout. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError } from "../../api/errors.js";

@@ -28,6 +28,7 @@ export class Round {
     this.question = question;
     this.#endsAt = performance.now() + question.lastsMs;
     this.#votes = new Map(voters.map(({ name, node }) => [name, { name, node }]));
+    // A missing vote counts as no.
     this.#timer = setTimeout(() => this.#stop({ kind: "late" }) && onLate(), question.lastsMs);
   }
 

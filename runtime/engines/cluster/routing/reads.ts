@@ -73,6 +73,7 @@ export class Reads {
 
   #choose(named: NodeId | undefined): NodeId {
     if (named === undefined) {
+      // A random replica answers each read.
       const live = this.#router.liveReplicas();
       const chosen = live[Math.floor(Math.random() * live.length)];
       if (chosen === undefined) throw new AyesError("unavailable", "no replica is up");
