@@ -28,6 +28,7 @@ import { publicStore } from "./transactions/public-store.js";
 import type { StoreOptions } from "./transactions/store.js";
 import { EngineStore } from "./transactions/store.js";
 import { warnOfOptions } from "./validation/options.js";
+import { requireFsync } from "./validation/permission-model.js";
 
 // The one list of what the package exports.
 export type { Settings } from "../actors/timeouts.js";
@@ -121,6 +122,7 @@ export function open({
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
 async function embed({ stores, ...options }: OpenOptions): Promise<EngineStore> {
+  requireFsync("open()");
   requireUnbundled();
   const cluster = await (await import("./engines/cluster/open.js")).openCluster(options);
   return clusterWith(cluster, stores, { isAlone: true, log: options.log });

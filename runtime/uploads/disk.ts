@@ -9,6 +9,7 @@ import { AyesError } from "../api/errors.js";
 import type { UploadStorage } from "../api/uploads.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
+import { explainDeniedAccess } from "../validation/permission-model.js";
 import { FolderMark, MARK } from "./folder-mark.js";
 import { type Content, checkPortableKey, Storage } from "./storage.js";
 
@@ -20,6 +21,7 @@ export function disk(folder: string): UploadStorage {
     const first = mkdirSync(root, { recursive: true });
     for (let made = root; first && made.length >= first.length; made = dirname(made)) flushFolder(dirname(made));
   } catch (error) {
+    explainDeniedAccess("disk()", error);
     throw new AyesError("not-writable", `disk() cannot create the folder ${root}: ${messageOf(error)}`);
   }
   return new DiskStorage(root);
