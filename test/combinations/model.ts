@@ -117,7 +117,7 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
     case "repeated id":
       return [
         committed,
-        scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is already completed$/,
+        scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is already completed by /,
       ];
     case "concurrent id":
       return [`committed: ${RIVAL_ANSWER}`];

@@ -29,18 +29,14 @@ import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { checkDuration, type Task } from "../validation.js";
+import { alreadyCompleted, ENDED, HandlerEnded, NO_ID, UNFINISHED } from "./attempt-errors.js";
 import { attemptOf, type WorkerEvents } from "./events.js";
 import { HandlerScope } from "./handler-scope.js";
 import { ProgressWriter } from "./progress-writer.js";
 
-const ENDED = "job.retryAfter(), job.fail(), job.cancel() or a step that could not be stored has ended this attempt";
 const DATA = (): string => "the data of the job";
-const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
 type Context = { keys: KeyAccess; store: JobStore; sagas: Sagas; reports: JobReports };
-
-/** Thrown by `job.retryAfter()`, `job.fail()` and `job.cancel()`. */
-class HandlerEnded extends Error {}
 
 export class RunningJob {
   readonly claimed: ClaimedJob;
@@ -57,8 +53,8 @@ export class RunningJob {
   #lease: LeaseState | "completed" = "held";
   /** The transactions that the handler has begun, which it may have forgotten to await. */
   readonly #transactions: Promise<unknown>[] = [];
-  /** How many of them are committing. A heartbeat can then find the job gone although its lease was never lost. */
-  #committing = 0;
+  /** Those that are committing. A heartbeat or another commit can then find the job gone although its lease was never lost. */
+  readonly #committing = new Set<unknown>();
   /** The ending that the handler or one of its steps has chosen. It counts whatever the handler does afterwards. */
   #chosen: Ending | undefined;
   /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
@@ -136,7 +132,7 @@ export class RunningJob {
   /** Receives the answer to a heartbeat. */
   noteLease(state: LeaseState): void {
     const hasEnded = this.#hasStarted && !this.#settle;
-    if (state === "held" || this.#lease !== "held" || hasEnded || this.#committing > 0) return;
+    if (state === "held" || this.#lease !== "held" || hasEnded || this.#committing.size > 0) return;
     if (state === "lost") {
       this.#lose();
       return;
@@ -322,28 +318,33 @@ export class RunningJob {
   async #transaction<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<FunctionResult<T>> {
     const { keys } = this.#context;
     if (Object(options).id !== undefined) {
-      const detail = "job.transaction() does not accept an id, because it already commits at most once for each job";
-      throw new AyesError("invalid", detail);
+      throw new AyesError("invalid", NO_ID);
     }
     if (typeof work !== "function") return keys.transaction(work, options);
-    let isCommitting = false;
-    const setCommitting = (is: boolean): void => {
-      this.#committing += Number(is) - Number(isCommitting);
-      isCommitting = is;
-    };
+    let running: Promise<FunctionResult<T>> | undefined;
     const completing = async (t: StoreTransaction): Promise<T> => {
-      setCommitting(false);
+      this.#committing.delete(running);
       this.#requireRunning(t);
       const value = await settledResult(t, work, true);
       this.#requireRunning(t);
       draftOf(t).addFirst(this.#completion(value));
-      setCommitting(true);
+      this.#committing.add(running);
       return value;
     };
-    const ended = await keys.transaction(completing, options).finally(() => setCommitting(false));
-    if (ended.outcome === "committed") [this.#lease, this.#result] = ["completed", ended.value];
-    else if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 1) this.noteFenced();
-    return ended;
+    running = keys.transaction(completing, options);
+    try {
+      const ended = await running;
+      if (ended.outcome === "committed") [this.#lease, this.#result] = ["completed", ended.value];
+      if (ended.outcome === "committed" || reasonOf(ended.why) !== "lease-lost") return ended;
+      this.#committing.delete(running);
+      // The lease may have ended with a parallel transaction, whose answer can arrive later.
+      await Promise.allSettled(this.#committing);
+      if (this.isCompleted) return { ...ended, why: { code: "declined", detail: alreadyCompleted(this.claimed) } };
+      if (this.#settle && this.#transactions.length === 1) this.noteFenced();
+      return ended;
+    } finally {
+      this.#committing.delete(running);
+    }
   }
 
   /** The commit checks the lease too. This spares a function that cannot commit from running. */
@@ -360,7 +361,7 @@ export class RunningJob {
   }
 
   #whyNotRunning(): string | undefined {
-    if (this.isCompleted) return `${nameOf(this.claimed)} is already completed`;
+    if (this.isCompleted) return alreadyCompleted(this.claimed);
     if (this.#chosen) return ENDED;
     return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
   }

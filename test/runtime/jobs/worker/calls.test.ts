@@ -216,6 +216,22 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
     t.match(await queue.counts(), { cancelled: 42, waiting: 0 });
     t.same(await drained(undos), ["undo"]);
   },
+
+  async "of parallel calls of job.transaction, one completes the job, and the others say so"(t, { app, queue }) {
+    await queue.send(1);
+    const keys = [1, 2, 3].map((batch) => `${queue.name}/${batch}`);
+    const endings: string[] = [];
+    const drain = await app.queue(queue.name).drain(async (job) => {
+      const results = await Promise.all(keys.map((key) => job.transaction((tx) => tx.put(key, true))));
+      results.push(await job.transaction((tx) => tx.put(`${queue.name}/late`, true)));
+      for (const ended of results)
+        endings.push(ended.outcome === "committed" ? ended.outcome : `${ended.why.code}: ${ended.why.detail}`);
+    });
+    const refusal = /^declined: job .* is already completed by job\.transaction\(\).*job\.step\(\)/;
+    t.match(endings.toSorted(), ["committed", refusal, refusal, refusal]);
+    t.same(drain, { done: 1, failed: 0 });
+    t.equal((await app.read(keys)).filter(({ value }) => value).length, 1);
+  },
 };
 
 let queues = 0;
