@@ -123,7 +123,7 @@ function apart(transaction: object, run: Run): AskAs {
 }
 
 /** False if the client of `pg` cannot tell: its status is out of date while a query is running, and older versions do not have it. */
-function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
+export function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
   return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
 }
 

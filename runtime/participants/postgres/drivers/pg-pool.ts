@@ -1,5 +1,6 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
+import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { Statement } from "../../database/fragment.js";
 import { Gate } from "../../database/statement-gate.js";
@@ -31,6 +32,7 @@ import {
   takesSnapshot,
 } from "../session/opening.js";
 import { retryAsRole } from "../session/role.js";
+import { isInTransaction } from "./application-transactions.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 import { sendAll } from "./pg-pipeline.js";
 import { PreparedStatements } from "./pg-prepared.js";
@@ -50,6 +52,8 @@ export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(te
 /** The statements that begin a transaction. They depend on whether the first statement takes the snapshot. */
 type Begin = (takesSnapshot: boolean) => readonly Statement[];
 
+const LEFT_OPEN = "a connection of the pool has an open transaction, which Ayes would commit. Nothing was written";
+const END_IT = "end that transaction before you release its client, or pass that client to send() as `transaction`";
 const SESSION = "select pg_backend_pid()::text as session";
 /** How long a pool may take to give a second client. */
 const SECOND_CLIENT_MS = 1000;
@@ -71,6 +75,11 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
   async begin(settings: Settings, { isolation, isLazy, isOwn = false }: BeginOptions): Promise<Begun<Handle>> {
     const { role } = this.facts.known ?? (await this.facts.get());
     const client = (await connected(this.#pool)) as Handle & Client;
+    // PostgreSQL ignores a second BEGIN, so our COMMIT or ROLLBACK would end the application's transaction.
+    if (isInTransaction(client as object)) {
+      giveBack(client);
+      throw new AyesError("invalid", LEFT_OPEN, { next: END_IT });
+    }
     const session = new ClientSession<Handle>(client, this.#watchdog);
     const level = isolation === undefined ? "" : ` isolation level ${isolation}`;
     try {

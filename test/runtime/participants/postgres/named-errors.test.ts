@@ -92,6 +92,33 @@ t.test("errors name their database", { skip: NO_POSTGRES }, async (t) => {
     t.ok(Number(form.exec(error.message)?.[1]) >= 1500, error.message);
   });
 
+  await t.test("a connection that was returned to its pool inside a transaction", async (t) => {
+    const pool = poolWith({ max: 1 });
+    await using shop = await join({ orders: postgres(pool) }, THROW);
+    await shop.send("mails", "before");
+    await pool.query("begin");
+    await pool.query("insert into items values (3)");
+    const refusal = { code: "invalid", definite: true, message: /"orders".*open transaction.*Nothing was written/ };
+    await t.rejects(shop.send("mails", "plain"), refusal);
+    await t.rejects(
+      shop.transaction((t) => t.join("orders")),
+      refusal,
+    );
+    const client = await pool.connect();
+    await shop.send("mails", "inside", { transaction: client }).finally(() => client.release());
+    t.equal((await pool.query("select from items where id = 3")).rowCount, 1, "the transaction is still open");
+    await pool.query("rollback");
+    t.equal((await owner.query("select from items where id = 3")).rowCount, 0);
+
+    // This COMMIT is still running when the pool lends the connection again.
+    const hasty = await pool.connect();
+    await hasty.query("begin");
+    const committing = hasty.query("select pg_sleep(0.1); commit");
+    hasty.release();
+    await Promise.all([shop.send("mails", "after"), committing]);
+    t.same((await shop.queue("mails").list()).map(({ data }) => data).toSorted(), ["after", "before"]);
+  });
+
   await t.test("a server that is down", async (t) => {
     const pool = poolWith();
     await using shop = await join({ orders: postgres(pool) }, THROW);
