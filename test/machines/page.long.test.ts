@@ -37,7 +37,8 @@ const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scena
 
 t.test("a cluster on several machines", { skip }, async (t) => {
   const last = typed("A", "ayes start LAST 2PC SET balance 900", "committed  LAST");
-  await follow(t, [...commandsIn(textOf("docs/operations/machines.md")), last]);
+  const page = setUp.replace(" --tell-delay-ms 8000", "") + textOf("docs/operations/machines.md");
+  await follow(t, [...commandsIn(page), last]);
 });
 
 t.test("the laboratory on three computers, and a fresh start", { skip }, async (t) => {
