@@ -344,11 +344,15 @@ export class Assembly {
       this.#transport.close();
       throw this.#outdated.error ?? withSalvageAdvice(error, this.supervisor.children(), shape);
     }
+  }
+
+  /** Finishes what the last run has left, and begins the background work. The nodes must be serving. */
+  async resume(): Promise<void> {
+    const { folder, shape, isRebuilt } = this.#parts;
     if (isRebuilt) await this.repairs.rebuild(shape.coordinators.join());
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);
-    const isNews = !shape.complete || shape.version !== VERSION;
-    if (isNews) writeNews(folder, { ...shape, version: VERSION, complete: true });
+    if (!shape.complete || shape.version !== VERSION) writeNews(folder, { ...shape, version: VERSION, complete: true });
     const original = originalOf(this.#parts);
     await this.folders.begin(original);
     await noteLocation(this.#parts, original, {
@@ -382,7 +386,7 @@ export class Assembly {
     this.tracing.close();
     await Promise.all([done, monitored]);
     this.#transport.close();
-    for (const work of this.#parts.cleanUp) work();
+    for (const work of this.#parts.cleanUp.splice(0)) work();
   }
 }
 

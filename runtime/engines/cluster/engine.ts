@@ -57,8 +57,15 @@ export class EmbeddedEngine implements ClusterEngine {
     };
   }
 
-  start(): Promise<void> {
-    return this.#inner.start();
+  async start(): Promise<void> {
+    await this.#inner.start();
+    try {
+      await this.#inner.resume();
+    } catch (error) {
+      // The caller gets no cluster to close, and the nodes must not outlive the lock of their folder.
+      await this.close();
+      throw error;
+    }
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
