@@ -12,6 +12,7 @@ import { t } from "../tap.js";
 import { expectDatabase } from "./database.js";
 import { describeFormats } from "./description.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
+import { expectGuards } from "./guards.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
 t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
@@ -52,6 +53,10 @@ for (const version of versions) {
   const database = join(FORMATS, version, "database.json.gz");
   if (existsSync(database))
     t.test(`the files that ayes ${version} has left in SQLite`, (t) => expectDatabase(t, database));
+
+  // The guards against copies have existed since 0.8.0.
+  const guards = join(FORMATS, version, "guards.json.gz");
+  if (existsSync(guards)) t.test(`the guards that ayes ${version} has left`, (t) => expectGuards(t, guards));
 
   t.test(`the recordings of ayes ${version} replay`, async (t) => {
     const names = readdirSync(join(FORMATS, version)).filter((name) => name.startsWith("recording"));

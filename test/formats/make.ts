@@ -8,6 +8,7 @@ import { defaultDeadlines } from "../fixture.js";
 import { leaveDatabase } from "./database.js";
 import { describeFormats } from "./description.js";
 import { FORMATS, fill, leaveFolder, pack } from "./golden.js";
+import { leaveGuards } from "./guards.js";
 import { leaveRecording } from "./recording.js";
 
 const target = join(FORMATS, VERSION);
@@ -23,5 +24,6 @@ rmSync(data, { recursive: true });
 leaveFolder(join(target, "folder.json.gz"));
 await leaveRecording(defaultDeadlines.open, join(target, "recording.gz"));
 await leaveDatabase(join(target, "database.json.gz"));
+await leaveGuards(join(target, "guards.json.gz"));
 writeFileSync(join(target, "formats.txt"), await describeFormats());
 console.log(target);

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { commandsIn, isAsSaid, type Typed } from "../documents/console.js";
 import { textOf } from "../documents/pages.js";
+import { ROWS } from "../scenarios/table.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { Laboratory, NO_MACHINES } from "./laboratory.js";
@@ -41,7 +42,9 @@ t.test("a cluster on several machines", { skip }, async (t) => {
   await follow(t, [...commandsIn(page), last]);
 });
 
-t.test("the laboratory on three computers, and a fresh start", { skip }, async (t) => {
+const separate = ROWS.find(({ words }) => words.includes("on separate machines"));
+
+t.test(`requirement: ${separate?.words}`, { skip }, async (t) => {
   await follow(t, [
     ...commandsIn(setUp + scenarios),
     ...NAMES.map((name) => typed(name, `kill $(jobs -p); wait; rm -r ${name.toLowerCase()}.wal`)),

@@ -3,7 +3,6 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, textOf } from "../documents/pages.js";
-import { SHORT_SUITE } from "../runner/costs.js";
 import { t } from "../tap.js";
 import { PAGE, ROWS } from "./table.js";
 
@@ -18,7 +17,7 @@ function commentsOf(path: string): string {
 t.test("the short suite tests every row", async (t) => {
   t.equal(ROWS.length, textOf(PAGE).split("\n|").length - 3, "every line of the table is understood");
   const files = readdirSync(join(ROOT, "test/scenarios")).map((name) => `test/scenarios/${name}`);
-  const sources = files.filter((file) => SHORT_SUITE.has(file)).map(textOf);
+  const sources = files.filter((file) => textOf("test/runner/short-suite.txt").includes(file)).map(textOf);
   const tested = [...sources.join("").matchAll(/^requirement\("(.+?)"/gm)].map(([, beginning = ""]) => beginning);
   t.same(
     ROWS.filter(({ words }) => !tested.some((beginning) => words.startsWith(beginning))),

@@ -54,8 +54,8 @@ for (const kind of [...sampledKinds("MariaDB"), "SQLite", "etcd"] as const) {
       t.ok(await holds(app, "renamed", bytes));
     });
 
-    await t.test("the last release neither shows nor deletes files", { skip: NO_HISTORY }, async (t) => {
-      await using old = await place.open(await released(ROLLING.at(-1)));
+    await t.test("0.6.0 neither shows nor deletes files", { skip: NO_HISTORY }, async (t) => {
+      await using old = await place.open(await released("0.6.0"));
       const watch = old.watch();
       await watch.started;
       await app.files.write("new", bytes);
@@ -68,6 +68,15 @@ for (const kind of [...sampledKinds("MariaDB"), "SQLite", "etcd"] as const) {
       t.same(await old.keys(), ["seen"]);
       t.match(await old.clear({ prefix: "" }), { value: 1 });
       t.ok(await holds(app, "new", bytes));
+    });
+
+    await t.test("the last release and this one read each other's files", { skip: NO_HISTORY }, async (t) => {
+      await using old = await place.open(await released(ROLLING.at(-1)));
+      await app.files.write("by/new", bytes);
+      await old.files.write("by/old", bytes);
+      await collect(place);
+      t.ok(await holds(old, "by/new", bytes));
+      t.ok(await holds(app, "by/old", bytes));
     });
   });
 }
