@@ -15,10 +15,10 @@ export const SCRIPT_FOLDERS = (["scripts", "scripts-with-lengths"] as const).map
   framing: name === "scripts" ? ("line" as const) : ("length" as const),
 }));
 
-/** Those with these names. */
-export function submissionOf(names: readonly string[], times: Omit<PlaylistOptions, "framing">): Submission {
+/** The included solution with the scripts that `isChosen` accepts. */
+export function submissionOf(isChosen: (name: string) => boolean, times: Omit<PlaylistOptions, "framing">): Submission {
   const cases = SCRIPT_FOLDERS.flatMap(({ folder, framing }): Case[] => {
-    const scripts = readScripts(folder).filter(({ name }) => names.includes(name));
+    const scripts = readScripts(folder).filter(({ name }) => isChosen(name));
     return scripts.map((script) => caseOf(script, { ...times, framing }));
   });
   return { name: "ayes", folder: PROCESS_FOLDER, cases };

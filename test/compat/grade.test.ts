@@ -51,6 +51,14 @@ for (const framing of sample(["line", "length"] as const, { first: 1 })) {
   });
 }
 
+t.test("the words after `error` do not count, but the error does", async (t) => {
+  const text = "0 start 2 PORT\n0 add t\n0 get s\n";
+  for (const error of ["['error']", "['error', 'in', 'other', 'words']"])
+    t.match(await play(t, text, `${error}\nNONE\n`, { patienceMs: PATIENCE_MS }), { passed: true, why: "" });
+  const missing = await play(t, "0 start 2 PORT\n0 get s\n", "['error']\n", { patienceMs: PATIENCE_MS });
+  t.match(missing, { passed: false, why: /expected \['error'\], but got NONE$/ });
+});
+
 t.test("what is wrong does not pass, and it is said where", async (t) => {
   const text = "0 start 2 PORT\n0 add s u\n0 get s\n";
   const lonely = `exec ${process.execPath} ${LONELY} "$@"`;

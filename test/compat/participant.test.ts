@@ -1,12 +1,11 @@
-/** `ayes grade` with participants over HTTP: the example passes, and wrong ones are caught at the line that is wrong. */
+/** `ayes grade` with participants over HTTP: a wrong program is caught at the line that is wrong. */
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { parseScript, readScripts } from "../../cli/commands/grade/participant/script.js";
+import { parseScript } from "../../cli/commands/grade/participant/script.js";
 import { runAyes } from "../cli/ayes.js";
 import { skipWithout } from "../requirements.js";
-import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
@@ -89,11 +88,8 @@ t.test("folders of the same name are told apart, and each has one line in the ta
   t.match(rows, { length: 2, 0: /^ann\/hw3\t0\t1\t.*one … ann$/, 1: /^bob\/hw3\t0\t1\t.*one … bob$/ });
 });
 
-t.test("the example passes, and what is no program is told", { skip }, async (t) => {
-  const folder = classIn(t, { ann: ["", ""] });
-  const only = sample(readScripts(SCRIPTS), { stride: 4, first: 1 }).flatMap(({ name }) => ["--only", name]);
-  const passed = await runAyes(folder, ["grade", "ann", "--start", "20000", "--at-once", "4", ...only]);
-  t.match(passed, { code: 0, out: new RegExp(`\\n${only.length / 2} of ${only.length / 2} scripts passed\\n$`) });
+t.test("a folder without a program is refused", async (t) => {
+  const folder = temporaryFolder(t);
   mkdirSync(`${folder}/empty`);
   t.match(await runAyes(folder, ["grade", "empty"]), { code: 2, err: /no program named `participant` or `process`/ });
 });

@@ -55,6 +55,7 @@ t.test("every gate has the files that guard most, and runs the short suite's clu
     "formats/",
   ];
   places.push("machines/advice/", "workload/cluster.", "workload/postgres.", "runtime/server/access/");
+  places.push("compat/solutions.");
   for (const place of places) {
     const wanted = FILES.filter((file) => file.startsWith(`test/${place}`));
     const missing = NUMBERS.flatMap((turn) => wanted.filter((file) => !nodesOf(gate(turn), file).length));

@@ -15,6 +15,7 @@ const ALWAYS = [
   /^test\/cli\/prove\/(simulation|exploration)\//,
   /^test\/(golden|storage|differential|formats|machines\/advice)\//,
   /^test\/workload\/(cluster|postgres)\./,
+  /^test\/compat\/solutions\./,
   /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
 ];
 const LONG = /\.long\.test\.ts$|^test\/examples\/projects\//;

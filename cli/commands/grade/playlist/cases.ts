@@ -43,11 +43,16 @@ function variablesOf({ framing }: PlaylistOptions, lane: number): Record<string,
   });
 }
 
+/** The handout leaves the words after `error` to the student, so they count neither in a script nor in a response. */
+function graded(line: string | undefined): string | undefined {
+  return line?.replace(/^\['error', .*\]$/, "['error']");
+}
+
 /** Throws at the first line that was not answered as expected. */
 function compare(steps: readonly Step[], expected: string, printed: Master["printed"]): void {
   const wanted = expected.split("\n").filter((line) => line !== "");
   const at = Array.from({ length: Math.max(wanted.length, printed.length) }).findIndex(
-    (_, index) => wanted[index] !== printed[index]?.text,
+    (_, index) => graded(wanted[index]) !== graded(printed[index]?.text),
   );
   if (at < 0) return;
   const gets = steps.flatMap((step, index) => (step.kind === "send" && step.word === "get" ? [index] : []));
