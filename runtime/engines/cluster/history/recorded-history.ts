@@ -12,7 +12,7 @@ import { journalText } from "../../../nodes/instrumentation/journal-text.js";
 import { cutLine, splitByTransaction } from "../../../nodes/instrumentation/trace-filter.js";
 import { checkId } from "../../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";
-import { findTraces, summaryOf } from "../tracing/trace-summary.js";
+import { findTraces, isQuestion, summaryOf } from "../tracing/trace-summary.js";
 import { RecordedNode } from "./recorded-node.js";
 import type { History, Past, PastDoubt, PastMoment, PastQuery } from "./types.js";
 import { isShown, pageOf } from "./values.js";
@@ -56,7 +56,7 @@ class RecordedHistory implements History {
       for (const [txn, part] of splitByTransaction(entry.line)) {
         const lines = this.#lines.get(txn);
         if (lines) lines.push(part);
-        else this.#lines.set(txn, [part]);
+        else if (!isQuestion(part)) this.#lines.set(txn, [part]);
       }
     }
     this.#fold(entries.length);

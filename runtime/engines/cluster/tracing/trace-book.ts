@@ -13,7 +13,7 @@ import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { textOf } from "./recording-format.js";
 import { livesIn, TraceFile } from "./trace-file.js";
-import { findTraces, provenStep, summaryOf } from "./trace-summary.js";
+import { findTraces, isQuestion, provenStep, summaryOf } from "./trace-summary.js";
 
 export type TraceBookOptions = {
   nodes(): readonly NodeId[];
@@ -60,8 +60,12 @@ export class TraceBook {
 
   /** Takes a line of a journal, and returns its steps: one for each transaction in it. */
   take(line: JournalLine, isTraced = (_: TxnId) => true, holdings?: Step["holdings"]): { txn: TxnId; step: Step }[] {
-    const parts = [...splitByTransaction(line)].filter(([txn]) => isTraced(txn));
+    const parts = [...splitByTransaction(line)].filter(([txn, part]) => isTraced(txn) && !this.#isStray(txn, part));
     return parts.map(([txn, part]) => this.keep(txn, line.whole ? cutLine(part) : part, holdings));
+  }
+
+  #isStray(txn: TxnId, step: Step): boolean {
+    return !this.#kept.has(txn) && isQuestion(step);
   }
 
   /** The holdings stay in memory, because they would double the size of the file. */
@@ -141,6 +145,8 @@ export class TraceBook {
   }
 
   #add(txn: TxnId, step: Step): void {
+    // The trace file of an earlier version can contain such steps.
+    if (this.#isStray(txn, step)) return;
     for (const event of step.inputs) {
       if (event.kind !== "message" || event.body.kind !== "prepare") continue;
       for (const part of event.body.parts ?? []) this.#batches.set(part.txn, txn);

@@ -43,6 +43,12 @@ export function findTraces(
   return found;
 }
 
+/** Whether a node has only answered a question for the outcome. Such a step belongs to a transaction, but it begins none. */
+export function isQuestion({ inputs, records, messages }: Pick<Step, "inputs" | "records" | "messages">): boolean {
+  const onlyAsks = inputs.length > 0 && inputs.every((one) => one.kind === "message" && one.body.kind === "ask");
+  return onlyAsks && records.length === 0 && messages.every(({ body }) => body.kind === "outcome");
+}
+
 /** The step that a record of a log proves. Which messages led to it is not known. */
 export function provenStep(node: NodeId, record: LogRecord, turn: number, keys: Key[] = []): Step {
   const at = "at" in record ? record.at : 0;
