@@ -5,6 +5,7 @@ import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js"
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import { listed, shortened, withAdvice } from "../../../runtime/support/text.js";
 import { spanText } from "../../diagram/spans.js";
+import { keyedText, nodesStopping, writesStoppedBy } from "../../statements/stopped-writes.js";
 import {
   awayText,
   ballotsAt,
@@ -34,7 +35,7 @@ export type Headline = {
   remedies?: Remedy[];
   /** The cut links, which one button mends. */
   cuts?: readonly LinkStatus[];
-  /** Whether the problem stops all writes. */
+  /** Whether the problem stops ordinary writes. */
   isOutage?: boolean;
   /** A queue to pause or resume. */
   pausing?: { queue: string; isPaused: boolean };
@@ -56,7 +57,7 @@ export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headli
   // The headline of a blocked transaction already names the node that it waits for, but not why that node has failed.
   const isNamed = ({ id }: NodeStatus): boolean => blocking?.remedies?.some(({ node }) => node === id) === true;
   const unnamed = status.nodes.filter((node) => !isNamed(node));
-  const failures = [away({ ...status, nodes: unnamed }), failing(status), cutLinks(status)];
+  const failures = [away(unnamed, status), failing(status), cutLinks(status)];
   const [outages, others] = [true, false].map((is) => failures.filter((one) => Boolean(one?.isOutage) === is));
   const ofNodes = [blocking, ...(outages ?? []), lateVote(status), wrong(status), ...(others ?? []), voting(status)];
   return problemsOr([...ofNodes, ...ofJobs], well(status));
@@ -124,7 +125,7 @@ function wrong({ forced = [] }: Status): Headline | undefined {
   return { tone: "bad", says: `${txn} was forced to a wrong outcome.`, so, txn };
 }
 
-function away({ nodes, membership, protocol }: Status): Headline | undefined {
+function away(nodes: readonly NodeStatus[], status: Status): Headline | undefined {
   const missing = nodes.filter(({ state }) => state !== "up");
   const first = missing.find(({ state }) => state !== "starting" && state !== "catching-up") ?? missing[0];
   if (!first) return undefined;
@@ -136,28 +137,26 @@ function away({ nodes, membership, protocol }: Status): Headline | undefined {
   }
   const names = listed(missing.map((node) => node.id));
   const says = missing.length === 1 ? `${id} is ${awayText(id, nodes)}.` : `${names} are unavailable.`;
-  const hasDeputy = protocol === "3pc" || nodes.some((other) => other.role === "coordinator" && other.state === "up");
-  const hasReplica = nodes.some((other) => other.role !== "coordinator" && other.state === "up");
-  const isReplaced = ({ role, state }: NodeStatus): boolean =>
-    state !== "silent" && (role === "coordinator" ? hasDeputy : membership !== "all");
-  const isSpare = hasReplica && missing.every(isReplaced);
-  const reads = hasReplica ? " Reads work." : "";
-  const effect = isSpare ? "Reads and writes continue on the other nodes." : writesWithout(missing) + reads;
+  const hasReplica = status.nodes.some((other) => other.role !== "coordinator" && other.state === "up");
+  const writes = writesIn(status);
+  const effect = writes ? writes + (hasReplica ? " Reads work." : "") : "Reads and writes continue on the other nodes.";
   // A node that was crashed or paused on request has its button.
   const failed = missing.filter((node) => node.next && node.state !== "held" && awayText(node.id, nodes) !== "paused");
   const advice = failed.map(diagnosisOf).join(" ");
   // The supervisor restarts a node that was merely killed within a moment.
-  const isOutage = !isSpare && missing.some((node) => node.state === "silent" || node.next !== undefined);
+  const isOutage = missing.some(
+    (node) => causesOutage(node, status) && (node.state === "silent" || node.next !== undefined),
+  );
   return { tone: "bad", says, so: effect, advice, remedies: missing.flatMap(remediesFor), isOutage };
 }
 
 /** A node that is up can still fail writes, for example with a full disk. */
-function failing({ nodes, membership }: Status): Headline | undefined {
-  const found = nodes.filter(({ state, next }) => state === "up" && next !== undefined);
+function failing(status: Status): Headline | undefined {
+  const found = status.nodes.filter(({ state, next }) => state === "up" && next !== undefined);
   const [first] = found;
   if (!first) return undefined;
   const says = `${listed(found.map(({ id }) => id))} ${found.length === 1 ? "needs" : "need"} attention.`;
-  const isOutage = membership === "all" && found.some(({ reason }) => reason === "its disk is full");
+  const isOutage = found.some((node) => causesOutage(node, status));
   return { tone: "bad", says, so: "", advice: diagnosisOf(first), remedies: remediesFor(first), isOutage };
 }
 
@@ -176,11 +175,25 @@ function cutLinks(status: Status): Headline | undefined {
   return { tone: isOutage ? "bad" : "warn", says, so: `A cut link loses every message, ${effect}.`, cuts, isOutage };
 }
 
-/** Writes wait only for nodes that may come back by themselves. */
-function writesWithout(missing: readonly NodeStatus[]): string {
-  const lost = missing.filter(({ state }) => ["held", "gave-up", "stopped"].includes(state)).map(({ id }) => id);
-  if (lost.length === 0) return `Writes wait for ${listed(missing.map(({ id }) => id))} until they time out.`;
-  return `Every write needs ${listed(lost)}, so writes are refused.`;
+/** Undefined if every write works. Writes wait only for nodes that may come back by themselves. */
+function writesIn(status: Status): string | undefined {
+  const names = (nodes: readonly NodeStatus[]): string => listed(nodes.map(({ id }) => id));
+  const [all, twoPhase] = [nodesStopping("all", status), nodesStopping("two-phase", status)];
+  const needed = all.length > 0 ? all : twoPhase;
+  const lost = names(needed.filter(({ state }) => ["held", "gave-up", "stopped"].includes(state)));
+  const wait = `wait for ${names(needed)} until they time out.`;
+  if (all.length > 0) return lost ? `Every write needs ${lost}, so writes are refused.` : `Writes ${wait}`;
+  if (twoPhase.length > 0)
+    return `Two-phase writes ${lost ? `need ${lost}, so they are refused.` : wait} Three-phase writes do not.`;
+  const [some, keyed] = [nodesStopping("some", status), nodesStopping("keyed", status)];
+  if (some.length > 0) return `Some writes need ${names(some)}, so they wait or fail.`;
+  return keyed.length > 0 ? keyedText(keyed) : undefined;
+}
+
+/** Whether the node stops writes that use the cluster's default protocol and no idempotency key. */
+function causesOutage(node: NodeStatus, status: Status): boolean {
+  const stopped = writesStoppedBy(node, status);
+  return stopped === "all" || stopped === "some" || (stopped === "two-phase" && status.protocol === "2pc");
 }
 
 function well({ nodes, inDoubt }: Status): Headline {

@@ -2,6 +2,8 @@
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
+import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
+import { listed } from "../../../runtime/support/text.js";
 import { pointsOf } from "../../../runtime/validation/crash-points.js";
 import { type Arguments, choiceOf, durationOf } from "../parsing/arguments.js";
 import type { Reply } from "../reply.js";
@@ -15,6 +17,8 @@ export type FaultStatement =
   | { kind: "restart"; node: string }
   | { kind: "pause"; node: string; on: boolean }
   | LinkStatement;
+
+const MAX_NAMED = 3;
 
 export const FAULTS = {
   commands: {
@@ -107,6 +111,10 @@ export const FAULTS = {
       const cluster = await session.cluster();
       const look = async () => (await cluster.status()).nodes.find(({ id }) => id === node);
       const before = await look();
+      const isCoordinatorDown = before?.role === "coordinator" && before.state !== "up";
+      // An unreadable log must not prevent the restart.
+      const undecided =
+        session.isAtTerminal && isCoordinatorDown ? await undecidedAt(cluster, node).catch(() => []) : [];
       await cluster.restart(node);
       const status = await look();
       const { armed } = before ?? {};
@@ -118,7 +126,11 @@ export const FAULTS = {
         status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
       const isUntold = session.isAtTerminal && !session.showsReplays && status?.epoch !== before?.epoch;
       const replay = isUntold && status?.state === "up" ? ". It has replayed its log" : "";
-      return { kind: "done", text: `${node} ${how}${replay}`, facts: { node, restarted: true } };
+      const abort =
+        undecided.length > 0
+          ? `${node} has no decision for ${listed(undecided)} in its log, so it presumes an abort\n`
+          : "";
+      return { kind: "done", text: `${abort}${node} ${how}${replay}`, facts: { node, restarted: true } };
     },
     pause: async ({ node, on }, session) => {
       const cluster = await session.cluster();
@@ -129,6 +141,17 @@ export const FAULTS = {
     link: async (statement, session) => changeLink(await session.cluster(), statement),
   },
 } satisfies Family<FaultStatement>;
+
+/** PA5. The first transactions that wait for a coordinator whose log lacks them. Its replay cannot know about those. */
+async function undecidedAt(cluster: Cluster, node: string): Promise<string[]> {
+  const lacking = (await cluster.doubt.list()).filter(({ protocol, waitingFor, logs }) => {
+    const isMissing = logs.some((log) => log.node === node && log.proves.includes("has not decided"));
+    return protocol === "2pc" && isMissing && waitingFor.includes(node);
+  });
+  const traces = await Promise.all(lacking.slice(0, MAX_NAMED).map(({ txn }) => cluster.tracing.trace(txn)));
+  // Where a client counts the votes or another log decides, a commit needs no record of the coordinator.
+  return traces.flatMap(({ txn, steps, nodes }) => (summaryOf(txn, steps, nodes).way === undefined ? txn : []));
+}
 
 /** A warning for a point that is not on the way of a node. It is armed all the same: a transaction may name its protocol. */
 async function unreached(cluster: Cluster, node: string, { at }: CrashPlan): Promise<string> {

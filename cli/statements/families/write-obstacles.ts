@@ -4,13 +4,16 @@ import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js"
 import type { StepPlan } from "../../../runtime/api/cluster/stepping.js";
 import { plural } from "../../../runtime/support/text.js";
 import { harmless, paint, type View } from "../../terminal/view.js";
+import { keyedText, nodesStopping, writesStoppedBy } from "../stopped-writes.js";
 
 export type Obstacles = {
   /** Causes that stop every write. */
   certain: string[];
+  /** Causes that stop every two-phase write. */
+  twoPhase?: string[];
   /** Causes that stop or delay some writes. */
   possible: string[];
-  /** Replaces "Writes work." if the server cannot see everything that a write needs. */
+  /** Replaces "Writes work." if that has an exception, or if the server cannot see everything that a write needs. */
   reservation?: string;
 };
 
@@ -37,11 +40,12 @@ export function obstaclesIn(status: Status, stepping?: StepPlan): Obstacles {
     const reservation = `This participant serves only reads. To see whether writes work, ask the coordinator, ${distant.id}.`;
     return { certain: [], possible: [], reservation };
   }
-  const certain = nodes.filter((node) => stopsWrites(node, status)).map(faultOf);
+  const certain = nodesStopping("all", status).map(faultOf);
+  const twoPhase = nodesStopping("two-phase", status).map(faultOf);
   const possible = nodes.flatMap((node) => {
-    const mayStop = node.state === "silent" || node.reason === "its disk is almost full";
+    const mayStop = writesStoppedBy(node, status) === "some" || node.reason === "its disk is almost full";
     const vote = VOTERS[node.validator?.rule ?? ""];
-    return [...(mayStop && !stopsWrites(node, status) ? [faultOf(node)] : []), ...(vote ? [`${node.id} ${vote}`] : [])];
+    return [...(mayStop ? [faultOf(node)] : []), ...(vote ? [`${node.id} ${vote}`] : [])];
   });
   for (const { between, cut, delayMs } of links) {
     const fault = cut ? "cut" : `delayed by ${delayMs} ms`;
@@ -50,28 +54,23 @@ export function obstaclesIn(status: Status, stepping?: StepPlan): Obstacles {
   if (stepping) possible.push("the protocol runs step by step (to undo, run: step off)");
   const stuck = inDoubt.filter(({ ageMs }) => ageMs >= STUCK_MS).length;
   // Another cause explains the transactions in doubt, and their table follows anyway.
-  if (stuck > 0 && certain.length + possible.length === 0)
+  if (stuck > 0 && certain.length + twoPhase.length + possible.length === 0)
     possible.push(`keys are locked by ${plural(stuck, "transaction")} in doubt`);
-  const reservation = "Writes work if the external decision log is reachable.";
-  return { certain, possible, ...(status.register && { reservation }) };
-}
-
-/** Other nodes can stand in for a node that has crashed, but not for a replica that hangs or has a full disk. */
-function stopsWrites({ role, state, reason }: NodeStatus, { nodes, membership, protocol }: Status): boolean {
-  const serving = nodes.filter((other) => other.state === "up");
-  if (state === "up") return reason === "its disk is full";
-  // In three-phase commit, a replica can coordinate.
-  if (role === "coordinator") return protocol !== "3pc" && serving.every((other) => other.role === "replica");
-  return membership === "all" || state === "silent" || serving.every((other) => other.role === "coordinator");
+  const keyed = nodesStopping("keyed", status);
+  const ofRegister = status.register && "Writes work if the external decision log is reachable.";
+  const reservation = keyed.length > 0 ? keyedText(keyed) : ofRegister;
+  return { certain, twoPhase, possible, ...(reservation && { reservation }) };
 }
 
 function faultOf({ id, state, reason = "" }: NodeStatus): string {
   return state === "up" ? reason.replace("its disk", `the disk of ${id}`) : `${id} ${STATES[state] ?? `is ${state}`}`;
 }
 
-export function writesText(view: View, { certain, possible, reservation }: Obstacles): string {
-  const causes = harmless([...certain, ...possible].join("; "));
+export function writesText(view: View, { certain, twoPhase = [], possible, reservation }: Obstacles): string {
+  const causes = harmless([...certain, ...twoPhase, ...possible].join("; "));
   if (certain.length > 0) return `${paint(view, "red", "Writes fail:")} ${causes}.`;
+  if (twoPhase.length > 0)
+    return `${paint(view, "red", "Two-phase writes fail:")} ${causes}. Three-phase writes need no coordinator node.`;
   if (causes !== "") return `${paint(view, "yellow", "Writes may wait or fail:")} ${causes}.`;
   return reservation === undefined ? paint(view, "green", "Writes work.") : harmless(reservation);
 }

@@ -18,9 +18,6 @@ export function replayReport(core: Node, spec: NodeSpec, records: number): LogEn
     `${node} replayed its log: ${plural(records, "record")}, ${plural(unfinished, "unfinished transaction")}`,
   ];
   if (open.length > MAX_LISTED) sentences.push(`The first ${MAX_LISTED} follow`);
-  if (unfinished === 0 && spec.coordinators.includes(node)) {
-    sentences.push("If it was collecting votes for a two-phase commit, that transaction is presumed aborted");
-  }
   const listed = open.slice(0, MAX_LISTED).map((doubt): LogEntry => {
     const { txn, phase } = doubt;
     return {

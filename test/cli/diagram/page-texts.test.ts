@@ -30,6 +30,8 @@ t.test("a banner says what an unavailable node means for writes", async (t) => {
     bannerOf(statusWith({ c1: { state: "down" }, n2: { state: "held" } })),
     `c1 and n2 are unavailable. ${refused}`,
   );
+  const full = { reason: "its disk is full", next: "free some space" };
+  t.match(views.headlinesOf(statusWith({ n2: full }, { membership: "up-set" }), []), [{ isOutage: true }]);
   const upSet = { membership: "up-set" } as const;
   t.match(bannerOf(statusWith({ n2: { state: "held" } }, upSet)), /Reads and writes continue on the other nodes\.$/);
   t.match(bannerOf(statusWith({ n1: { state: "held" }, n2: { state: "held" } }, upSet)), /writes are refused\.$/);

@@ -13,6 +13,9 @@ t.test("a participant in doubt, and then its coordinator", async (t) => {
   const cluster = await open({ temporary: true, chaos: true, coordinators: 1, replicas: 2, aborts: "return", log });
   t.teardown(() => cluster.close());
   t.same(lines, [], "a new node has nothing to replay");
+  await cluster.crash("c1", { restart: false });
+  await cluster.restart("c1");
+  t.same(lines.splice(0), ["c1 replayed its log: 0 records, 0 unfinished transactions"], "it guesses no protocol");
   await cluster.crash("c1", { at: "after-decision", restart: false });
   const reply = cluster.put("a", 1, { id: "T", deadlineMs: 120_000 });
   await until("c1 is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
