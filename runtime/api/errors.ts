@@ -174,7 +174,8 @@ export function causeOf(why: Why): string {
     winner !== undefined && `held by transaction ${winner}`,
   ].filter((part) => part && !reason.includes(part));
   const introduction = INTRODUCTIONS[code];
-  const needsIntroduction = introduction !== undefined && !reason.includes(introduction) && !reason.includes(says);
+  const isComplete = reason.includes(says) || (code === "vetoed" && reason.endsWith(`${node} voted no`));
+  const needsIntroduction = introduction !== undefined && !reason.includes(introduction) && !isComplete;
   const what = reason === "" ? says : needsIntroduction ? `${introduction}: ${reason}` : reason;
   return `${what}${about.length > 0 ? ` (${about.join(", ")})` : ""}`;
 }

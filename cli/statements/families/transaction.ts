@@ -251,7 +251,8 @@ function reasonText(view: View, { outcome, txn }: Ending | OutcomeAnswer, why: W
 
 function vetoText(why: Why, subject: string | undefined): string {
   const reason = why.detail === "no-next" ? "it was told to do so once" : why.detail;
-  const cause = `${why.node} voted no: ${subject ? `its validator refused ${subject} (${reason})` : reason}`;
+  const refusal = subject ? `its validator refused ${subject} (${reason})` : reason;
+  const cause = refusal?.endsWith(`${why.node} voted no`) ? refusal : `${why.node} voted no: ${refusal}`;
   // The usual advice is to change the data or the validator, which the cause implies.
   const advice = nextAfter(why) === ERRORS.vetoed.next ? undefined : nextAfter(why);
   return `${sentences(cause, "nothing was written", advice)}.`;
@@ -284,6 +285,9 @@ function endingText(
   const gap = view.terminal ? "  " : " ";
   const fields = [paint(view, OUTCOMES[outcome].style, outcome), harmless(txn), ...(why ? [why.code] : [])];
   const remark = [
+    outcome === "not-found" &&
+      view.terminal &&
+      "the cluster has no record of this id. If the id is right, the transaction has not committed, and you can retry it with that --id",
     repeated && `this id had already ${outcome}, so nothing ran now. To run it again, use a new id`,
     ...(repeated?.armed ?? []).map((id) => `${id} is still set to crash. To cancel, run: ${view.prefix}restart ${id}`),
     changedBy === undefined

@@ -11,7 +11,7 @@ import { Problem } from "../../../cli/terminal/problem.js";
 import { harmless, type View, viewOf } from "../../../cli/terminal/view.js";
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
-import { AyesError, UNANSWERED, type Why } from "../../../runtime/api/errors.js";
+import { AyesError, causeOf, UNANSWERED, type Why } from "../../../runtime/api/errors.js";
 import type { ReadResult } from "../../../runtime/api/reads.js";
 import { bufferedText } from "../../buffered-text.js";
 import { contains, t } from "../../tap.js";
@@ -79,6 +79,9 @@ t.test("an unknown outcome and a veto say each thing once", async (t) => {
   );
   const veto = (about: Partial<Why>) => remark("aborted", { code: "vetoed", node: "n2", ...about });
   t.equal(veto({ detail: "no-next" }), "n2 voted no: it was told to do so once. Nothing was written.");
+  const ofPerson = { code: "vetoed", node: "n2", detail: "the person at n2 voted no" } as const;
+  t.equal(veto(ofPerson), "the person at n2 voted no. Nothing was written.");
+  t.equal(causeOf(ofPerson), "the person at n2 voted no", "also in errors and captions");
   t.equal(veto({ detail: "Too late." }), "n2 voted no: Too late. Nothing was written.");
   t.equal(
     veto({ key: "a", detail: "create-only: the key exists" }),
@@ -88,6 +91,12 @@ t.test("an unknown outcome and a veto say each thing once", async (t) => {
     veto({ detail: `the person at n2 ${UNANSWERED}` }),
     /in time\. Nothing was written\. Try again with a longer/,
   );
+});
+
+t.test("`outcome` explains not-found to a person", async (t) => {
+  const reply: Reply = { kind: "outcome", answer: { outcome: "not-found", txn: "T3" } };
+  t.match(show(TERMINAL, reply).err, /^ {2}the cluster has no record of this id\. /);
+  t.match(show(PIPE, reply), { out: "not-found T3\n", err: "" });
 });
 
 t.test("JSON: one object a line, the same names as over HTTP", async (t) => {
