@@ -196,10 +196,15 @@ if (browser) {
     await visit.see(".empty", "No transaction matches. Clear the filter");
   });
 
-  t.test("a blocked transaction names its keys, and the node to restart", async () => {
+  t.test("a blocked transaction names its keys, and the node to restart", async (t) => {
+    await stage.run("tx put tea 0, put toast 0");
     await visit.open("cluster");
     await stage.block();
     await visit.see(".state h1", 'Blocked: the write to "tea" waits for c1, which is down.');
+    await visit.open("data?prefix=t");
+    await visit.see(".compared th:has(.locked)", "tea");
+    t.equal(await page.locator(".compared .locked").count(), 1);
+    await visit.open("cluster");
     await page.getByRole("link", { name: "See what happened" }).click();
     await visit.see(".chips .chip", "tea");
     await visit.press("Restart c1", "main");

@@ -107,6 +107,13 @@ async function replicasFitPhone(t: Test, visit: Visit, name: string): Promise<vo
   const bottom = await poll(measure, (pixels) => pixels <= PHONE.height);
   t.ok(bottom <= PHONE.height, `the values and the locks end at ${bottom} pixels`);
   t.same(await page.evaluate(CUT_OFF), []);
+  await visit.see("[data-member=n1] .log-end .txn", "sale");
+  const records = page.locator("[data-member=n1] .log-end .records", { hasText: "sale" });
+  t.ok(await records.evaluateAll((all) => all.every((one) => one.scrollWidth <= one.clientWidth)), "the ids fit");
+  const steps = await page
+    .locator(".living .caption .stride")
+    .evaluateAll((all) => all.map((one) => one.clientHeight > 0));
+  t.same(steps, name === "recovery" ? [true, true, true] : [], "only a recovery has steps, each on lines of its own");
   await page.screenshot({ path: join(PICTURES, `${name}-phone.png`) });
   await page.setViewportSize(LAPTOP);
   await visit.see(".living .stage:not(.is-narrow)");

@@ -8,6 +8,7 @@ import { usePolled } from "../live/polled.js";
 import { isAdmin } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { countText, many } from "../parts/amounts.js";
+import { keyText } from "../parts/key.js";
 import { hrefOf, refine, route } from "../parts/route.js";
 import { Scroller } from "../parts/scroller.js";
 import { Text, visible } from "../parts/text.js";
@@ -145,6 +146,8 @@ type ComparisonProps = {
 };
 
 function Comparison({ rows, replicas, up, files }: ComparisonProps) {
+  const doubts = cluster.value?.inDoubt ?? [];
+  const locked = new Set(doubts.flatMap((doubt) => (files ? (doubt.files ?? []) : doubt.keys.map(keyText))));
   return (
     <>
       <Scroller class="wide">
@@ -165,6 +168,7 @@ function Comparison({ rows, replicas, up, files }: ComparisonProps) {
               <tr key={name} class={differs ? "differs" : "same"}>
                 <th scope="row">
                   {files ? <FileText path={name} /> : <KeyName name={name} value={held[up[0] ?? ""]} />}
+                  {locked.has(name) && <span class="locked warn"> locked</span>}
                 </th>
                 {replicas.map(({ id }) => (
                   <td key={id} data-name={id} class={id === up[0] ? "first" : undefined}>

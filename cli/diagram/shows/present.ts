@@ -26,7 +26,8 @@ import {
 } from "./crashes.js";
 import type { Replay } from "./replay.js";
 
-export type PresentCaption = Caption & { isRecovery?: true };
+/** A recovery also has `steps`, which divide the sentences after "Recovered:" into three parts. */
+export type PresentCaption = Caption & { isRecovery?: true; steps?: string[] };
 
 /** Undefined if there is neither a crash nor a write to report. */
 export function presentCaption(status: Status, latest: Replay | undefined): PresentCaption | undefined {
@@ -36,7 +37,7 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
   const diagrams = latest?.films.map(({ diagram }) => diagram) ?? [];
   const crashes = crashesIn(status);
   const diagram = diagrams.find((one) => crashes.some((crash) => interrupts(crash, one)));
-  const interrupting = crashes.filter((crash) => diagram && interrupts(crash, diagram));
+  const interrupting = crashes.filter((crash) => diagram && (interrupts(crash, diagram) || hasHelped(crash, diagram)));
   const later = laterCrashes(crashes, interrupting, diagrams);
   const absent = status.nodes.filter(
     ({ id, state }) => state !== "up" && !interrupting.some(({ node }) => node === id),
@@ -50,9 +51,15 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
     const ending = sentences(...forced) || (isOutdated(latest, status) ? "The write is under way." : latest.ending);
     return { says: sentences(...absent.map(stateText), ending), means: `The last write was ${latest.title}.` };
   }
-  const story = crashCaption(interrupting, diagram, status);
-  const means = `${story.means} The write was ${latest.title}.`;
-  return { ...story, says: sentences(story.says, ...absent.map(stateText)), means };
+  const story = crashCaption(interrupting, diagram, status, absent.map(stateText));
+  return { ...story, means: `${story.means} The write was ${latest.title}.` };
+}
+
+/** Whether a participant that had finished its part has passed the outcome on after its restart. */
+function hasHelped(crash: Crash, diagram: Diagram): boolean {
+  const tells = (step: Step) => isAfter(crash, step) && step.messages.some(({ body }) => body.kind === "decide");
+  const isOfWrite = crash.at >= diagram.startedAt && crash.node !== diagram.coordinator;
+  return isOfWrite && !interrupts(crash, diagram) && diagram.trace.steps.some(tells);
 }
 
 /** Whether the trace shows a running node as prepared, although the status is newer and no longer lists the transaction. */
@@ -109,7 +116,7 @@ function stateText({ id, state, reason }: NodeStatus): string {
   return state === "stopped" ? `${id} has stopped.` : `${id} has crashed, and is down.`;
 }
 
-function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Status): PresentCaption {
+function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Status, others: string[]): PresentCaption {
   const { end } = diagram;
   const lost = crashes.find(({ node }) => node === diagram.coordinator);
   const decisions = lost ? survivalOf(lost, diagram) : [decisionOf(diagram)];
@@ -119,21 +126,37 @@ function crashCaption(crashes: readonly Crash[], diagram: Diagram, status: Statu
   const isBlocked = end.blocked && isWaiting && lost !== undefined && !RUNNING.includes(lost.state);
   const isWrong = end.isSplit || diagram.marks.some(({ record }) => record.kind === "mismatched");
   const isRecovery = crashes.every(({ state }) => state === "up") && inDoubt.length === 0 && !isWrong;
-  const restarted = ofEach(restarts.map(([node, { says }]) => [node, says]));
+  const helpers = crashes.filter((crash) => hasHelped(crash, diagram)).map(({ node }) => node);
+  const restarted = (isHelper: boolean) =>
+    ofEach(restarts.filter(([node]) => helpers.includes(node) === isHelper).map(([node, { says }]) => [node, says]));
   const result = end.isSplit ? end.sentence : resultOf(diagram);
-  const says = sentences(
-    isBlocked ? "Blocked:" : isRecovery ? "Recovered:" : "",
-    ...ofEach(crashes.map((crash) => [crash.node, `crashed ${stepOf(crash, diagram)}.`])),
-    ...decisions.map(({ says }) => says),
-    // The survivors of a coordinator can finish before it is back.
-    ...(lost && decisions.length > 0 ? [result, ...restarted] : [...restarted, result]),
-    heuristics.says,
-    ...waitsIn(diagram, status),
-  );
+  const crashed = ofEach(crashes.map((crash) => [crash.node, `crashed ${stepOf(crash, diagram)}.`]));
+  crashed.push(votesText(lost, diagram));
+  const decided = [...restarted(true), ...decisions.map(({ says }) => says)];
+  const rest = [heuristics.says, ...waitsIn(diagram, status), ...others];
+  // The survivors of a coordinator can finish before it is back.
+  const parts =
+    lost && decisions.length > 0
+      ? [crashed, [...decided, result], [...restarted(false), ...rest]]
+      : [[...crashed, ...decided], restarted(false), [result, ...rest]];
+  const steps = parts.map((part) => sentences(...part)).filter((step) => step !== "");
+  const says = sentences(isBlocked ? "Blocked:" : isRecovery ? "Recovered:" : "", ...steps);
   const reason = [...decisions, ...restarts.map(([, caption]) => caption), heuristics].findLast(
     ({ means }) => means !== "",
   );
-  return { says, means: isBlocked ? BLOCKS : (reason?.means ?? LOSES_MEMORY), ...(isRecovery && { isRecovery }) };
+  return {
+    says,
+    means: isBlocked ? BLOCKS : (reason?.means ?? LOSES_MEMORY),
+    ...(isRecovery && { isRecovery, steps }),
+  };
+}
+
+/** Even with every vote, only the coordinator's record makes a commit. A record of the coordinator already implies the votes. */
+function votesText(lost: Crash | undefined, diagram: Diagram): string {
+  if (!lost || lastRecordOf(lost, diagram)) return "";
+  const { participants } = diagram;
+  const isUnanimous = participants.length > 0 && participants.every((node) => hasPrepared(node, diagram));
+  return isUnanimous ? "All participants voted yes." : "";
 }
 
 /** What an operator has decided for nodes in doubt, and whether that has turned out to be wrong. */
@@ -180,12 +203,11 @@ function survivalOf(lost: Crash, diagram: Diagram): Caption[] {
   const refusal = { says: `${listed(unprepared)} had not voted yes, and aborted.`, means: meaningAt(unprepared[0]) };
   const found = unprepared.length > 0 ? [refusal] : [];
   const elected = arrows.findLast(({ body, source }) => body.kind === "state-request" && source !== lost.node)?.source;
-  if (elected !== undefined) {
-    const hasDecided = endings.some((step) => step.node === elected && tellersOf(step).length === 0);
-    const decision = hasDecided ? ", which collected their states and decided" : "";
-    const means = hasDecided ? meaningAt(elected) : "";
-    return [{ says: `The survivors elected ${elected}${decision}.`, means }, ...found];
+  if (endings.some((step) => step.node === elected && tellersOf(step).length === 0)) {
+    const says = `The survivors elected ${elected}, which collected their states and decided.`;
+    return [{ says, means: meaningAt(elected) }, ...found];
   }
+  if (elected !== undefined) found.unshift({ says: `The survivors elected ${elected}.`, means: "" });
   const learners = nodesOf(endings.filter((step) => tellersOf(step).some((source) => source !== lost.node)));
   const knowers = nodesOf(endings).filter((node) => !learners.includes(node));
   const answer = arrows.find(({ body, source }) => body.kind === "decide" && source !== lost.node);

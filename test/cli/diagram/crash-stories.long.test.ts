@@ -10,6 +10,7 @@ import { pauseFor, withGrowingDeadline } from "../../limits.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
 import { headingOf, openCluster, SCENARIOS, STORIES, storyOf } from "./crash-stories.js";
+import { views } from "./first-page.js";
 
 /** Real nodes can take another legal path, such as learning an outcome from a peer that was faster. The logs judge every run. */
 const MAX_RUNS = 6;
@@ -20,11 +21,15 @@ const golden = readFileSync(STORIES, "utf8")
 const cluster = await openCluster();
 t.teardown(() => cluster.close());
 
-async function says(): Promise<string> {
+async function shown() {
   const status = await answeredStatus(cluster);
   const txns = (await cluster.tracing.traces({ limit: 1 })).map(({ txn }) => txn);
   const latest = (await replaysOf(txns, (txn) => cluster.tracing.trace(txn))).at(-1);
-  return presentCaption(status, latest)?.says ?? "";
+  return { caption: presentCaption(status, latest), cards: views.presentCards(status, undefined, latest) };
+}
+
+async function says(): Promise<string> {
+  return (await shown()).caption?.says ?? "";
 }
 
 function becomes(words: RegExp): Promise<string> {
@@ -63,11 +68,13 @@ await t.test("nodes that crash at the same step share a sentence", async (t) => 
   await settled(cluster);
 });
 
+let interrupted = 0;
+
 /** Crashes c1 at this point of a write, and returns the write's id. */
 function interruptedAt(at: CrashPoint): Promise<string> {
   // The call must have timed out before the restart. Otherwise it would ask for the outcome, which aborts the write.
   return withGrowingDeadline(1000, async (deadlineMs) => {
-    const id = `${at}-${deadlineMs}`;
+    const id = `${at}-${++interrupted}`;
     await cluster.crash("c1", { at, txn: id, restart: false });
     const { outcome } = await cluster.put("stock", 7, { id, protocol: "2pc", retry: false, deadlineMs });
     const hasCrashed = await pauseFor(() => isHeld(cluster, "c1"), Boolean, PATIENCE_MS / 4);
@@ -89,6 +96,37 @@ await t.test("a heuristic decision ends the block, and a wrong one is no recover
   t.equal(await says(), "n1 has crashed, and is down. No running node is in doubt.");
   await cluster.restart("n1");
   await cluster.doubt.forget(txn);
+  await settled(cluster);
+});
+
+await t.test("a coordinator without a decision shows that on its card, and its recovery has three steps", async (t) => {
+  await interruptedAt("before-decision");
+  await becomes(/^Blocked: .* All participants voted yes\. n1, n2 and n3 wait for c1\.$/);
+  t.match((await shown()).cards[1], { lane: "c1", log: [], emptyLog: "no decision" });
+  await cluster.restart("c1");
+  await becomes(/^Recovered: .* n1, n2 and n3 aborted/);
+  t.match((await shown()).caption?.steps, [/^c1 crashed /, /^c1 restarted /, /^n1, n2 and n3 aborted/]);
+  await settled(cluster);
+});
+
+await t.test("the story goes on when the restart of a second node frees its peers", async (t) => {
+  await cluster.crash("c1", { at: "partial-decision", targets: ["n2"], restart: false });
+  await cluster.crash("n2", { at: "after-ack", restart: false });
+  // The links keep n2 from passing the outcome on before it crashes.
+  for (const peer of ["n1", "n3"]) await cluster.cut("n2", peer);
+  const write = cluster.put("stock", 6, { protocol: "2pc", retry: false });
+  await becomes(/^Blocked: c1 crashed .* n2 has crashed, and is down\.$/);
+  for (const peer of ["n1", "n3"]) await cluster.cut("n2", peer, false);
+  await cluster.restart("n2");
+  await poll(
+    () => cluster.status(),
+    ({ inDoubt }) => inDoubt.length === 0,
+  );
+  const story =
+    /^c1 crashed .* n2 restarted and .* n1 and n3 learned the outcome from a peer, because n2 knew it\. n1, n2 and n3 committed/;
+  t.match(await pauseFor(says, (text) => story.test(text), PATIENCE_MS / 4), story);
+  await cluster.restart("c1");
+  await write;
   await settled(cluster);
 });
 

@@ -30,7 +30,10 @@ export const SCENARIOS: Scenario[] = (["2pc", "3pc"] as const).flatMap((protocol
     if (/^\dpc:/.test(says) && !says.startsWith(protocol)) return [];
     const nodes = [...(AT_COORDINATOR.includes(on) ? ["c1"] : []), ...(AT_REPLICA.includes(on) ? ["n2"] : [])];
     const at = point as CrashPoint;
-    return nodes.map((node) => ({ protocol, node, at, ...(takesTargets(at) && { targets: ["n1"] }) }));
+    const scenarios = nodes.map((node) => ({ protocol, node, at, ...(takesTargets(at) && { targets: ["n1"] }) }));
+    // The survivors elect n1, so only another target separates the elected node from the node that knows the outcome.
+    const hasElection = protocol === "3pc" && at === "partial-decision";
+    return hasElection ? [...scenarios, { protocol, node: "c1", at, targets: ["n3"] }] : scenarios;
   }),
 );
 
@@ -122,6 +125,8 @@ function errorsIn(says: string, node: string, logs: Logs, crashed: Logs | undefi
       having(...IN_DOUBT).filter((one) => !isDown(one)),
     ),
     "it names the crashed replica in doubt": same(named("is still prepared"), having(...IN_DOUBT).filter(isDown)),
+    "all votes are yes only if no replica lacks a record":
+      !says.includes("All participants voted yes") || having(...IN_DOUBT, ...OUTCOMES).length === REPLICAS.length,
     "a peer that helped knows the outcome": named("knew it").every((one) => OUTCOMES.includes(`${logs[one]}`)),
   };
   return Object.entries(rules).flatMap(([rule, holds]) => (holds ? [] : rule));

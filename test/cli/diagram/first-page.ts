@@ -16,6 +16,7 @@ export type Card = {
   locks?: string | undefined;
   log?: readonly LogTailEntry[] | undefined;
   isLogPartial?: boolean;
+  emptyLog?: string;
   stored?: Stored | undefined;
 };
 

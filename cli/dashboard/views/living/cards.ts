@@ -25,6 +25,8 @@ export type NodeCard = Face & {
   log?: readonly LogTailEntry[] | undefined;
   /** The node may have earlier records, so an empty `log` does not mean that it has none. */
   isLogPartial?: boolean;
+  /** What an empty `log` means, if more is known than that it may have earlier records. */
+  emptyLog?: string;
   isFresh?: boolean;
   stored?: Stored | undefined;
 };
@@ -77,7 +79,7 @@ export function presentCards(status: Status, traffic: Traffic | undefined, lates
   const nodes = status.nodes.map((node) => {
     const card = nodeCard(node, status, traffic);
     if (card.state === "up" && !node.reason && node.unansweredMs !== undefined) return { ...card, ...LATE };
-    return card.state === "down" && latest ? { ...card, log: logAtCrash(node, latest) } : card;
+    return card.state === "down" && latest ? { ...card, ...logAtCrash(node, latest) } : card;
   });
   const rates = traffic && [rateText(traffic.committed, "commits"), rateText(traffic.aborted, "aborts")].join("\n");
   const { committed, recovered = 0 } = status.traffic;
@@ -133,12 +135,16 @@ function waitText(id: string, { inDoubt }: Status): string | undefined {
   return wait && awaitedText(wait.for, timeout);
 }
 
-function logAtCrash({ id, epoch }: NodeStatus, replay: Replay): readonly LogTailEntry[] | undefined {
+function logAtCrash({ id, epoch }: NodeStatus, replay: Replay): Partial<NodeCard> {
   const isThisCrash = replay.films.some(({ diagram }) =>
     diagram.trace.lives.some((life) => life.node === id && life.epoch === epoch && life.state !== "up"),
   );
+  const hasLed = replay.films.every(({ diagram }) => diagram.coordinator === id && diagram.costs.way === "led");
+  const steps = replay.stepsAt(id);
+  if (isThisCrash && hasLed && steps.length > 0 && steps.every(({ records }) => records.length === 0))
+    return { log: [], isLogPartial: true, emptyLog: "no decision" };
   const log = tailAfterCrash(replay.holdingsAt(id, replay.frames.length - 1)?.log ?? []);
-  return isThisCrash && log.length > 0 ? log : undefined;
+  return { log: isThisCrash && log.length > 0 ? log : undefined };
 }
 
 function supervisorCard(nodes: readonly Pick<NodeStatus, "id" | "state">[]): NodeCard {

@@ -28,7 +28,7 @@ import { busyWays, type Traffic, trafficOf } from "./traffic.js";
 
 const RECORDS_SHOWN = 2;
 /** The end of a generated id is its random part. */
-const ID_SHOWN = 8;
+const ID_SHOWN = { usual: 8, compact: 4 };
 const ABOUT: Readonly<Record<string, string>> = {
   [CLIENT]: "The process that sends your writes to the nodes.",
   [SUPERVISOR]: "Restarts a node that crashes, which then replays its log.",
@@ -77,13 +77,19 @@ export function LivingCluster({ status }: { status: Status }) {
       </div>
       <div class="captions">
         <p class={caption.isRecovery ? "caption is-recovery" : "caption"} role="status">
-          <span>{caption.says.split("\n").map(visible).join("\n")}</span>
+          <span>{headOf(caption)}</span>
           <span class="faint">{visible(caption.means)}</span>
         </p>
       </div>
       <Alert>{failure && !hasRestarted(failure.node, status) ? failure.text : undefined}</Alert>
     </section>
   );
+}
+
+/** On a phone, the steps of a recovery form a numbered list. */
+function headOf({ says, steps }: PresentCaption) {
+  const items = steps?.map((step) => <span key={step} class="stride">{` ${visible(step)}`}</span>);
+  return items ? ["Recovered:", items] : says.split("\n").map(visible).join("\n");
 }
 
 /** Says whether the picture shows the present or the past. A slow node does not end a replay that a person is reading. */
@@ -161,6 +167,7 @@ function Picture({ status, clip: frame, latest, traffic, width, interaction }: P
   const cards = frame && motion ? replayedCards(status, frame.replay, motion.shown) : present;
   const hasRoom = stage.boxes.get(CLIENT)?.height === stage.boxes.get(status.nodes[0]?.id ?? "")?.height;
   const cuts = (status.links ?? []).filter(({ cut }) => cut).map(({ between }) => between);
+  const idLength = ID_SHOWN[isCompact(status, width) ? "compact" : "usual"];
   const looks = ["stage", stage.isNarrow && "is-narrow", isCompact(status, width) && "is-compact"];
   return (
     <div class={looks.filter(Boolean).join(" ")} style={{ height: `${stage.height}px` }}>
@@ -176,7 +183,9 @@ function Picture({ status, clip: frame, latest, traffic, width, interaction }: P
         >
           <Value stored={frame ? card.stored : card.state === "down" ? undefined : values.get(card.lane)} />
           {card.locks !== undefined && <Locks text={card.locks} />}
-          {card.log && <LogEnd log={card.log} empty={card.isLogPartial ? "…" : "–"} />}
+          {card.log && (
+            <LogEnd log={card.log} empty={card.emptyLog ?? (card.isLogPartial ? "…" : "–")} idLength={idLength} />
+          )}
           {hasRoom && ABOUT[card.lane] && <span class="purpose">{ABOUT[card.lane]}</span>}
         </Card>
       ))}
@@ -197,7 +206,7 @@ function Host({ card: { host, mailbox, state } }: { card: NodeCard }) {
 }
 
 /** A filled square is a record that the protocol has flushed. */
-function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string }) {
+function LogEnd({ log, empty, idLength }: { log: readonly LogTailEntry[]; empty: string; idLength: number }) {
   return (
     <span class="log log-end">
       <span class="role">write-ahead log</span>
@@ -206,7 +215,7 @@ function LogEnd({ log, empty }: { log: readonly LogTailEntry[]; empty: string })
         <span key={`${index}`} class="records" title={visible(txn)}>
           <i class={forced ? "on-disk" : "in-memory"} />
           <b>{recordLabel(record)}</b>{" "}
-          <span class="txn">{visible(txn.length > ID_SHOWN ? `…${txn.slice(1 - ID_SHOWN)}` : txn)}</span>
+          <span class="txn">{visible(txn.length > idLength ? `…${txn.slice(1 - idLength)}` : txn)}</span>
         </span>
       ))}
     </span>
