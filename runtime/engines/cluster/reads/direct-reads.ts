@@ -10,12 +10,20 @@ import { type CheckedSnapshot, questionOf, snapshotOf } from "../../../validatio
 import type { CheckedRead } from "../../../validation/requests.js";
 import { type Readable, ReplicaView } from "./replica-view.js";
 
+/**
+ * Changing the replica costs a tight loop of reads a tenth of its throughput. So after this many random choices, the last
+ * replica answers for the rest of the period.
+ */
+const CHOICES_IN_PERIOD = 2500;
+const PERIOD_MS = 100;
+
 export class DirectReads {
   readonly #cluster: string;
   readonly #views = new Map<NodeId, ReplicaView>();
-  /** The same views, so that a random choice allocates nothing. */
-  #listed: ReplicaView[] = [];
   readonly #yielding = new Yielding();
+  #chosen: ReplicaView | undefined;
+  #choicesLeft = 0;
+  #periodEndsAt = 0;
 
   constructor(cluster: string) {
     this.#cluster = cluster;
@@ -25,14 +33,13 @@ export class DirectReads {
   add(readable: Readable): void {
     this.remove(readable.node);
     this.#views.set(readable.node, new ReplicaView(readable));
-    this.#listed = [...this.#views.values()];
   }
 
   remove(node: NodeId): void {
     const view = this.#views.get(node);
     if (!view) return;
     this.#views.delete(node);
-    this.#listed = [...this.#views.values()];
+    if (this.#chosen === view) this.#chosen = undefined;
     view.close();
   }
 
@@ -72,13 +79,14 @@ export class DirectReads {
 
   /** A random replica answers each read, as in `routing/reads.ts`. */
   #random(): ReplicaView | undefined {
-    const chosen = anyOf(this.#listed);
-    return chosen?.isServing ? chosen : anyOf(this.#listed.filter((view) => view.isServing));
+    const now = performance.now();
+    if (now >= this.#periodEndsAt) [this.#periodEndsAt, this.#choicesLeft] = [now + PERIOD_MS, CHOICES_IN_PERIOD];
+    if (this.#choicesLeft <= 0 && this.#chosen?.isServing) return this.#chosen;
+    this.#choicesLeft -= 1;
+    const serving = [...this.#views.values()].filter((view) => view.isServing);
+    this.#chosen = serving[Math.floor(Math.random() * serving.length)];
+    return this.#chosen;
   }
-}
-
-function anyOf(views: readonly ReplicaView[]): ReplicaView | undefined {
-  return views[Math.floor(Math.random() * views.length)];
 }
 
 /** Keys that may be read without a pause, and what an entry of a page counts as. */
