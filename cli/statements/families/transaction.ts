@@ -287,7 +287,7 @@ function endingText(
   const remark = [
     outcome === "not-found" &&
       view.terminal &&
-      "the cluster has no record of this id. If the id is right, the transaction has not committed, and you can retry it with that --id",
+      "the cluster has no record of this id. Check the id and your data. If nothing was written, retry with the same --id",
     repeated && `this id had already ${outcome}, so nothing ran now. To run it again, use a new id`,
     ...(repeated?.armed ?? []).map((id) => `${id} is still set to crash. To cancel, run: ${view.prefix}restart ${id}`),
     changedBy === undefined
