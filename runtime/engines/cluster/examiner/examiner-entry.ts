@@ -5,6 +5,7 @@ import { setImmediate as breathe } from "node:timers/promises";
 import { Broken } from "../../../../actors/protocol.js";
 import type { Key, Position, TxnId } from "../../../../actors/transaction.js";
 import { packed } from "../../../../storage/codec.js";
+import { isFull } from "../../../../storage/lmdb/space.js";
 import { type Copied, type Copy, compactStore, copyStore, renewCopy } from "../../../../storage/maintenance/copy.js";
 import { type Examination, entriesIn, examine } from "../../../../storage/maintenance/examination.js";
 import { historyOf, latestOf, type Wanted } from "../../../../storage/maintenance/history.js";
@@ -12,6 +13,7 @@ import { type Memory, type RowPage, SettledSnapshot } from "../../../../storage/
 import { Snapshot, type Target } from "../../../../storage/maintenance/snapshot.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { asAyesError } from "../../../api/errors.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { type ContentExamination, examineContents, type Needed, neededBy } from "./content-examination.js";
 
 /** Orders: first `open`, then one after the other. All are carried out on one snapshot. */
@@ -87,10 +89,10 @@ async function obey(order: Order): Promise<unknown> {
     return examineContents(folder, needed, order.contents.promised, (bytes) => send({ progress: bytes }));
   }
   if (!snapshot) throw new Error("nothing is open");
-  if ("copy" in order) return run(copyStore(snapshot, order.copy));
-  if ("compact" in order) return run(compactStore(snapshot, order.compact));
+  if ("copy" in order) return write(order.copy.folder, copyStore(snapshot, order.copy));
+  if ("compact" in order) return write(order.compact, compactStore(snapshot, order.compact));
   if ("promised" in order || "settled" in order || "remembered" in order) return settle(order, snapshot);
-  if ("renew" in order) return run(renewCopy(snapshot, order.renew));
+  if ("renew" in order) return write(order.renew.folder, renewCopy(snapshot, order.renew));
   if ("needed" in order) {
     needed = await run(neededBy(snapshot));
     return { bytes: needed.reduce((sum, { content }) => sum + content.size, 0) };
@@ -124,6 +126,14 @@ async function run<T>(work: Generator<number, T>): Promise<T> {
     send({ progress: step.value });
     await breathe();
   }
+}
+
+/** Others can take the room of a copy after it was measured. LMDB reports the short write that follows as an I/O error. */
+function write<T>(draft: string, work: Generator<number, T>): Promise<T> {
+  return run(work).catch((error: unknown) => {
+    if (error instanceof Broken || !tryOr(false, () => isFull(draft))) throw error;
+    throw new Broken("disk-full", `the disk has no room left for the copy in ${draft}. The original is unchanged`);
+  });
 }
 
 function failureOf(error: unknown): { code: ErrorCode; message: string } {
