@@ -19,8 +19,10 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }));
 const { tarball, paths } = pack(folder);
 
 t.test("only what runs, its types, and what tells of it", async (t) => {
-  // The page about the design links to the source of the protocols and of the main interfaces.
-  const linked = linksIn("docs/concepts/design.md").map((target) => join("docs/concepts", target));
+  // These pages link to the source of the protocols, of the main interfaces and of each requirement.
+  const linked = ["docs/concepts/design.md", "docs/start/scenarios.md"].flatMap((page) =>
+    linksIn(page).map((target) => join(dirname(page), target)),
+  );
   const others = paths.filter((path) => !linked.includes(path));
   const known =
     /^(package\.json|LICENSE|.*\.md|\.grafana\/(alerts\.yml|dashboard\.json)|docs\/pictures\/.*|cli\/commands\/grade\/.*|test\/examples\/.*\.ts|dist\/(bundled\/.*|cli\/dashboard-page\/.*|(actors|storage|runtime)\/.*\.d\.ts))$/;
