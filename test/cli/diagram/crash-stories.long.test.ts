@@ -122,8 +122,9 @@ await t.test("the story goes on when the restart of a second node frees its peer
     () => cluster.status(),
     ({ inDoubt }) => inDoubt.length === 0,
   );
+  // The supervisor can see the two exits in either order.
   const story =
-    /^c1 crashed .* n2 restarted and .* n1 and n3 learned the outcome from a peer, because n2 knew it\. n1, n2 and n3 committed/;
+    /c1 crashed .* n2 restarted and .* n1 and n3 learned the outcome from a peer, because n2 knew it\. n1, n2 and n3 committed/;
   t.match(await pauseFor(says, (text) => story.test(text), PATIENCE_MS / 4), story);
   await cluster.restart("c1");
   await write;
