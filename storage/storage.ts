@@ -42,8 +42,11 @@ export interface Storage {
   readonly frame: number;
   /** Puts everything in its place, durably. */
   settle(): void;
-  /** Bytes that may be promised. When they are few, the store frees what it can do without first. */
-  room(): number;
+  /**
+   * Returns the bytes that may be prepared. When they are few, the storage first frees what it can do without, and fills its
+   * reserve. A report leaves the reserve alone, because another node may have just freed that room for its compaction.
+   */
+  room(isReport?: boolean): number;
   /** The same for writes that free space, which may use the reserve. */
   spare(): number;
   /** Whether the reserve is being used up, as `room` has found: the log has to become shorter. */

@@ -260,12 +260,12 @@ class LmdbStorage implements Storage {
     for (const record of records) this.#promised.note(record);
   }
 
-  room(): number {
+  room(isReport = false): number {
     const free = this.#space.free - this.#owed;
     this.#lean = false;
     if (free > this.#redo.bytes + this.#changes.bytes + MARGIN_BYTES) return free;
     this.#makeRoom();
-    this.#space.keep(PAGE_BYTES);
+    if (!isReport) this.#space.keep(PAGE_BYTES);
     const { free: found, longest } = this.#space.measure(this.#owed);
     // Changes for followers can be dropped, but for the least.
     const growth = found + this.#changes.bytes - LEAST_KEPT_BYTES;

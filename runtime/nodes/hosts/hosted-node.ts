@@ -177,7 +177,7 @@ export class HostedNode implements NodeControl {
     const report = {
       ...(vouching.holds && { awaited: [...vouching.awaited] }),
       now: this.#clock.now(),
-      room: this.#storage.room(),
+      room: this.#storage.room(true),
       clock: core.positions.clock,
       validator: core.validator,
       inDoubt: core.inDoubt(),
@@ -196,7 +196,7 @@ export class HostedNode implements NodeControl {
   }
 
   measured(): Measured {
-    return this.#meter.measured(this.#storage.room());
+    return this.#meter.measured(this.#storage.room(true));
   }
 
   time(): void {

@@ -107,7 +107,7 @@ export class GatedStorage implements Storage {
   readonly commit: Storage["commit"] = (batch) => this.#gate.pass(() => this.#storage.commit(batch));
   readonly take: Storage["take"] = (batch) => this.#gate.pass(() => this.#storage.take(batch));
   readonly settle: Storage["settle"] = () => this.#gate.pass(() => this.#storage.settle());
-  readonly room: Storage["room"] = () => this.#gate.pass(() => this.#storage.room());
+  readonly room: Storage["room"] = (isReport) => this.#gate.pass(() => this.#storage.room(isReport));
   readonly spare: Storage["spare"] = () => this.#gate.pass(() => this.#storage.spare());
   readonly stats: Storage["stats"] = () => this.#gate.pass(() => this.#storage.stats());
   readonly close: Storage["close"] = () => this.#gate.pass(() => this.#storage.close());
