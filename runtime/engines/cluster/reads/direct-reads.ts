@@ -77,7 +77,7 @@ export class DirectReads {
     }
   }
 
-  /** A random replica answers each read, as in `routing/reads.ts`. */
+  /** Chooses a serving replica at random, unless the choices of this period are used up. */
   #random(): ReplicaView | undefined {
     const now = performance.now();
     if (now >= this.#periodEndsAt) [this.#periodEndsAt, this.#choicesLeft] = [now + PERIOD_MS, CHOICES_IN_PERIOD];
