@@ -1,6 +1,5 @@
 /** Direct reads go to random replicas. A tight loop keeps one only for a moment, and never keeps one that has stopped. */
 
-import { until } from "../../../../../cli/terminal/polling.js";
 import { open, settled } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
@@ -22,10 +21,19 @@ t.test("each of a few reads chooses anew", async (t) => {
   t.ok(repeats > 130 && repeats < 270, `${repeats} repeats`);
 });
 
-t.test("a tight loop still reaches every replica, and leaves one that crashes", async (t) => {
-  const last = (await replicasOf(20_000)).at(-1) ?? "";
-  await until("the loop changes its replica again", async () => new Set(await replicasOf(100)).size === 3);
-  await replicasOf(5000);
-  await cluster.crash(last, { restart: false });
-  t.notOk((await replicasOf(5000)).includes(last));
+t.test("a tight loop keeps its replica for the rest of 100 ms, unless that replica crashes", async (t) => {
+  // With the real clock, a busy machine would never reach the limit.
+  let now = Math.ceil(performance.now()) + 100;
+  performance.now = () => now;
+  t.teardown(() => void Reflect.deleteProperty(performance, "now"));
+  const differentIn = async (reads: number) => new Set(await replicasOf(reads)).size;
+  await replicasOf(2400);
+  t.equal(await differentIn(100), 3, "the first 2,500 reads choose anew");
+  now += 99;
+  t.equal(await differentIn(100), 1, "the later reads keep the replica");
+  now += 1;
+  t.equal(await differentIn(100), 3, "the next period chooses anew");
+  const kept = (await replicasOf(2500)).at(-1) ?? "";
+  await cluster.crash(kept, { restart: false });
+  t.notOk((await replicasOf(100)).includes(kept));
 });
