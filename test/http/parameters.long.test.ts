@@ -136,10 +136,11 @@ t.test("requests begin to wait for a stalled node", async () => {
     return performance.now() - began;
   };
   const check = async ({ operation, title, stated }: (typeof all)[number]) => {
-    const [usual, longer] = [Number(stated), Number(stated) + 2000];
+    const [usual, longer] = [Number(stated), Number(stated) + 4000];
     const ms = await Promise.all([timed(operation), timed(operation, longer)]);
-    // A write that waits for its turn gives up after nine tenths of its time.
-    return { title, ms, isRight: ms[0] > usual * 0.85 && ms[1] - ms[0] > 1000 };
+    // A write that waits for its turn gives up after nine tenths of its time, and the first write of a key waits a second longer
+    // than its time for the stalled node. One pair can have both cases, so its two timeouts must be far apart.
+    return { title, ms, isRight: ms[0] > usual * 0.85 && ms[1] > longer * 0.85 && ms[1] - ms[0] > 1000 };
   };
   waited = Promise.all(
     waits.map((wait) =>
