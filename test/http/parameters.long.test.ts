@@ -132,15 +132,17 @@ t.test("requests begin to wait for a stalled node", async () => {
     const began = performance.now();
     const isResult = operation.operationId === "readJobResult";
     const values = { deadlineMs: deadlineMs?.toString(), ...(isResult && { id: "waiting" }) };
-    await send(operation, values, isResult ? serving.url : stalledServing.url);
-    return performance.now() - began;
+    const { status } = await send(operation, values, isResult ? serving.url : stalledServing.url);
+    const ms = performance.now() - began;
+    // A write that waits for its turn gets 409 after nine tenths of its time. A request that reaches the stalled node ends a
+    // second after its time. One pair can have both cases, so `fullMs` converts the first case into the second.
+    return { ms, fullMs: status === 409 ? ms / 0.9 + 1000 : ms };
   };
   const check = async ({ operation, title, stated }: (typeof all)[number]) => {
-    const [usual, longer] = [Number(stated), Number(stated) + 4000];
-    const ms = await Promise.all([timed(operation), timed(operation, longer)]);
-    // A write that waits for its turn gives up after nine tenths of its time, and the first write of a key waits a second longer
-    // than its time for the stalled node. One pair can have both cases, so its two timeouts must be far apart.
-    return { title, ms, isRight: ms[0] > usual * 0.85 && ms[1] > longer * 0.85 && ms[1] - ms[0] > 1000 };
+    const [usual, longer] = [Number(stated), Number(stated) + 2000];
+    const [first, second] = await Promise.all([timed(operation), timed(operation, longer)]);
+    const isRight = first.ms > usual * 0.85 && second.ms > longer * 0.85 && second.fullMs - first.fullMs > 1000;
+    return { title, ms: [first.ms, second.ms], isRight };
   };
   waited = Promise.all(
     waits.map((wait) =>
