@@ -1,6 +1,6 @@
 /**
  * Locks on keys and ranges. A transaction gets all of its keys at once, or none. One that has to wait for another
- * (`pending-votes.ts`) holds no lock meanwhile: so there is no deadlock.
+ * (`waits/pending-votes.ts`) holds no lock meanwhile: so there is no deadlock.
  */
 
 import { PassingMap } from "./collections/passing-map.js";

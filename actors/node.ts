@@ -1,27 +1,27 @@
 /** A node: replays its log, passes each event to the part that handles it, and gathers the output of a turn. */
 
-import { type Count, Counts } from "./counts.js";
 import { Constraints } from "./data/constraints.js";
 import { Expiries } from "./data/expiry.js";
-import type { InDoubt, LogEvidence } from "./doubt.js";
-import { Followers, type Following } from "./followers.js";
-import type { ForcedOrder } from "./forced.js";
-import { type HeldWrite, HeldWrites, takesLocks } from "./held-writes.js";
+import type { Rule, Validator } from "./data/validator.js";
+import type { InDoubt, LogEvidence } from "./in-doubt/doubt.js";
+import type { ForcedOrder } from "./in-doubt/forced.js";
 import type { HeldLocks } from "./locks.js";
 import { Membership } from "./membership/membership.js";
 import { type Request, RequestQueue, refusal } from "./membership/request-queue.js";
 import type { LocalTransactions } from "./membership/state-transfer.js";
 import { type Founders, isChange, type MembershipStatus } from "./membership/view.js";
 import type { Enroll, Message, Prepare } from "./message.js";
-import { PendingVotes } from "./pending-votes.js";
 import { type Event, type Outgoing, type Output, SILENCE, type TurnOutput, type World } from "./protocol.js";
-import { Readers, type Waiting } from "./readers.js";
+import { type Count, Counts } from "./reads/counts.js";
+import { Followers, type Following } from "./reads/followers.js";
+import { Readers, type Waiting } from "./reads/readers.js";
 import type { LogRecord } from "./record.js";
 import type { Address, Millis, NodeId, Position, Reach, TxnId } from "./transaction.js";
 import { type Roles, Transactions, type TransactionsSnapshot } from "./transactions.js";
 import { type Actor, type PeerState, Turn } from "./turn.js";
-import type { Rule, Validator } from "./validator.js";
 import type { Recollection } from "./vouching/testimony.js";
+import { type HeldWrite, HeldWrites, takesLocks } from "./waits/held-writes.js";
+import { PendingVotes } from "./waits/pending-votes.js";
 
 export type NodeOptions = Actor & {
   /** How far the node has come, as its storage says; absent for a new one. */

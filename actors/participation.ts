@@ -1,6 +1,13 @@
 /** Takes part in transactions of every protocol. An id is voted on once, whichever protocol runs it. */
 
-import { applyForced, applyMismatched, type ForcedState, type FreeState, force, stepForced } from "./forced.js";
+import {
+  applyForced,
+  applyMismatched,
+  type ForcedState,
+  type FreeState,
+  force,
+  stepForced,
+} from "./in-doubt/forced.js";
 import type { Message } from "./message.js";
 import {
   type Env,

@@ -3,10 +3,10 @@
 import type { Constraints } from "./data/constraints.js";
 import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
+import type { Validator, Verdict } from "./data/validator.js";
 import type { Conflict } from "./locks.js";
 import type { Decide, Message } from "./message.js";
 import type { Append, TransactionRecord } from "./record.js";
-import type { Settings } from "./timeouts.js";
 import type {
   Address,
   ChangeQuery,
@@ -24,7 +24,7 @@ import type {
   TxnId,
   Why,
 } from "./transaction.js";
-import type { Validator, Verdict } from "./validator.js";
+import type { Settings } from "./waits/timeouts.js";
 
 export type Event =
   | { kind: "message"; source: Address; body: Message }

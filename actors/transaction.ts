@@ -99,7 +99,7 @@ export type ChangesFound = { changes: Change[]; upTo: Position } | { begin: Posi
 
 /** The commit protocol: two-phase commit with presumed abort (`2pc`), or three-phase commit (`3pc`). */
 export type ProtocolName = "2pc" | "3pc";
-/** Who decides a two-phase commit: its coordinator, its client, the only replica, or a register (`two-phase/ways.ts`). */
+/** Who decides a two-phase commit: its coordinator, its client, the only replica, or a register (`two-phase/variants/ways.ts`). */
 export type Way = "led" | "counted" | "alone" | "register" | "store";
 export type Vote = "yes" | "no" | "read";
 /** The final outcome of a transaction. */

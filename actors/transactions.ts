@@ -5,17 +5,17 @@
 
 import { isOfExpiry } from "./data/expiry.js";
 import { concernsOwn } from "./data/key-order.js";
-import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./doubt.js";
-import { type ForcedOrder, orderOf } from "./forced.js";
-import { forgetting, withNewest } from "./forgotten-ids.js";
-import { Ledger, type LedgerSnapshot } from "./ledger.js";
+import { ALWAYS, type Rule, type Validator } from "./data/validator.js";
+import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./in-doubt/doubt.js";
+import { type ForcedOrder, orderOf } from "./in-doubt/forced.js";
 import { type HeldLocks, LockTable } from "./locks.js";
 import { adopt, discard, type Outcomes } from "./membership/missed-outcomes.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
+import { forgetting, withNewest } from "./outcomes/forgotten-ids.js";
+import { Ledger, type LedgerSnapshot } from "./outcomes/ledger.js";
 import { type AnyParticipant, Participation, type Protocols } from "./participation.js";
-import type { DueVote, PendingVotes } from "./pending-votes.js";
-import { Positions, type PositionsSnapshot } from "./positions.js";
 import { assert, type Event, type Output, type Role, SILENCE, say } from "./protocol.js";
+import { Positions, type PositionsSnapshot } from "./reads/positions.js";
 import {
   type Concluded,
   type CoordinatorRecord,
@@ -29,12 +29,12 @@ import { member } from "./three-phase/member.js";
 import type { Address, Incarnation, Millis, NodeId, Reach, TxnId } from "./transaction.js";
 import type { Actor, Turn } from "./turn.js";
 import type { CoordinatorState } from "./two-phase/coordinator-state.js";
-import { OpenParts } from "./two-phase/joint-ballot.js";
 import { REPEATED } from "./two-phase/participant-state.js";
-import { COUNTED } from "./two-phase/vote-count.js";
-import { coordinator, participant } from "./two-phase/ways.js";
-import { ALWAYS, type Rule, type Validator } from "./validator.js";
+import { OpenParts } from "./two-phase/variants/joint-ballot.js";
+import { COUNTED } from "./two-phase/variants/vote-count.js";
+import { coordinator, participant } from "./two-phase/variants/ways.js";
 import { meetsExpiry } from "./vote.js";
+import type { DueVote, PendingVotes } from "./waits/pending-votes.js";
 
 /** The rules of all roles. */
 export type Roles = {

@@ -1,17 +1,17 @@
 /** One turn of a node: what its steps can see, and the output that they gather. */
 
-import type { Counts } from "./counts.js";
 import type { Constraints } from "./data/constraints.js";
 import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
 import { compareKeys, isWithin } from "./data/key-order.js";
+import { ALWAYS, type Validator, type Verdict } from "./data/validator.js";
 import { costAtMost } from "./disk-space.js";
 import type { LockTable } from "./locks.js";
 import type { Enroll } from "./message.js";
-import type { Positions } from "./positions.js";
 import type { Env, Outgoing, Output, TurnOutput, World } from "./protocol.js";
+import type { Counts } from "./reads/counts.js";
+import type { Positions } from "./reads/positions.js";
 import type { Append } from "./record.js";
-import type { Settings } from "./timeouts.js";
 import type {
   Address,
   ChangeQuery,
@@ -29,7 +29,7 @@ import type {
   TxnId,
 } from "./transaction.js";
 import { storedBy } from "./transaction.js";
-import { ALWAYS, type Validator, type Verdict } from "./validator.js";
+import type { Settings } from "./waits/timeouts.js";
 
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &

@@ -6,6 +6,7 @@ import { BEFORE_EXPIRY, expired, reindexed, rowsOf } from "./data/expiry.js";
 import { folderKeys, lacksContent, marksFor, obstacleTo, pathIn } from "./data/file.js";
 import { concernsOwn, isOwnKey } from "./data/key-order.js";
 import { LiveData } from "./data/live-data.js";
+import { objectionTo } from "./data/validator.js";
 import { addTo } from "./data/value.js";
 import { objectionOfDisk } from "./disk-space.js";
 import type { Conflict } from "./locks.js";
@@ -25,7 +26,6 @@ import {
   type Why,
   type Write,
 } from "./transaction.js";
-import { objectionTo } from "./validator.js";
 
 /** A yes with the writes to promise, or a no with the reason. */
 export type Ballot = { writes: Write[]; footprint: Footprint } | { why: Why; unfit?: Unfit[] };

@@ -30,9 +30,9 @@ import { EngineStore } from "./transactions/store.js";
 import { warnOfOptions } from "./validation/options.js";
 import { requireFsync } from "./validation/permission-model.js";
 
-// The one list of what the package exports.
-export type { Settings } from "../actors/timeouts.js";
 export type { NodeId, Outcome, ProtocolName, TxnId } from "../actors/transaction.js";
+// The one list of what the package exports.
+export type { Settings } from "../actors/waits/timeouts.js";
 export type * from "./api/cluster/backups.js";
 export type * from "./api/cluster/ballots.js";
 export type * from "./api/cluster/cluster.js";

@@ -2,9 +2,9 @@
 
 import zlib from "node:zlib";
 import { Packr } from "msgpackr";
+import { isCount, isText, listOf, type Shape } from "../actors/data/shape.js";
 import { Broken } from "../actors/protocol.js";
 import type { LogRecord } from "../actors/record.js";
-import { isCount, isText, listOf, type Shape } from "../actors/shape.js";
 import type { Key, Millis, Position, Reach, Stored, TxnId, Value, Write } from "../actors/transaction.js";
 import { type ChangeRow, spanOf } from "./changes.js";
 import type { LogRows } from "./lmdb/log-table.js";

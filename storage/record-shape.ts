@@ -1,6 +1,5 @@
 /** Checks that what was read from a log is a record with all fields of its kind: replay takes nothing else. */
 
-import type { LogRecord, Membership } from "../actors/record.js";
 import {
   type Fields,
   isCount,
@@ -13,7 +12,8 @@ import {
   record,
   type Shape,
   variants,
-} from "../actors/shape.js";
+} from "../actors/data/shape.js";
+import type { LogRecord, Membership } from "../actors/record.js";
 import type { KeyRange, Why, Write } from "../actors/transaction.js";
 
 /** The fields of each kind of record. */

@@ -227,11 +227,10 @@ t.test("the core is pure", async (t) => {
 });
 
 t.test("protocols do not import each other", async (t) => {
+  const protocolOf = (path: string) => /^actors\/([a-z]+-phase)\//.exec(path)?.[1];
   const others = ({ path, imports }: Source) =>
-    imports.filter(
-      (target) => /-phase\//.test(resolve(path, target)) && dirname(resolve(path, target)) !== dirname(path),
-    );
-  const protocols = sources.filter(({ path }) => /^actors\/[a-z]+-phase\//.test(path));
+    imports.filter((target) => ![undefined, protocolOf(path)].includes(protocolOf(resolve(path, target))));
+  const protocols = sources.filter(({ path }) => protocolOf(path));
   t.same(wrongs(others, protocols), []);
 });
 

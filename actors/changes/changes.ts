@@ -6,7 +6,7 @@
  * any step therefore has the old members or the new ones, and needs no record of the change.
  */
 
-import { RAISE } from "../positions.js";
+import { RAISE } from "../reads/positions.js";
 import type { Millis, NodeId } from "../transaction.js";
 import { epochOfNewStorage } from "./new-epoch.js";
 import { awaitVotes, inStandstill, requireAbsent, requireOthers } from "./standstill.js";

@@ -10,8 +10,8 @@
  *    expired, and its first epoch is above every attempt that a replica knows.
  */
 
-import { beginningAt } from "../forgotten-ids.js";
 import { isChangeId } from "../membership/view.js";
+import { beginningAt } from "../outcomes/forgotten-ids.js";
 import type { Concluded, Decided, Forgotten, LogRecord, Prepared, RoleName } from "../record.js";
 import { homeOf, type NodeId, type TxnId } from "../transaction.js";
 import { epochOfNewStorage } from "./new-epoch.js";

@@ -1,6 +1,6 @@
 /** The conditions that a change waits for: no transaction is open, no node needs the one that leaves, and another has the data. */
 
-import type { InDoubt } from "../doubt.js";
+import type { InDoubt } from "../in-doubt/doubt.js";
 import type { Millis, NodeId, TxnId } from "../transaction.js";
 import { listed, type Procedure, Refusal, type Sighting, step } from "./steps.js";
 

@@ -3,7 +3,7 @@
  * result back, or has the step's error thrown into it. The runtime and the simulator differ only in how they carry out a step.
  */
 
-import type { InDoubt } from "../doubt.js";
+import type { InDoubt } from "../in-doubt/doubt.js";
 import type { Enroll } from "../message.js";
 import type { Concluded, Horizon, LogRecord } from "../record.js";
 import type { Millis, NodeId, Position, TxnId } from "../transaction.js";

@@ -9,8 +9,8 @@
  */
 
 import type { Ends, Join, MembershipMessage, Offer, Past, Prepare, Rows } from "../message.js";
-import type { Positions } from "../positions.js";
 import { both, type Env, forcing, type Output, say } from "../protocol.js";
+import type { Positions } from "../reads/positions.js";
 import type { Survived } from "../record.js";
 import type { Effect, Incarnation, Millis, NodeId, Position, TxnId } from "../transaction.js";
 import { type Applicant, type LocalTransactions, Newcomer, Sponsor } from "./state-transfer.js";

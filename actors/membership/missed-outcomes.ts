@@ -1,11 +1,11 @@
 /** Brings the outcomes that a replica remembers up to date while that replica catches up (UP2, UP6). */
 
-import { forgetting, isForgotten, isTimeOrdered } from "../forgotten-ids.js";
-import type { Ledger } from "../ledger.js";
 import type { Ends, Undecided } from "../message.js";
+import { forgetting, isForgotten, isTimeOrdered } from "../outcomes/forgotten-ids.js";
+import type { Ledger } from "../outcomes/ledger.js";
 import type { AnyParticipant } from "../participation.js";
-import type { Positions } from "../positions.js";
 import { both, type Env, type Output, SILENCE } from "../protocol.js";
+import type { Positions } from "../reads/positions.js";
 import type { Concluded, HandRecord, Horizon, ParticipantRecord } from "../record.js";
 import { encodeView, isChange, VIEW_KEY } from "./view.js";
 

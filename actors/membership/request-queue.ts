@@ -1,8 +1,8 @@
 /** Requests of clients that wait at a replica which catches up, or is about to admit another one. */
 
 import type { Ask, Begin, Follow, Read } from "../message.js";
-import { COPIED } from "../positions.js";
 import type { Outgoing } from "../protocol.js";
+import { COPIED } from "../reads/positions.js";
 import type { Address, Millis, NodeId, Why } from "../transaction.js";
 import type { Membership } from "./membership.js";
 

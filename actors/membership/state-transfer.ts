@@ -9,8 +9,8 @@
 
 import { afterKey } from "../data/key-order.js";
 import { entriesIn } from "../data/page.js";
-import { FORGOTTEN_ROWS, withOwnSums } from "../forgotten-ids.js";
 import type { Begin, Ends, Message, Offer, Past, Rows, Want } from "../message.js";
+import { FORGOTTEN_ROWS, withOwnSums } from "../outcomes/forgotten-ids.js";
 import type { Env, Outgoing, Output } from "../protocol.js";
 import type { Concluded, Horizon } from "../record.js";
 import type {

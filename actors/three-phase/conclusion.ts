@@ -1,7 +1,7 @@
 /** Ends a transaction at a process: the record, the data, and the answers to all that wait. */
 
-import { isNeverForgotten } from "../forgotten-ids.js";
 import type { Decide } from "../message.js";
+import { isNeverForgotten } from "../outcomes/forgotten-ids.js";
 import { assert, type Env, type Outgoing } from "../protocol.js";
 import type { Concluded } from "../record.js";
 import { type Address, effectsAt, type NodeId, type Outcome, type Position, type Why } from "../transaction.js";

@@ -11,12 +11,12 @@
 
 import { type Asked, attemptOf, fingerprint } from "../data/hash.js";
 import { isTimed, stamped } from "../data/timestamps.js";
+import { isAsked } from "../data/validator.js";
 import { objectionToDeciding } from "../disk-space.js";
 import type { Ask, Begin, PrecommitAck, Prepare, VoteReport } from "../message.js";
 import { type Env, forcing, type Outgoing } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { NodeId, TransactionStatus, Why } from "../transaction.js";
-import { isAsked } from "../validator.js";
 import { castBallot, meetsExpiry, readLocksOf } from "../vote.js";
 import { conclude, giveUp, tell } from "./conclusion.js";
 import {

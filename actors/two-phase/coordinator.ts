@@ -8,7 +8,7 @@
  *
  * A restart sends the logged decision again: a `decided committed` without `ended` is sent until it is acknowledged. A
  * transaction that is neither in flight nor recorded is aborted, and only this role may presume so (PA5): a commit is
- * forgotten only after all that could be in doubt have acknowledged it. Other ways to a decision change parts of this page (`ways.ts`).
+ * forgotten only after all that could be in doubt have acknowledged it. Other ways to a decision change parts of this page (`variants/ways.ts`).
  */
 
 import { objectionToDeciding } from "../disk-space.js";
@@ -18,7 +18,7 @@ import type { Append, Decided, Ended } from "../record.js";
 import type { Address, NodeId, Why } from "../transaction.js";
 import * as say from "./coordinator-state.js";
 import { apply, type Client, type CoordinatorState, changed, type Step } from "./coordinator-state.js";
-import { counted, prepareOf } from "./vote-count.js";
+import { counted, prepareOf } from "./variants/vote-count.js";
 
 export class Coordinator {
   step(state: CoordinatorState, event: Event, env: Env): Step {

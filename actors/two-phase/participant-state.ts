@@ -14,7 +14,7 @@ import {
   type Why,
 } from "../transaction.js";
 import { type Ballot, readLocksOf } from "../vote.js";
-import { COUNTED } from "./vote-count.js";
+import { COUNTED } from "./variants/vote-count.js";
 
 /** `position`: the proposal while it is prepared, the final one once it is committed. `at`: for people. */
 export type ParticipantState = Pick<

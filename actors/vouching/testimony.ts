@@ -8,8 +8,8 @@
 
 import { isChangeId } from "../membership/view.js";
 import type { AnyParticipant } from "../participation.js";
-import { COPIED } from "../positions.js";
 import type { World } from "../protocol.js";
+import { COPIED } from "../reads/positions.js";
 import { type Concluded, type LogRecord, wayOf } from "../record.js";
 import { processesOf } from "../three-phase/recovery.js";
 import { homeOf, type NodeId, type Position, type TxnId } from "../transaction.js";

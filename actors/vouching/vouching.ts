@@ -9,8 +9,8 @@ import { decodeView, isChange } from "../membership/view.js";
 import type { Node } from "../node.js";
 import { Broken, type Event, type Outgoing, type Output, type World } from "../protocol.js";
 import type { Prepared } from "../record.js";
-import type { Settings } from "../timeouts.js";
 import type { Millis, NodeId, Position } from "../transaction.js";
+import type { Settings } from "../waits/timeouts.js";
 import { HeldEvents } from "./held-events.js";
 import type { Commit, Testimony, Vouch, VouchRequest } from "./messages.js";
 import {

@@ -1,8 +1,8 @@
 /** Plays one process of the playlist: a node of an up-set cluster under three-phase commit, in this process. */
 
 import type { Message } from "../../actors/message.js";
-import type { Settings } from "../../actors/timeouts.js";
 import type { NodeId } from "../../actors/transaction.js";
+import type { Settings } from "../../actors/waits/timeouts.js";
 import { within } from "../../runtime/async/deadline.js";
 import { messageOf } from "../../runtime/support/thrown-values.js";
 import { Problem } from "../terminal/problem.js";

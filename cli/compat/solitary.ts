@@ -3,8 +3,8 @@
 import type { Founders, MembershipStatus } from "../../actors/membership/view.js";
 import type { ClientMessage, Envelope, Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
-import type { Settings } from "../../actors/timeouts.js";
 import type { Address, Key, NodeId, Stored } from "../../actors/transaction.js";
+import type { Settings } from "../../actors/waits/timeouts.js";
 import { SystemClock } from "../../runtime/nodes/clock.js";
 import type { Faults } from "../../runtime/nodes/instrumentation/fault-plan.js";
 import { Journal } from "../../runtime/nodes/instrumentation/journal.js";

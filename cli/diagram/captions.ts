@@ -1,7 +1,7 @@
 /** Derives the caption of a frame from its protocol events: what each node received, logged and sent. */
 
 import type { Message } from "../../actors/message.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import { listed } from "../../runtime/support/text.js";
 import { CLIENT, type PlayedTrace } from "./causality.js";
 import type { Arrow, Break, Diagram, Fold, Mark } from "./diagram.js";

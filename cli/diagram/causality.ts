@@ -1,7 +1,7 @@
 /** Orders the events of a trace causally, whatever the clocks of the nodes say. */
 
 import type { Message } from "../../actors/message.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import type { Life, Step, Trace } from "../../runtime/api/cluster/tracing.js";
 
 /** A message that a person dropped. It is the latest message of its kind that was in flight on its link. */

@@ -2,7 +2,7 @@
 
 import type { Message } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
 import { messageText, recordText } from "../../runtime/nodes/instrumentation/journal-text.js";
 import { accountOf, type Costs, castOf } from "./account.js";

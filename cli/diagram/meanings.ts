@@ -3,7 +3,7 @@
 import type { Message } from "../../actors/message.js";
 import type { Concluded, Decided } from "../../actors/record.js";
 import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
 import { listed } from "../../runtime/support/text.js";
 import { isCommittedByClient } from "./account.js";

@@ -1,6 +1,6 @@
 /** Lays out a scene: a card for each participant, and a label for each message on its way from card to card. */
 
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import { CLIENT } from "./causality.js";
 import type { Diagram } from "./diagram.js";
 import type { Flight } from "./film.js";

@@ -2,7 +2,7 @@
 
 import { isDiscard, isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import type { Why } from "../../runtime/api/errors.js";
 import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
 import { type Cast, castOf, isCommittedByClient, stillPrepared } from "./account.js";

@@ -3,7 +3,7 @@
 import type { Message, OutcomeReport } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Outcome, Way } from "../../actors/transaction.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import type { Costs } from "./account.js";

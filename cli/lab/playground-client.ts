@@ -2,7 +2,7 @@
 
 import type { Ask, Message } from "../../actors/message.js";
 import type { Event, Outgoing } from "../../actors/protocol.js";
-import type { Counted } from "../../actors/two-phase/vote-count.js";
+import type { Counted } from "../../actors/two-phase/variants/vote-count.js";
 import type { Held } from "../../runtime/api/cluster/stepping.js";
 import { type End, VoteCounter } from "../../runtime/engines/cluster/commit/vote-counter.js";
 import type { Supervisor } from "../../runtime/nodes/supervisor/supervisor.js";

@@ -4,8 +4,8 @@ import type { Claim, Decide, Message } from "../../actors/message.js";
 import type { Outgoing } from "../../actors/protocol.js";
 import type { Address, NodeId } from "../../actors/transaction.js";
 import { PRESUMED } from "../../actors/two-phase/coordinator-state.js";
-import { standing } from "../../actors/two-phase/register.js";
-import { decisionAt } from "../../actors/two-phase/vote-count.js";
+import { standing } from "../../actors/two-phase/variants/register.js";
+import { decisionAt } from "../../actors/two-phase/variants/vote-count.js";
 
 /** What a message wants written in the store, if nothing stands there. What a participant asks about is ruled out. */
 export function claimIn(source: Address, body: Message): Claim | undefined {

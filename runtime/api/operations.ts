@@ -1,7 +1,7 @@
 /** Values, operations and checks, and the results of transactions. */
 
+import type { Rule, Validator } from "../../actors/data/validator.js";
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { Rule, Validator } from "../../actors/validator.js";
 import type { Key, KeyPart } from "./composite-keys.js";
 import type { Why } from "./errors.js";
 import type { FileCheck, FileOperation } from "./files.js";

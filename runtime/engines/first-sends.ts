@@ -8,7 +8,7 @@
  */
 
 import { PassingMap } from "../../actors/collections/passing-map.js";
-import { isTimeOrdered } from "../../actors/forgotten-ids.js";
+import { isTimeOrdered } from "../../actors/outcomes/forgotten-ids.js";
 import type { TxnId } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { OutcomeAnswer, Result } from "../api/operations.js";

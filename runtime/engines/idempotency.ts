@@ -4,7 +4,7 @@
  *
  * - A transaction function stores its return value in a hidden key, in every engine.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
- *   such record, because its ledger keeps outcomes by transaction id (`actors/ledger.ts`).
+ *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
  */
 
 import { createHash } from "node:crypto";

@@ -8,7 +8,7 @@ import { request as requestTls } from "node:https";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate } from "node:tls";
-import { type Fields, isNumber, isOne, isText, optional, record } from "../../actors/shape.js";
+import { type Fields, isNumber, isOne, isText, optional, record } from "../../actors/data/shape.js";
 import type { Millis, NodeId } from "../../actors/transaction.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";

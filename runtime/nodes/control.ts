@@ -6,14 +6,14 @@
 import type { MessagePort } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, transfer, wrap } from "comlink";
 import type { Digest } from "../../actors/data/file.js";
-import type { InDoubt, LogEvidence } from "../../actors/doubt.js";
-import type { ForcedOrder } from "../../actors/forced.js";
+import type { Rule, Validator } from "../../actors/data/validator.js";
+import type { InDoubt, LogEvidence } from "../../actors/in-doubt/doubt.js";
+import type { ForcedOrder } from "../../actors/in-doubt/forced.js";
 import type { HeldLocks } from "../../actors/locks.js";
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import type { Order } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Address, Key, Millis, NodeId, TxnId } from "../../actors/transaction.js";
-import type { Rule, Validator } from "../../actors/validator.js";
 import type { Link } from "../../actors/vouching/vouching.js";
 import type { CrashPlan, CrashPoint } from "../api/cluster/crash-points.js";
 import type { NodeDetails } from "../api/cluster/status.js";

@@ -1,9 +1,9 @@
 /** Describes a node to the thread or process that runs it, and to those who examine its data. */
 
 import { dirname, join } from "node:path";
-import type { Settings } from "../../actors/timeouts.js";
+import type { Validator } from "../../actors/data/validator.js";
 import type { Address, NodeId } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
+import type { Settings } from "../../actors/waits/timeouts.js";
 import type { LmdbOptions } from "../../storage/lmdb/options.js";
 import type { Target } from "../../storage/maintenance/snapshot.js";
 import type { MachineAddress } from "../api/cluster/shape.js";

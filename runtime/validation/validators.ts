@@ -1,7 +1,7 @@
 /** Checks rules for the votes of a node. */
 
+import type { Rule } from "../../actors/data/validator.js";
 import type { NodeId } from "../../actors/transaction.js";
-import type { Rule } from "../../actors/validator.js";
 import { AyesError } from "../api/errors.js";
 import { checkText } from "./keys.js";
 import { checkBytes, checkNumber } from "./numbers.js";

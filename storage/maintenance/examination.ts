@@ -1,8 +1,8 @@
 /** Examines a whole store: its damage, and digests by which replicas are compared. */
 
 import zlib from "node:zlib";
-import { FORGOTTEN_ROWS } from "../../actors/forgotten-ids.js";
 import { decodeView, upSetOf, VIEW_KEY, type View } from "../../actors/membership/view.js";
+import { FORGOTTEN_ROWS } from "../../actors/outcomes/forgotten-ids.js";
 import { type LogRecord, letsGo, type Survived } from "../../actors/record.js";
 import type { Key, NodeId } from "../../actors/transaction.js";
 import { decodeStored } from "../codec.js";

@@ -4,8 +4,8 @@ import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { TurnOutput } from "../../actors/protocol.js";
 import type { ChangesFound } from "../../actors/transaction.js";
-import { positionIn } from "../../actors/two-phase/by-votes.js";
-import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/vote-count.js";
+import { positionIn } from "../../actors/two-phase/variants/by-votes.js";
+import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/variants/vote-count.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 import { t } from "../tap.js";
 

@@ -1,6 +1,6 @@
 /** Ids whose outcome is forgotten: none is taken for a new one, and no new one for them. */
 
-import { beginningAt, isAhead, isForgotten, rowsWith } from "../../actors/forgotten-ids.js";
+import { beginningAt, isAhead, isForgotten, rowsWith } from "../../actors/outcomes/forgotten-ids.js";
 import type { Stored } from "../../actors/transaction.js";
 import { t } from "../tap.js";
 

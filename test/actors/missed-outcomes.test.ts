@@ -1,13 +1,13 @@
 /** UP2 and UP6: a replica catches up while outcomes are forgotten. */
 
-import { Ledger } from "../../actors/ledger.js";
 import { discard } from "../../actors/membership/missed-outcomes.js";
 import { type LocalTransactions, Sponsor } from "../../actors/membership/state-transfer.js";
+import { Ledger } from "../../actors/outcomes/ledger.js";
 import { Participation } from "../../actors/participation.js";
-import { Positions } from "../../actors/positions.js";
 import type { Env } from "../../actors/protocol.js";
+import { Positions } from "../../actors/reads/positions.js";
 import { member } from "../../actors/three-phase/member.js";
-import { participant } from "../../actors/two-phase/ways.js";
+import { participant } from "../../actors/two-phase/variants/ways.js";
 import { comparableText } from "../../runtime/engines/cluster/history/comparison.js";
 import { t } from "../tap.js";
 

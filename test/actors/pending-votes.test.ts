@@ -1,10 +1,10 @@
 /** Transactions that wait for a verdict: which answer is about which, how many may wait, and for how long. */
 
+import type { Validator } from "../../actors/data/validator.js";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Event } from "../../actors/protocol.js";
-import { COUNTED } from "../../actors/two-phase/vote-count.js";
-import type { Validator } from "../../actors/validator.js";
+import { COUNTED } from "../../actors/two-phase/variants/vote-count.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 import { t } from "../tap.js";
 

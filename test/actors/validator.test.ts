@@ -1,7 +1,7 @@
 /** The rules for votes: which keys a pattern means, what counts as bytes, and how a rule reads. */
 
+import { ALWAYS, objectionTo, succeed, type Validator, validatorText } from "../../actors/data/validator.js";
 import type { Value } from "../../actors/transaction.js";
-import { ALWAYS, objectionTo, succeed, type Validator, validatorText } from "../../actors/validator.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 import { t } from "../tap.js";

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SETTINGS } from "../../actors/timeouts.js";
+import { SETTINGS } from "../../actors/waits/timeouts.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Exit, Host, StartHost } from "../../runtime/nodes/hosts/host.js";
 import type { NodeSpec } from "../../runtime/nodes/node-spec.js";

@@ -3,7 +3,7 @@
 import { constraintKey } from "../../actors/data/constraints.js";
 import { type Digest, type FileRow, fileKey, pathIn } from "../../actors/data/file.js";
 import type { Kind } from "../../actors/data/value-rules.js";
-import type { ForcedOrder } from "../../actors/forced.js";
+import type { ForcedOrder } from "../../actors/in-doubt/forced.js";
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import type { Check, Key, Operation, Value } from "../../actors/transaction.js";
 

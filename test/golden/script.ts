@@ -17,6 +17,7 @@
  * - `log`, `data`, `locks`, `positions`, `contents`, `members`, `forced`, `doubt` with a node: show its state
  */
 
+import { ALWAYS, type Rule, type Validator, validatorText } from "../../actors/data/validator.js";
 import type { Message } from "../../actors/message.js";
 import {
   type Check,
@@ -29,9 +30,8 @@ import {
   type Why,
 } from "../../actors/transaction.js";
 import type { Roles } from "../../actors/transactions.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
-import { type Counted, decisionOf, jointOf, requestOf } from "../../actors/two-phase/vote-count.js";
-import { ALWAYS, type Rule, type Validator, validatorText } from "../../actors/validator.js";
+import { REGISTER } from "../../actors/two-phase/variants/register.js";
+import { type Counted, decisionOf, jointOf, requestOf } from "../../actors/two-phase/variants/vote-count.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
 import { CRASH_POINTS, type CrashPlan, type CrashPoint } from "../../runtime/api/cluster/crash-points.js";
 import { keyText, rangeText } from "../../runtime/nodes/instrumentation/journal-text.js";

@@ -2,10 +2,10 @@
 
 import type { Claim, Envelope, Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
-import type { Settings } from "../../actors/timeouts.js";
 import type { Address, Key, Millis, NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
 import type { Roles } from "../../actors/transactions.js";
-import { REGISTER, standing } from "../../actors/two-phase/register.js";
+import { REGISTER, standing } from "../../actors/two-phase/variants/register.js";
+import type { Settings } from "../../actors/waits/timeouts.js";
 import { answersTo, claimIn } from "../../cli/prove/deciding-store.js";
 import type { CrashPlan, CrashPoint } from "../../runtime/api/cluster/crash-points.js";
 import type { JournalLine } from "../../runtime/api/cluster/journal.js";

@@ -3,7 +3,7 @@
 import { prefixRange } from "../../actors/data/key-order.js";
 import type { Message, Read, Values } from "../../actors/message.js";
 import type { Check, Millis, NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
-import { decisionOf, requestOf } from "../../actors/two-phase/vote-count.js";
+import { decisionOf, requestOf } from "../../actors/two-phase/variants/vote-count.js";
 import { t } from "../tap.js";
 import { Stage } from "./stage.js";
 

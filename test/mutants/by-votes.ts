@@ -2,10 +2,10 @@
 
 import type { Mutant } from "./mutants.js";
 
-const BY_VOTES = "actors/two-phase/by-votes.js";
+const BY_VOTES = "actors/two-phase/variants/by-votes.js";
 const COORDINATOR = "actors/two-phase/coordinator.js";
-const EARLIER = "actors/two-phase/earlier-runs.js";
-const JOINT = "actors/two-phase/joint-ballot.js";
+const EARLIER = "actors/two-phase/variants/earlier-runs.js";
+const JOINT = "actors/two-phase/variants/joint-ballot.js";
 const STATE = "actors/two-phase/coordinator-state.js";
 const FIRST_SENDS = "runtime/engines/first-sends.js";
 const SERVER = "test/runtime/engines/remote/first-sends.test.js";
@@ -18,7 +18,7 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     test: EXPLORER,
     patches: [
       {
-        file: "actors/two-phase/vote-count.js",
+        file: "actors/two-phase/variants/vote-count.js",
         find: "return yes.length === participants.length",
         put: "return yes.length > 0",
       },

@@ -41,12 +41,12 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   {
     name: "a reader is shown what a crash takes back",
     test: TURNS,
-    patches: [{ file: "actors/counts.js", find: "shows: true", put: "shows: undefined" }],
+    patches: [{ file: "actors/reads/counts.js", find: "shows: true", put: "shows: undefined" }],
   },
   {
     name: "a follower is told a position that is not durable",
     test: TURNS,
-    patches: [{ file: "actors/followers.js", find: "shows: true", put: "shows: undefined" }],
+    patches: [{ file: "actors/reads/followers.js", find: "shows: true", put: "shows: undefined" }],
   },
   {
     name: "what rests leaves though its commit failed",

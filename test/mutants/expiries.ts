@@ -5,7 +5,7 @@ import type { Mutant } from "./mutants.js";
 const EXPIRY = "actors/data/expiry.js";
 const BALLOT = "actors/vote.js";
 const GOLDEN = "test/golden/golden.test.js";
-const READERS = "actors/readers.js";
+const READERS = "actors/reads/readers.js";
 const NODE = "actors/node.js";
 
 export const EXPIRY_MUTANTS: readonly Mutant[] = [
@@ -49,7 +49,11 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     name: "removals displace the outcomes of clients",
     test: "test/runtime/engines/cluster/expiry/outages.test.js",
     patches: [
-      { file: "actors/ledger.js", find: "this.#finished.size - this.#removals.size", put: "this.#finished.size" },
+      {
+        file: "actors/outcomes/ledger.js",
+        find: "this.#finished.size - this.#removals.size",
+        put: "this.#finished.size",
+      },
     ],
   },
   {

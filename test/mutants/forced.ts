@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutants.js";
 
-const FORCED = "actors/forced.js";
+const FORCED = "actors/in-doubt/forced.js";
 const GOLDEN = "test/golden/golden.test.js";
 
 export const FORCED_MUTANTS: readonly Mutant[] = [

@@ -22,12 +22,12 @@ export type Mutant = {
 
 const LOOP = "runtime/nodes/loop.js";
 const TRANSACTIONS = "actors/transactions.js";
-const LEDGER = "actors/ledger.js";
+const LEDGER = "actors/outcomes/ledger.js";
 const COORDINATOR = "actors/two-phase/coordinator.js";
 const ANSWERS = "actors/two-phase/coordinator-state.js";
 const PARTICIPANT = "actors/two-phase/participant.js";
 const PROMISES = "actors/two-phase/participant-state.js";
-const PENDING_VOTES = "actors/pending-votes.js";
+const PENDING_VOTES = "actors/waits/pending-votes.js";
 const VERDICTS = "test/actors/pending-votes.test.js";
 const GOLDEN = "test/golden/golden.test.js";
 const TURNS = "test/runtime/nodes/loop.test.js";
@@ -167,12 +167,16 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "stale read during in-doubt",
-    patches: [{ file: "actors/readers.js", find: 'read.consistency === "linearizable" ?', put: "false ?" }],
+    patches: [{ file: "actors/reads/readers.js", find: 'read.consistency === "linearizable" ?', put: "false ?" }],
   },
   {
     name: "reader not woken",
     patches: [
-      { file: "actors/readers.js", find: "if (this.#waiting.length === 0)\n            return [];", put: "return [];" },
+      {
+        file: "actors/reads/readers.js",
+        find: "if (this.#waiting.length === 0)\n            return [];",
+        put: "return [];",
+      },
     ],
   },
   {

@@ -2,8 +2,8 @@
 
 import type { Mutant } from "./mutants.js";
 
-const ALONE = "actors/two-phase/alone.js";
-const CAREFUL = "actors/two-phase/careful-coordinator.js";
+const ALONE = "actors/two-phase/variants/alone.js";
+const CAREFUL = "actors/two-phase/variants/careful-coordinator.js";
 const EXPLORER = "test/cli/prove/exploration/exploration-one-phase.test.js";
 const CONVERSATIONS = "test/golden/golden.test.js";
 
@@ -51,7 +51,7 @@ export const ONE_PHASE_MUTANTS: readonly Mutant[] = [
     test: CONVERSATIONS,
     patches: [
       {
-        file: "actors/two-phase/earlier-runs.js",
+        file: "actors/two-phase/variants/earlier-runs.js",
         find: "if (isAlone || isUnknown)",
         put: 'if (prepare.way === "alone")',
       },

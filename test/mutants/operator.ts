@@ -5,7 +5,7 @@ import type { Mutant } from "./mutants.js";
 const CHANGES = "actors/changes/changes.js";
 const STANDSTILL = "actors/changes/standstill.js";
 const REBUILT_LOG = "actors/changes/rebuilt-log.js";
-const BY_VOTES = "actors/two-phase/by-votes.js";
+const BY_VOTES = "actors/two-phase/variants/by-votes.js";
 const VOUCHING = "actors/vouching/vouching.js";
 const MISSED = "actors/membership/missed-outcomes.js";
 const CONCLUSION = "actors/three-phase/conclusion.js";
@@ -40,7 +40,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     "finish?.(true);",
   ),
   changed("ONE6, the commits of an only replica are unknown", BY_VOTES, " || wasAlone === true", ""),
-  changed("POS8, positions do not rise", "actors/positions.js", "const RAISE = 2 ** 35;", "const RAISE = 0;"),
+  changed("POS8, positions do not rise", "actors/reads/positions.js", "const RAISE = 2 ** 35;", "const RAISE = 0;"),
   changed("POS9, a commit lies below a lost proposal", BY_VOTES, "env.floor ?? 0", "0"),
   changed("MEM1, a removal is not written to disk", CHANGES, 'else\n        yield* step("saveMembers", after);', ""),
   changed(

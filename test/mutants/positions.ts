@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutants.js";
 
-const POSITIONS = "actors/positions.js";
+const POSITIONS = "actors/reads/positions.js";
 
 export const POSITION_MUTANTS: readonly Mutant[] = [
   {
@@ -29,7 +29,7 @@ export const POSITION_MUTANTS: readonly Mutant[] = [
     name: "a decision stands where the last vote proposed, not where the highest did",
     patches: [
       {
-        file: "actors/two-phase/vote-count.js",
+        file: "actors/two-phase/variants/vote-count.js",
         find: "position: Math.max(count.position, position)",
         put: "position",
       },

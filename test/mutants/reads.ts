@@ -2,9 +2,9 @@
 
 import type { Mutant } from "./mutants.js";
 
-const READERS = "actors/readers.js";
+const READERS = "actors/reads/readers.js";
 const CHECK = "actors/data/check.js";
-const HELD = "actors/held-writes.js";
+const HELD = "actors/waits/held-writes.js";
 const NODE = "actors/node.js";
 const STEADY = "test/golden/steady-writes.test.js";
 const LOCKS = "actors/locks.js";

@@ -2,9 +2,9 @@
 
 import type { Mutant } from "./mutants.js";
 
-const REGISTER = "actors/two-phase/register.js";
-const EARLIER = "actors/two-phase/earlier-runs.js";
-const BY_STORE = "actors/two-phase/by-store.js";
+const REGISTER = "actors/two-phase/variants/register.js";
+const EARLIER = "actors/two-phase/variants/earlier-runs.js";
+const BY_STORE = "actors/two-phase/variants/by-store.js";
 const EXPLORER = "test/cli/prove/exploration/exploration-register.test.js";
 const CONVERSATIONS = "test/golden/golden.test.js";
 

@@ -4,7 +4,7 @@
  */
 
 import { isEnd } from "../../../actors/record.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import { listed } from "../../../runtime/support/text.js";

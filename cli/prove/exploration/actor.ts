@@ -5,9 +5,9 @@ import type { Message } from "../../../actors/message.js";
 import { Node, type NodeSnapshot } from "../../../actors/node.js";
 import type { Event, Outgoing, Output, TurnOutput } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Entry, Key, KeyRange, NodeId, Stored, Write } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import { misfit } from "../../../runtime/validation/json-schema.js";
 
 export type Cell = Stored & { key: Key };

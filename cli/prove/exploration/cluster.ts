@@ -1,11 +1,11 @@
 /** Two-phase commit as a transition system: every event at any node, in any order, and crashes within a bound. */
 
+import { ALWAYS, succeed } from "../../../actors/data/validator.js";
 import type { Begin } from "../../../actors/message.js";
 import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
-import { jointOf } from "../../../actors/two-phase/vote-count.js";
-import { ALWAYS, succeed } from "../../../actors/validator.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
+import { jointOf } from "../../../actors/two-phase/variants/vote-count.js";
 import type { Actor, Cell, Happening } from "./actor.js";
 import { Cast, CLIENT, type Consequence, letter, TOLD } from "./cast.js";
 import { emptyRegister } from "./explored-register.js";

@@ -7,9 +7,9 @@
 import type { Claim } from "../../../actors/message.js";
 import { Node } from "../../../actors/node.js";
 import type { Decided, LogRecord } from "../../../actors/record.js";
-import { SETTINGS } from "../../../actors/timeouts.js";
 import type { TxnId } from "../../../actors/transaction.js";
-import { REGISTER, standing } from "../../../actors/two-phase/register.js";
+import { REGISTER, standing } from "../../../actors/two-phase/variants/register.js";
+import { SETTINGS } from "../../../actors/waits/timeouts.js";
 import { answersTo, claimIn } from "../deciding-store.js";
 import type { Actor, Happening, Play, Turn } from "./actor.js";
 

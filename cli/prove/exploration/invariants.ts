@@ -2,8 +2,8 @@
 
 import { type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
 import type { Outcome, TxnId } from "../../../actors/transaction.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
-import { COUNTED } from "../../../actors/two-phase/vote-count.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
+import { COUNTED } from "../../../actors/two-phase/variants/vote-count.js";
 import { once } from "../cached.js";
 import type { Actor } from "./actor.js";
 import { canonicalText } from "./canonical.js";

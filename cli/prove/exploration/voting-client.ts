@@ -5,7 +5,7 @@
 
 import type { Message } from "../../../actors/message.js";
 import type { NodeId, TxnId, Why } from "../../../actors/transaction.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import {
   COUNTED,
   type Count,
@@ -14,7 +14,7 @@ import {
   decisionOf,
   isComplete,
   requestOf,
-} from "../../../actors/two-phase/vote-count.js";
+} from "../../../actors/two-phase/variants/vote-count.js";
 import type { Happening } from "./actor.js";
 import { type Cast, CLIENT, letter, TOLD } from "./cast.js";
 

@@ -1,14 +1,14 @@
 /** Simulates a node: the shipped core and loop on a disk in memory, with crashes, pauses and wrong clocks. */
 
 import { type Members, orderOf } from "../../../actors/changes/steps.js";
-import type { InDoubt } from "../../../actors/doubt.js";
+import type { InDoubt } from "../../../actors/in-doubt/doubt.js";
 import type { Envelope, Order } from "../../../actors/message.js";
 import { Node } from "../../../actors/node.js";
 import { Broken, type Output } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Millis, NodeId } from "../../../actors/transaction.js";
 import { Vouching } from "../../../actors/vouching/vouching.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Strike } from "../../../runtime/nodes/instrumentation/fault-plan.js";
 import { Journal } from "../../../runtime/nodes/instrumentation/journal.js";

@@ -10,8 +10,8 @@ import {
   type TxnId,
   type Why,
 } from "../../../actors/transaction.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
-import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/vote-count.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
+import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/variants/vote-count.js";
 import { type GivenUp, VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";

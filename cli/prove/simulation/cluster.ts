@@ -1,13 +1,13 @@
 /** Simulates a cluster in one thread: nodes, network, failure detector and supervisor in one simulated time. */
 
 import type { Members } from "../../../actors/changes/steps.js";
-import { isTimeOrdered } from "../../../actors/forgotten-ids.js";
 import type { Envelope } from "../../../actors/message.js";
+import { isTimeOrdered } from "../../../actors/outcomes/forgotten-ids.js";
 import { Broken } from "../../../actors/protocol.js";
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
-import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REMEMBERED_LEAST } from "../../../actors/two-phase/variants/by-votes.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";

@@ -1,8 +1,8 @@
 /** Draws the plan of a simulated run from its seed: clients, faults and chances as plain data, which can be made smaller. */
 
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
 import { drawConnections } from "./connections.js";

@@ -3,7 +3,7 @@
 import type { Claim, Envelope, Message } from "../../../actors/message.js";
 import type { Outgoing } from "../../../actors/protocol.js";
 import type { Millis, TxnId } from "../../../actors/transaction.js";
-import { standing } from "../../../actors/two-phase/register.js";
+import { standing } from "../../../actors/two-phase/variants/register.js";
 import type { Agenda } from "./agenda.js";
 
 /** How long an entry stays that may go. */

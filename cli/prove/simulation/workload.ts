@@ -3,7 +3,7 @@
 import { mayExpire } from "../../../actors/data/expiry.js";
 import type { Consistency } from "../../../actors/message.js";
 import type { Check, Key, Millis, NodeId, Operation, ProtocolName, TxnId } from "../../../actors/transaction.js";
-import type { Joinable } from "../../../actors/two-phase/vote-count.js";
+import type { Joinable } from "../../../actors/two-phase/variants/vote-count.js";
 import type { Send } from "./connections.js";
 import type { Deed } from "./deeds.js";
 import type { Upload } from "./files.js";

@@ -1,6 +1,6 @@
 /** `node` and `repair`: replicas are added, removed, replaced, or given a new store. */
 
-import { validatorText } from "../../../actors/validator.js";
+import { validatorText } from "../../../actors/data/validator.js";
 import type { Added, Removed } from "../../../runtime/api/cluster/nodes.js";
 import type { Repaired } from "../../../runtime/api/cluster/repair.js";
 import { counted } from "../../terminal/amounts.js";

@@ -1,6 +1,6 @@
 /** `status` shows the state of each node, and `locks` shows their locked keys. */
 
-import { validatorText } from "../../../actors/validator.js";
+import { validatorText } from "../../../actors/data/validator.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus, Key } from "../../../runtime/api/operations.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";

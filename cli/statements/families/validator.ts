@@ -1,6 +1,6 @@
 /** `validator`: the rule by which a node votes. */
 
-import { type Rule, validatorText } from "../../../actors/validator.js";
+import { type Rule, validatorText } from "../../../actors/data/validator.js";
 import { RULES } from "../../../runtime/validation/validators.js";
 import { type Arguments, choiceOf, numberOf, textOf } from "../parsing/arguments.js";
 import type { Family } from "../statement-family.js";

@@ -1,6 +1,6 @@
 /** The API of a cluster, the same whether it is embedded or reached over a connection. */
 
-import type { Rule, Validator } from "../../../actors/validator.js";
+import type { Rule, Validator } from "../../../actors/data/validator.js";
 import type { Collection, CollectionName, Schema } from "../collections.js";
 import type { Key } from "../composite-keys.js";
 import type { Files, FileTraffic } from "../files.js";

@@ -1,10 +1,10 @@
 /** The lines of a node's journal, which listeners and recordings receive. */
 
+import type { Validator } from "../../../actors/data/validator.js";
 import type { Message } from "../../../actors/message.js";
 import type { Event } from "../../../actors/protocol.js";
 import type { Append } from "../../../actors/record.js";
 import type { Address, ChangesFound, Effect, Key, Millis, NodeId } from "../../../actors/transaction.js";
-import type { Validator } from "../../../actors/validator.js";
 
 /** A turn as it happened. The only format behind golden conversations, traces and diagrams. */
 export type JournalLine = {

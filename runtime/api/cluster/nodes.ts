@@ -1,6 +1,6 @@
 /** Replicas that are added, removed and replaced while the cluster runs. */
 
-import type { Validator } from "../../../actors/validator.js";
+import type { Validator } from "../../../actors/data/validator.js";
 import type { OptionRules } from "../option-rules.js";
 
 /** Changes the replicas of a running cluster. */

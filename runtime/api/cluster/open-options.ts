@@ -1,7 +1,7 @@
 /** Options of `open`, and the parts of which a cluster is made. */
 
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { Log } from "../log.js";
 import type { OptionRules } from "../option-rules.js";
 import type { Stores } from "../participants.js";

@@ -1,10 +1,10 @@
 /** The format of recordings: one entry in each line, from which every node can be run again turn by turn. */
 
+import type { Validator } from "../../../actors/data/validator.js";
 import type { NodeSnapshot } from "../../../actors/node.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Settings } from "../../../actors/timeouts.js";
 import type { Entry, Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
-import type { Validator } from "../../../actors/validator.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { JournalLine } from "./journal.js";
 import type { Membership } from "./shape.js";
 import type { Life } from "./tracing.js";

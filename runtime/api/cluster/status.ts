@@ -1,8 +1,8 @@
 /** The results of `status()` and `locks()`. */
 
+import type { Validator } from "../../../actors/data/validator.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Outcome, ProtocolName } from "../../../actors/transaction.js";
-import type { Validator } from "../../../actors/validator.js";
 import type { Key } from "../composite-keys.js";
 import type { ErrorCode } from "../error-codes.js";
 import type { ForcedOutcome, InDoubtStatus } from "../in-doubt.js";

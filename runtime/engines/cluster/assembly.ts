@@ -1,7 +1,7 @@
 /** Assembles an embedded cluster: its parts, how they know each other, and in which order they begin and end. */
 
 import type { NodeId } from "../../../actors/transaction.js";
-import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
+import { REMEMBERED_LEAST } from "../../../actors/two-phase/variants/by-votes.js";
 import { isFull } from "../../../storage/lmdb/space.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Result } from "../../api/operations.js";

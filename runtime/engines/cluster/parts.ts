@@ -1,7 +1,7 @@
 /** What the parts of an embedded cluster are made from. */
 
+import type { Validator } from "../../../actors/data/validator.js";
 import type { NodeId } from "../../../actors/transaction.js";
-import type { Validator } from "../../../actors/validator.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Distance } from "../../nodes/hosts/distance.js";

@@ -1,6 +1,6 @@
 /** Describes what a restarted node has found in its write-ahead log, and what it does about each unfinished transaction. */
 
-import type { InDoubt } from "../../../actors/doubt.js";
+import type { InDoubt } from "../../../actors/in-doubt/doubt.js";
 import type { Node } from "../../../actors/node.js";
 import type { LogEntry } from "../../api/log.js";
 import { plural } from "../../support/text.js";

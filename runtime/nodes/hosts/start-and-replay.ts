@@ -1,6 +1,6 @@
 /** Starts a node: opens its storage, replays its write-ahead log, and then serves. */
 
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import { Vouching } from "../../../actors/vouching/vouching.js";
 import { LogTail } from "../instrumentation/log-tail.js";
 import { NodeMeter } from "../instrumentation/node-meter.js";

@@ -8,7 +8,7 @@ import type { MembershipMessage, Message, Page, Read, Values } from "../../../ac
 import type { Event } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Key, KeyRange, Stored, TransactionStatus, Why } from "../../../actors/transaction.js";
-import { JOINT } from "../../../actors/two-phase/joint-ballot.js";
+import { JOINT } from "../../../actors/two-phase/variants/joint-ballot.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 
 const DIGEST_SHOWN = 8;

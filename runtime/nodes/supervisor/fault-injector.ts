@@ -1,7 +1,7 @@
 /** Injects faults into a running cluster: nodes that crash or pause, links that lose or delay messages. */
 
 import type { NodeId } from "../../../actors/transaction.js";
-import { REGISTER } from "../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import type { CrashPlan } from "../../api/cluster/crash-points.js";
 import type { Disturbing, LinkStatus } from "../../api/cluster/fault-injection.js";
 import type { Shape } from "../../api/cluster/shape.js";

@@ -1,8 +1,6 @@
 /** Checks that what came over a stream is a message with all fields of its kind: the core takes nothing else. */
 
 import type { RangeQuery } from "../../../actors/data/key-order.js";
-import type { Envelope, Message, Page, Part, Unfit } from "../../../actors/message.js";
-import type { Concluded } from "../../../actors/record.js";
 import {
   type Fields,
   isCount,
@@ -15,7 +13,9 @@ import {
   record,
   type Shape,
   variants,
-} from "../../../actors/shape.js";
+} from "../../../actors/data/shape.js";
+import type { Envelope, Message, Page, Part, Unfit } from "../../../actors/message.js";
+import type { Concluded } from "../../../actors/record.js";
 import type {
   Change,
   Check,

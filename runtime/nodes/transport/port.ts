@@ -5,8 +5,8 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
+import { countOf } from "../../../actors/data/shape.js";
 import type { Begin, Envelope, Message, Prepare } from "../../../actors/message.js";
-import { countOf } from "../../../actors/shape.js";
 import type { Check, Operation, Value } from "../../../actors/transaction.js";
 
 type Cell = Value | number | Operation | Check | Message | Envelope;

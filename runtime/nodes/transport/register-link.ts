@@ -9,10 +9,10 @@
  * neither claims nor deletes once there is a higher one (MEM10).
  */
 
+import { type Fields, isCount, isOne, isText, optional, record } from "../../../actors/data/shape.js";
 import type { Claim, Envelope, Message } from "../../../actors/message.js";
-import { type Fields, isCount, isOne, isText, optional, record } from "../../../actors/shape.js";
 import type { NodeId, TxnId } from "../../../actors/transaction.js";
-import { REGISTER, standing } from "../../../actors/two-phase/register.js";
+import { REGISTER, standing } from "../../../actors/two-phase/variants/register.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { type Answer, EtcdClient, type TransactionOfEtcd } from "../../network/etcd/client.js";

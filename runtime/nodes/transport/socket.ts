@@ -5,8 +5,8 @@ import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync } from
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { type Fields, isCount, isOne, isText, record } from "../../../actors/data/shape.js";
 import type { Envelope } from "../../../actors/message.js";
-import { type Fields, isCount, isOne, isText, record } from "../../../actors/shape.js";
 import type { Address } from "../../../actors/transaction.js";
 import { socketPath } from "../../../storage/system.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";

@@ -5,7 +5,7 @@ import { serialize } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
 import type { Begin, Envelope, Message } from "../../../actors/message.js";
 import type { Check, Operation } from "../../../actors/transaction.js";
-import { prepareOf, requestOf } from "../../../actors/two-phase/vote-count.js";
+import { prepareOf, requestOf } from "../../../actors/two-phase/variants/vote-count.js";
 import { hearFrom, PortSender } from "../../../runtime/nodes/transport/port.js";
 import { envelope } from "../../contract/links.js";
 import { t } from "../../tap.js";

@@ -4,7 +4,6 @@ import type { Envelope, Message } from "../../../actors/message.js";
 import { Node } from "../../../actors/node.js";
 import { Broken } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Settings } from "../../../actors/timeouts.js";
 import type {
   ChangeQuery,
   ChangesFound,
@@ -15,6 +14,7 @@ import type {
   Reach,
   Stored,
 } from "../../../actors/transaction.js";
+import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { Moment } from "../../../runtime/api/cluster/crash-points.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Clock } from "../../../runtime/nodes/clock.js";

@@ -14,7 +14,7 @@ import {
   wayOf,
 } from "../../../../actors/record.js";
 import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Why, Write } from "../../../../actors/transaction.js";
-import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
+import { COUNTED } from "../../../../actors/two-phase/variants/vote-count.js";
 import { footprintOf } from "../../../../actors/vote.js";
 import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
 import type { Membership } from "../../../../runtime/api/cluster/shape.js";

@@ -2,8 +2,8 @@
 
 import { EXPIRIES, expiryIn, expiryKey, isExpiry } from "../../../../actors/data/expiry.js";
 import { prefixRange } from "../../../../actors/data/key-order.js";
-import { FORGOTTEN_ROWS } from "../../../../actors/forgotten-ids.js";
 import { VIEW_KEY } from "../../../../actors/membership/view.js";
+import { FORGOTTEN_ROWS } from "../../../../actors/outcomes/forgotten-ids.js";
 import {
   type Key,
   type NodeId,

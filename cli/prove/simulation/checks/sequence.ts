@@ -2,7 +2,7 @@
 
 import { isOwnKey } from "../../../../actors/data/key-order.js";
 import { isChangeId, VIEW_KEY } from "../../../../actors/membership/view.js";
-import { RAISE } from "../../../../actors/positions.js";
+import { RAISE } from "../../../../actors/reads/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
 import type { SimulatedCluster } from "../cluster.js";
 import type { SimulatedFollower } from "../follower.js";

@@ -1,9 +1,9 @@
-/** Commits several transactions with one prepare record (JOINT1). The rules are in `actors/two-phase/joint-ballot.ts`. */
+/** Commits several transactions with one prepare record (JOINT1). The rules are in `actors/two-phase/variants/joint-ballot.ts`. */
 
 import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
-import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
+import { isTimeOrdered } from "../../../../actors/outcomes/forgotten-ids.js";
 import type { Key, Millis, Why } from "../../../../actors/transaction.js";
-import { jointOf, standingOf } from "../../../../actors/two-phase/vote-count.js";
+import { jointOf, standingOf } from "../../../../actors/two-phase/variants/vote-count.js";
 import type { Result } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
 import { Bounded } from "../../../support/bounded-map.js";

@@ -1,12 +1,12 @@
 /**
- * Transactions that replicas have promised, and that a store decides (`actors/two-phase/by-store.ts`). The program that runs one
+ * Transactions that replicas have promised, and that a store decides (`actors/two-phase/variants/by-store.ts`). The program that runs one
  * is told when it may commit there. When it is gone or silent, another program that has the store is asked how the transaction
  * has ended.
  */
 
 import type { Ack, Decide, Inquire } from "../../../../actors/message.js";
 import type { Millis, NodeId, Position, TxnId } from "../../../../actors/transaction.js";
-import { type Counted, decisionAt } from "../../../../actors/two-phase/vote-count.js";
+import { type Counted, decisionAt } from "../../../../actors/two-phase/variants/vote-count.js";
 import type { Claim } from "../../../api/cluster/decisions.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Ending } from "../../../api/participants.js";

@@ -1,6 +1,6 @@
 /**
  * Counts the votes on transactions that need no coordinator (VOTE1): two messages between threads less, and one flush. The
- * rules are in `actors/two-phase/by-votes.ts`.
+ * rules are in `actors/two-phase/variants/by-votes.ts`.
  */
 
 import { PassingMap } from "../../../../actors/collections/passing-map.js";
@@ -14,7 +14,7 @@ import {
   decisionOf,
   isComplete,
   requestOf,
-} from "../../../../actors/two-phase/vote-count.js";
+} from "../../../../actors/two-phase/variants/vote-count.js";
 import { Buckets } from "../../../diagnostics/histogram.js";
 import type { Clock } from "../../../nodes/clock.js";
 

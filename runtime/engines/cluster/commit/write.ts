@@ -2,7 +2,7 @@
 
 import type { Begin } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import type { Counted } from "../../../../actors/two-phase/vote-count.js";
+import type { Counted } from "../../../../actors/two-phase/variants/vote-count.js";
 import type { Result } from "../../../api/operations.js";
 import type { Deadline } from "../../../async/deadline.js";
 import { notBegun, positionOf, resultOf } from "../../../encoding/results.js";

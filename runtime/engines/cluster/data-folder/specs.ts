@@ -1,9 +1,9 @@
 /** Makes the specification of each node of a cluster: what it starts with. */
 
 import { join } from "node:path";
-import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
+import type { Validator } from "../../../../actors/data/validator.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import type { Validator } from "../../../../actors/validator.js";
+import { SETTINGS, type Settings } from "../../../../actors/waits/timeouts.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { isTraced } from "../../../diagnostics/tracing.js";
 import type { NodeSpec, RegisterPlace } from "../../../nodes/node-spec.js";

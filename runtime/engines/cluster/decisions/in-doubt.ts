@@ -10,7 +10,7 @@ import {
   type ParticipantEvidence,
   type Promised,
   promiseIn,
-} from "../../../../actors/doubt.js";
+} from "../../../../actors/in-doubt/doubt.js";
 import type { Outcome, Position, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../../../api/in-doubt.js";

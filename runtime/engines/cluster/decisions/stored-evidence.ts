@@ -1,6 +1,6 @@
 /** Reads what the log of a node that is down proves about transactions in doubt. */
 
-import { type LogEvidence, storedEvidenceOf } from "../../../../actors/doubt.js";
+import { type LogEvidence, storedEvidenceOf } from "../../../../actors/in-doubt/doubt.js";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { TxnId } from "../../../../actors/transaction.js";
 import type { NodeSpec } from "../../../nodes/node-spec.js";

@@ -3,7 +3,7 @@
  * votes. A content is a stream of pieces, each answered when it is written.
  */
 
-import { isCount, isOne, isText, optional, record, type Shape } from "../../../../actors/shape.js";
+import { isCount, isOne, isText, optional, record, type Shape } from "../../../../actors/data/shape.js";
 import { isErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Content } from "../../../encoding/file-contents.js";

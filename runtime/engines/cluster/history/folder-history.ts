@@ -2,8 +2,8 @@
 
 import { Node } from "../../../../actors/node.js";
 import { isLast, type LogRecord } from "../../../../actors/record.js";
-import { SETTINGS } from "../../../../actors/timeouts.js";
 import type { Change, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
+import { SETTINGS } from "../../../../actors/waits/timeouts.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";

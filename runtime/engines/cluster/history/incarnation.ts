@@ -1,8 +1,8 @@
 /** Runs one incarnation of a recorded node again: the real core on a store in memory, with the recorded inputs. */
 
+import { ALWAYS } from "../../../../actors/data/validator.js";
 import { Node } from "../../../../actors/node.js";
 import type { LogRecord } from "../../../../actors/record.js";
-import { ALWAYS } from "../../../../actors/validator.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";

@@ -1,7 +1,7 @@
 /** A participant's connection to its coordinator: checks the coordinator, presents the node, and relays calls and messages. */
 
+import { ALWAYS, type Validator } from "../../../../actors/data/validator.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { ALWAYS, type Validator } from "../../../../actors/validator.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import { handled } from "../../../async/handled-promises.js";

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { Rule, Validator } from "../../../../actors/data/validator.js";
 import type { Envelope } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import type { Rule, Validator } from "../../../../actors/validator.js";
 import { isFile, readText } from "../../../../storage/guard.js";
 import { isFull } from "../../../../storage/lmdb/space.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";

@@ -1,7 +1,7 @@
 /** Checks the options of a cluster whose replicas are on machines of their own. */
 
-import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
 import type { Millis, NodeId, ProtocolName } from "../../../../actors/transaction.js";
+import { SETTINGS, type Settings } from "../../../../actors/waits/timeouts.js";
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";

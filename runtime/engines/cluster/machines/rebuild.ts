@@ -6,8 +6,8 @@
 import { randomInt } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { ALWAYS } from "../../../../actors/data/validator.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { ALWAYS } from "../../../../actors/validator.js";
 import { isFile } from "../../../../storage/guard.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
 import type { OpenOptions } from "../../../api/cluster/open-options.js";

@@ -4,10 +4,10 @@
  */
 
 import { join } from "node:path";
-import { mayHaveForgotten } from "../../../../actors/forgotten-ids.js";
+import { mayHaveForgotten } from "../../../../actors/outcomes/forgotten-ids.js";
 import { type Horizon, isEnd, type LogRecord, partsIn, wayOf } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
-import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
+import { COUNTED } from "../../../../actors/two-phase/variants/vote-count.js";
 import { isFile } from "../../../../storage/guard.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { partitionPoint } from "../../../../actors/collections/partition-point.js";
 import { isHiddenKey } from "../../../../actors/data/key-order.js";
 import type { Follow } from "../../../../actors/message.js";
-import { COPIED } from "../../../../actors/positions.js";
+import { COPIED } from "../../../../actors/reads/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
 import { sizeOf } from "../../../../storage/changes.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";

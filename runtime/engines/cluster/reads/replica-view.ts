@@ -1,7 +1,7 @@
 /**
  * Reads a replica from another thread of the program, without asking it.
  *
- * Why this equals the answer of the replica itself at one moment (`actors/readers.ts`), so that reads are strictly
+ * Why this equals the answer of the replica itself at one moment (`actors/reads/readers.ts`), so that reads are strictly
  * serializable:
  *
  * 1. A replica raises the counts of the keys that it promises before its promise leaves, and lowers them after the
@@ -26,7 +26,7 @@
  * look that meets an expired key gives no answer.
  */
 
-import { type Seen, see } from "../../../../actors/readers.js";
+import { type Seen, see } from "../../../../actors/reads/readers.js";
 import type { Entry, Key, NodeId, Position, Stored } from "../../../../actors/transaction.js";
 import { SnapshotOvertaken } from "../../../../storage/lmdb/page-reader.js";
 import { StoreReader } from "../../../../storage/reader.js";

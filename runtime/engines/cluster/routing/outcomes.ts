@@ -1,7 +1,7 @@
 /** Looks up how a transaction has ended. */
 
-import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
 import type { Ask, OutcomeReport } from "../../../../actors/message.js";
+import { isTimeOrdered } from "../../../../actors/outcomes/forgotten-ids.js";
 import type { Millis, NodeId, ProtocolName, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { OutcomeAnswer } from "../../../api/operations.js";

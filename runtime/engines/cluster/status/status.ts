@@ -1,7 +1,7 @@
 /** The status of a running cluster: its nodes, and every transaction in doubt with the nodes that it waits for. */
 
-import type { InDoubt } from "../../../../actors/doubt.js";
-import { ALWAYS } from "../../../../actors/validator.js";
+import { ALWAYS } from "../../../../actors/data/validator.js";
+import type { InDoubt } from "../../../../actors/in-doubt/doubt.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeStatus, Status } from "../../../api/cluster/status.js";
 import type { InDoubtStatus } from "../../../api/operations.js";

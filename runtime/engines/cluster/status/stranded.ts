@@ -1,6 +1,6 @@
 /** Finds a three-phase commit that a coordinator has in doubt, and whose outcome every replica has forgotten. */
 
-import type { InDoubt } from "../../../../actors/doubt.js";
+import type { InDoubt } from "../../../../actors/in-doubt/doubt.js";
 import type { TxnId } from "../../../../actors/transaction.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";

@@ -1,6 +1,6 @@
 /** Writes and reads the entries of a recording, one in each line. */
 
-import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
+import { SETTINGS, type Settings } from "../../../../actors/waits/timeouts.js";
 import { FORMAT, type Heading, type RecordingEntry } from "../../../api/cluster/recording.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 

@@ -6,9 +6,9 @@
  */
 
 import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import { type Validator, validatorText } from "../../../../actors/data/validator.js";
 import type { Consider, VerdictReport } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
-import { type Validator, validatorText } from "../../../../actors/validator.js";
 import type { Ballot, Cast } from "../../../api/cluster/ballots.js";
 import { AyesError, UNANSWERED } from "../../../api/errors.js";
 import { type Clock, dateBy } from "../../../nodes/clock.js";

@@ -1,9 +1,9 @@
 /** Sets the rules for the votes of each node: rules that outlive the program, functions of the program, and people. */
 
 import { join } from "node:path";
+import { ALWAYS, succeed, type Validator } from "../../../../actors/data/validator.js";
 import type { Consider, Lapsed, VerdictReport } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { ALWAYS, succeed, type Validator } from "../../../../actors/validator.js";
 import { sealText, unsealText } from "../../../../storage/codec.js";
 import { readText } from "../../../../storage/guard.js";
 import type { Shape } from "../../../api/cluster/shape.js";

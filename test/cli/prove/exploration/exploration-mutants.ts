@@ -4,7 +4,7 @@ import type { Env, Event, Output, Role } from "../../../../actors/protocol.js";
 import type { TransactionRecord } from "../../../../actors/record.js";
 import type { Outcome, TxnId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
-import { coordinator, participant } from "../../../../actors/two-phase/ways.js";
+import { coordinator, participant } from "../../../../actors/two-phase/variants/ways.js";
 
 export type ExplorerMutant = { name: string; register?: true; roles: Partial<Roles>; violates: RegExp };
 

@@ -2,7 +2,7 @@
 
 import { cpSync, existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { SETTINGS } from "../../../../actors/timeouts.js";
+import { SETTINGS } from "../../../../actors/waits/timeouts.js";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";

@@ -4,9 +4,9 @@
  */
 
 import { createHash, type Hash } from "node:crypto";
+import type { Validator } from "../../../../../actors/data/validator.js";
 import type { Concluded, Forced, Horizon } from "../../../../../actors/record.js";
 import type { Position } from "../../../../../actors/transaction.js";
-import type { Validator } from "../../../../../actors/validator.js";
 import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";

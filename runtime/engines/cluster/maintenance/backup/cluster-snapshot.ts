@@ -11,7 +11,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LogEvidence } from "../../../../../actors/doubt.js";
+import type { LogEvidence } from "../../../../../actors/in-doubt/doubt.js";
 import type { NodeId, Outcome, Position, TxnId } from "../../../../../actors/transaction.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";

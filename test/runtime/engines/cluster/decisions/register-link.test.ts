@@ -1,7 +1,7 @@
 /** The register in etcd: the first claim stands for all, and one that comes after its entry has gone writes nothing. */
 
 import type { Claim, Message } from "../../../../../actors/message.js";
-import { REGISTER } from "../../../../../actors/two-phase/register.js";
+import { REGISTER } from "../../../../../actors/two-phase/variants/register.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { markOf, RegisterLink } from "../../../../../runtime/nodes/transport/register-link.js";
 import { PortTransport } from "../../../../../runtime/nodes/transport/transport.js";

@@ -1,16 +1,16 @@
 /** Transactions in doubt: what a node waits for, what its log proves, and which outcomes no log contradicts. */
 
+import { isChange } from "../membership/view.js";
+import { mayHaveForgotten } from "../outcomes/forgotten-ids.js";
+import type { AnyParticipant } from "../participation.js";
+import { isEnd, type LogRecord } from "../record.js";
+import { awaited } from "../three-phase/recovery.js";
+import { isOperational, type ProcessState } from "../three-phase/state.js";
+import type { Key, Millis, NodeId, Outcome, Position, ProtocolName, TxnId } from "../transaction.js";
+import type { Actor } from "../turn.js";
+import type { CoordinatorState } from "../two-phase/coordinator-state.js";
+import type { ParticipantState } from "../two-phase/participant-state.js";
 import type { FreeState } from "./forced.js";
-import { mayHaveForgotten } from "./forgotten-ids.js";
-import { isChange } from "./membership/view.js";
-import type { AnyParticipant } from "./participation.js";
-import { isEnd, type LogRecord } from "./record.js";
-import { awaited } from "./three-phase/recovery.js";
-import { isOperational, type ProcessState } from "./three-phase/state.js";
-import type { Key, Millis, NodeId, Outcome, Position, ProtocolName, TxnId } from "./transaction.js";
-import type { Actor } from "./turn.js";
-import type { CoordinatorState } from "./two-phase/coordinator-state.js";
-import type { ParticipantState } from "./two-phase/participant-state.js";
 
 /** An open transaction as this node knows it. */
 export type InDoubt = {

@@ -1,6 +1,6 @@
 /**
- * The ways of a two-phase commit, by who decides. `led`: the coordinator, as in the textbook (`coordinator.ts`,
- * `participant.ts`). Each other way says what it changes.
+ * The ways of a two-phase commit, by who decides. `led`: the coordinator, as in the textbook (`../coordinator.ts`,
+ * `../participant.ts`). Each other way says what it changes.
  *
  * | way | decided by | file |
  * | `counted` | the promises of all, which the client counts | `by-votes.ts` |
@@ -9,19 +9,19 @@
  * | `store` | a row in a database | `by-store.ts` |
  */
 
-import type { Env, Event, Outgoing, Role } from "../protocol.js";
-import type { Concluded, CoordinatorRecord, Prepared } from "../record.js";
-import type { Way } from "../transaction.js";
+import type { Env, Event, Outgoing, Role } from "../../protocol.js";
+import type { Concluded, CoordinatorRecord, Prepared } from "../../record.js";
+import type { Way } from "../../transaction.js";
+import type { Coordinator } from "../coordinator.js";
+import type { CoordinatorState } from "../coordinator-state.js";
+import * as coordinating from "../coordinator-state.js";
+import { Participant } from "../participant.js";
+import type { ParticipantState } from "../participant-state.js";
+import * as participating from "../participant-state.js";
 import { CoordinatorOfOne, DecidingParticipant, onlyReplica } from "./alone.js";
 import { StoreParticipant } from "./by-store.js";
 import { CountedParticipant, SettlingCoordinator } from "./by-votes.js";
-import type { Coordinator } from "./coordinator.js";
-import type { CoordinatorState } from "./coordinator-state.js";
-import * as coordinating from "./coordinator-state.js";
 import { answerAgain } from "./earlier-runs.js";
-import { Participant } from "./participant.js";
-import type { ParticipantState } from "./participant-state.js";
-import * as participating from "./participant-state.js";
 import { ClaimingCoordinator, ClaimingParticipant } from "./register.js";
 import { COUNTED } from "./vote-count.js";
 

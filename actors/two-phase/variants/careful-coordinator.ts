@@ -3,12 +3,12 @@
  * replica has decided alone. It has the replicas rule the id out, and obeys one that knows how it ended (ONE3, VOTE3).
  */
 
-import type { Ask, Begin, Decide, Message } from "../message.js";
-import { type Env, still } from "../protocol.js";
-import type { Address, NodeId, Why } from "../transaction.js";
-import { abort, Coordinator } from "./coordinator.js";
-import * as say from "./coordinator-state.js";
-import { type Client, type CoordinatorState, changed, type Step } from "./coordinator-state.js";
+import type { Ask, Begin, Decide, Message } from "../../message.js";
+import { type Env, still } from "../../protocol.js";
+import type { Address, NodeId, Why } from "../../transaction.js";
+import { abort, Coordinator } from "../coordinator.js";
+import * as say from "../coordinator-state.js";
+import { type Client, type CoordinatorState, changed, type Step } from "../coordinator-state.js";
 
 export abstract class CarefulCoordinator extends Coordinator {
   /** Whether this id may have run without it. */

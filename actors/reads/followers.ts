@@ -5,10 +5,10 @@
  * followers are never ahead of a crash, and miss nothing up to the position that comes with the changes.
  */
 
-import { isHiddenKey, isOwnKey } from "./data/key-order.js";
-import type { ChangesReport, Follow } from "./message.js";
-import type { Env, Outgoing } from "./protocol.js";
-import type { Address, Change, Millis, Position } from "./transaction.js";
+import { isHiddenKey, isOwnKey } from "../data/key-order.js";
+import type { ChangesReport, Follow } from "../message.js";
+import type { Env, Outgoing } from "../protocol.js";
+import type { Address, Change, Millis, Position } from "../transaction.js";
 
 /** A follower that waits for changes. */
 export type Following = { client: Address; follow: Follow; since: Position; until: Millis };

@@ -6,10 +6,10 @@
  * Like locks, positions follow from records, live and at replay alike. They never decide whether something commits.
  */
 
-import { PassingMap } from "./collections/passing-map.js";
-import { assert } from "./protocol.js";
-import { type LogRecord, letsGo } from "./record.js";
-import { type Change, firstPosition, type Position, type Reach, type Span, type TxnId } from "./transaction.js";
+import { PassingMap } from "../collections/passing-map.js";
+import { assert } from "../protocol.js";
+import { type LogRecord, letsGo } from "../record.js";
+import { type Change, firstPosition, type Position, type Reach, type Span, type TxnId } from "../transaction.js";
 
 export type PositionsSnapshot = { clock: Position; begin: Position; promised: [TxnId, Position][] };
 

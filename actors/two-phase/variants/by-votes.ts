@@ -5,20 +5,20 @@
  * all replicas, and records what it finds, since the client may give up yet.
  */
 
-import { objectionToDeciding } from "../disk-space.js";
-import { isTimeOrdered } from "../forgotten-ids.js";
-import type { Ask, Decide, Inquire, Message, Prepare, VoteReport } from "../message.js";
-import { aboveLostProposal } from "../positions.js";
-import { type Env, type Outgoing, still, undecided } from "../protocol.js";
-import type { Address, NodeId, Position, TxnId, Why } from "../transaction.js";
-import type { Ballot } from "../vote.js";
+import { objectionToDeciding } from "../../disk-space.js";
+import type { Ask, Decide, Inquire, Message, Prepare, VoteReport } from "../../message.js";
+import { isTimeOrdered } from "../../outcomes/forgotten-ids.js";
+import { type Env, type Outgoing, still, undecided } from "../../protocol.js";
+import { aboveLostProposal } from "../../reads/positions.js";
+import type { Address, NodeId, Position, TxnId, Why } from "../../transaction.js";
+import type { Ballot } from "../../vote.js";
+import { abort, decide } from "../coordinator.js";
+import * as say from "../coordinator-state.js";
+import { type Client, type CoordinatorState, changed, type Step } from "../coordinator-state.js";
+import { Participant } from "../participant.js";
+import { inquiry, type Kept, type ParticipantState, vote } from "../participant-state.js";
 import { CarefulCoordinator } from "./careful-coordinator.js";
-import { abort, decide } from "./coordinator.js";
-import * as say from "./coordinator-state.js";
-import { type Client, type CoordinatorState, changed, type Step } from "./coordinator-state.js";
 import { castJointBallot } from "./joint-ballot.js";
-import { Participant } from "./participant.js";
-import { inquiry, type Kept, type ParticipantState, vote } from "./participant-state.js";
 import { COUNTED, counted } from "./vote-count.js";
 
 /** A coordinator that forgets outcomes sooner does not know in time which of them it has lost (VOTE4). */

@@ -1,12 +1,12 @@
 /** The ledger of one role at one node: all open transactions, and a bounded memory of how others ended. */
 
-import { PassingMap } from "./collections/passing-map.js";
-import { TransactionMap } from "./collections/transaction-map.js";
-import { isRemovalId } from "./data/expiry.js";
+import { PassingMap } from "../collections/passing-map.js";
+import { TransactionMap } from "../collections/transaction-map.js";
+import { isRemovalId } from "../data/expiry.js";
+import { assert, type Env, type Event, type Memory, type Output, type Role } from "../protocol.js";
+import type { Forgotten, Horizon, RoleName, TransactionRecord } from "../record.js";
+import type { Millis, TxnId } from "../transaction.js";
 import { beginningAt, isAhead, isForgotten, isTimeOrdered } from "./forgotten-ids.js";
-import { assert, type Env, type Event, type Memory, type Output, type Role } from "./protocol.js";
-import type { Forgotten, Horizon, RoleName, TransactionRecord } from "./record.js";
-import type { Millis, TxnId } from "./transaction.js";
 
 /**
  * The largest batch of outcomes that is forgotten at once. Batches keep the record of it rare, and with it the work of writing a

@@ -10,14 +10,22 @@
  *    (HEU4).
  */
 
-import type { Force, Forget, Message } from "./message.js";
-import { type Env, type Event, forcing, type Outgoing, type Output, SILENCE, say } from "./protocol.js";
-import type { Concluded, Forced, Mismatched } from "./record.js";
-import { consult, processesOf } from "./three-phase/recovery.js";
-import { isOperational, type ProcessState } from "./three-phase/state.js";
-import { type Address, effectsAt, type Key, type Millis, type Outcome, type TxnId, type Write } from "./transaction.js";
-import type { ParticipantState } from "./two-phase/participant-state.js";
-import { inquiries } from "./two-phase/ways.js";
+import type { Force, Forget, Message } from "../message.js";
+import { type Env, type Event, forcing, type Outgoing, type Output, SILENCE, say } from "../protocol.js";
+import type { Concluded, Forced, Mismatched } from "../record.js";
+import { consult, processesOf } from "../three-phase/recovery.js";
+import { isOperational, type ProcessState } from "../three-phase/state.js";
+import {
+  type Address,
+  effectsAt,
+  type Key,
+  type Millis,
+  type Outcome,
+  type TxnId,
+  type Write,
+} from "../transaction.js";
+import type { ParticipantState } from "../two-phase/participant-state.js";
+import { inquiries } from "../two-phase/variants/ways.js";
 
 /** The state of a participant under its protocol. */
 export type FreeState = ParticipantState | ProcessState;

@@ -6,15 +6,15 @@
  * and presumes nothing (REG4). A participant in doubt does not wait for ever: it asks there to abort (REG3).
  */
 
-import type { Ask, Claim, Decide, Message, Prepare } from "../message.js";
-import { decisionFrom, type Env, type Outgoing, still, undecided } from "../protocol.js";
-import type { Claimed } from "../record.js";
-import type { Address, NodeId, Why } from "../transaction.js";
-import { abort, Coordinator, decide } from "./coordinator.js";
-import * as leading from "./coordinator-state.js";
-import { type Client, type CoordinatorState, changed } from "./coordinator-state.js";
-import { Participant } from "./participant.js";
-import { hasTime, type Kept, type ParticipantState, type Step, untilOf } from "./participant-state.js";
+import type { Ask, Claim, Decide, Message, Prepare } from "../../message.js";
+import { decisionFrom, type Env, type Outgoing, still, undecided } from "../../protocol.js";
+import type { Claimed } from "../../record.js";
+import type { Address, NodeId, Why } from "../../transaction.js";
+import { abort, Coordinator, decide } from "../coordinator.js";
+import * as leading from "../coordinator-state.js";
+import { type Client, type CoordinatorState, changed } from "../coordinator-state.js";
+import { Participant } from "../participant.js";
+import { hasTime, type Kept, type ParticipantState, type Step, untilOf } from "../participant-state.js";
 
 /** The address of the register. It is part of the wire format. */
 export const REGISTER: Address = "register";

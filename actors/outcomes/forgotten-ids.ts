@@ -6,12 +6,12 @@
  * make all others look old.
  */
 
-import { Hash } from "./data/hash.js";
-import { OWN } from "./data/key-order.js";
-import type { VoteReport } from "./message.js";
-import type { Env, Outgoing, Output } from "./protocol.js";
-import type { Forgotten, Horizon } from "./record.js";
-import type { Key, Millis, TxnId, Write } from "./transaction.js";
+import { Hash } from "../data/hash.js";
+import { OWN } from "../data/key-order.js";
+import type { VoteReport } from "../message.js";
+import type { Env, Outgoing, Output } from "../protocol.js";
+import type { Forgotten, Horizon } from "../record.js";
+import type { Key, Millis, TxnId, Write } from "../transaction.js";
 
 /** The prefix of these rows. */
 export const FORGOTTEN_ROWS = `${OWN}forgotten/`;

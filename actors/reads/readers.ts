@@ -1,15 +1,15 @@
 /** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided (READ1 to READ3). */
 
+import { flawIn } from "../data/check.js";
+import { BEFORE_EXPIRY } from "../data/expiry.js";
+import { isWithin, type RangeQuery } from "../data/key-order.js";
+import { type Data, LiveData } from "../data/live-data.js";
+import { joinedPage, pageOf } from "../data/page.js";
+import type { LockTable } from "../locks.js";
+import type { Page, Read, Values } from "../message.js";
+import { assert, type Env, type Outgoing } from "../protocol.js";
+import type { Address, Key, KeyRange, Millis, Stored, TxnId } from "../transaction.js";
 import type { Counts } from "./counts.js";
-import { flawIn } from "./data/check.js";
-import { BEFORE_EXPIRY } from "./data/expiry.js";
-import { isWithin, type RangeQuery } from "./data/key-order.js";
-import { type Data, LiveData } from "./data/live-data.js";
-import { joinedPage, pageOf } from "./data/page.js";
-import type { LockTable } from "./locks.js";
-import type { Page, Read, Values } from "./message.js";
-import { assert, type Env, type Outgoing } from "./protocol.js";
-import type { Address, Key, KeyRange, Millis, Stored, TxnId } from "./transaction.js";
 
 type Blocked = { key: Key; txn: TxnId };
 

@@ -5,11 +5,11 @@
  * record of the decision, so no coordinator can say or change how it ends.
  */
 
-import type { Decide } from "../message.js";
-import { type Env, type Outgoing, still } from "../protocol.js";
-import type { Address } from "../transaction.js";
+import type { Decide } from "../../message.js";
+import { type Env, type Outgoing, still } from "../../protocol.js";
+import type { Address } from "../../transaction.js";
+import { ack, inquiry, type ParticipantState, type Step } from "../participant-state.js";
 import { CountedParticipant } from "./by-votes.js";
-import { ack, inquiry, type ParticipantState, type Step } from "./participant-state.js";
 
 /** A participant whose client commits in a store. Its coordinator is that store. */
 export class StoreParticipant extends CountedParticipant {

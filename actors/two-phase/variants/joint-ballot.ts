@@ -5,14 +5,14 @@
  * by itself which they are.
  */
 
-import { BEFORE_EXPIRY } from "../data/expiry.js";
-import { OWN } from "../data/key-order.js";
-import { costAtMost } from "../disk-space.js";
-import type { Message, Part, Prepare, Unfit } from "../message.js";
-import { type Output, SILENCE, say, undecided } from "../protocol.js";
-import { partsIn } from "../record.js";
-import { type Address, type Key, storedBy, type TxnId, type Write } from "../transaction.js";
-import { type Ballot, beforeExpiry, castBallot, footprintOf, type Judged } from "../vote.js";
+import { BEFORE_EXPIRY } from "../../data/expiry.js";
+import { OWN } from "../../data/key-order.js";
+import { costAtMost } from "../../disk-space.js";
+import type { Message, Part, Prepare, Unfit } from "../../message.js";
+import { type Output, SILENCE, say, undecided } from "../../protocol.js";
+import { partsIn } from "../../record.js";
+import { type Address, type Key, storedBy, type TxnId, type Write } from "../../transaction.js";
+import { type Ballot, beforeExpiry, castBallot, footprintOf, type Judged } from "../../vote.js";
 
 const NONE: readonly never[] = [];
 /** The prefix of the keys that only joint promises name. */

@@ -3,13 +3,13 @@
  * coordinator that has no record of it can ask (ONE3, ONE4, VOTE3, VOTE6).
  */
 
-import type { Claim, Prepare } from "../message.js";
-import { type Env, type Event, still } from "../protocol.js";
-import { type Concluded, isLed } from "../record.js";
-import type { NodeId } from "../transaction.js";
+import type { Claim, Prepare } from "../../message.js";
+import { type Env, type Event, still } from "../../protocol.js";
+import { type Concluded, isLed } from "../../record.js";
+import type { NodeId } from "../../transaction.js";
+import { no, type ParticipantState, REPEATED, type Step } from "../participant-state.js";
 import { decided, onlyReplica, standingAt } from "./alone.js";
 import { positionIn, promiseOf } from "./by-votes.js";
-import { no, type ParticipantState, REPEATED, type Step } from "./participant-state.js";
 
 /** The answer of a participant. Undefined if the way of the transaction has one. */
 export function answerAgain(state: ParticipantState, event: Event, env: Env): Step | undefined {

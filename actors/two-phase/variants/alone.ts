@@ -6,18 +6,18 @@
  * restarted. For a fresh id the client asks the replica itself, which then has both roles (ONE5).
  */
 
-import { objectionToDeciding } from "../disk-space.js";
-import type { Begin, Inquire, Prepare, VoteReport } from "../message.js";
-import { decisionFrom, type Env, type Outgoing, type Output, still, undecided } from "../protocol.js";
-import type { Concluded } from "../record.js";
-import { type Address, effectsAt, type NodeId } from "../transaction.js";
-import type { Ballot } from "../vote.js";
+import { objectionToDeciding } from "../../disk-space.js";
+import type { Begin, Inquire, Prepare, VoteReport } from "../../message.js";
+import { decisionFrom, type Env, type Outgoing, type Output, still, undecided } from "../../protocol.js";
+import type { Concluded } from "../../record.js";
+import { type Address, effectsAt, type NodeId } from "../../transaction.js";
+import type { Ballot } from "../../vote.js";
+import { abort } from "../coordinator.js";
+import * as leading from "../coordinator-state.js";
+import { type CoordinatorState, changed, unavailable } from "../coordinator-state.js";
+import { Participant } from "../participant.js";
+import { apply, no, type ParticipantState, type Step } from "../participant-state.js";
 import { CarefulCoordinator } from "./careful-coordinator.js";
-import { abort } from "./coordinator.js";
-import * as leading from "./coordinator-state.js";
-import { type CoordinatorState, changed, unavailable } from "./coordinator-state.js";
-import { Participant } from "./participant.js";
-import { apply, no, type ParticipantState, type Step } from "./participant-state.js";
 import { prepareOf } from "./vote-count.js";
 
 /** The only replica, if there is one and no register decides. In an up-set others may come back. */

@@ -1,10 +1,10 @@
 /** READ4. Counts that are larger than a page. Each goes on over many turns, and gives the number of keys at its first turn. */
 
-import { countIn, isWithin, type RangeQuery } from "./data/key-order.js";
-import { type Data, LiveData } from "./data/live-data.js";
-import type { Page, Read, Values } from "./message.js";
-import type { Env, Outgoing } from "./protocol.js";
-import type { Address, Key, KeyRange, Millis, Stored } from "./transaction.js";
+import { countIn, isWithin, type RangeQuery } from "../data/key-order.js";
+import { type Data, LiveData } from "../data/live-data.js";
+import type { Page, Read, Values } from "../message.js";
+import type { Env, Outgoing } from "../protocol.js";
+import type { Address, Key, KeyRange, Millis, Stored } from "../transaction.js";
 
 /** One range of a count. `rest` is the part that has not been read yet. */
 type Tally = { query: RangeQuery; keys: number; rest: KeyRange | undefined };

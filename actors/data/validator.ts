@@ -1,8 +1,8 @@
 /** A validator is a rule by which a replica votes no, such as a minimum for a balance. */
 
-import { isOwnKey } from "./data/key-order.js";
-import { type Demand, flawOf, type Sight } from "./data/value-rules.js";
-import type { Key, Why, Write } from "./transaction.js";
+import type { Key, Why, Write } from "../transaction.js";
+import { isOwnKey } from "./key-order.js";
+import { type Demand, flawOf, type Sight } from "./value-rules.js";
 
 /** A key pattern in which `*` matches any text, including none: `accounts/*`. */
 export type KeyPattern = string;

@@ -1,6 +1,6 @@
 /** How long nodes wait for each other, and how much they remember. */
 
-import type { Millis } from "./transaction.js";
+import type { Millis } from "../transaction.js";
 
 /** The timeouts and retention limits of the nodes. A busy node extends the timeouts by its own lag. */
 export type Settings = {

@@ -4,12 +4,12 @@
  * led another way (VOTE5). So there is no deadlock.
  */
 
-import type { LockTable } from "./locks.js";
-import type { Inquire, Prepare, VerdictReport } from "./message.js";
-import type { Env, Outgoing, Output } from "./protocol.js";
-import type { Address, Millis, NodeId, TxnId, Why } from "./transaction.js";
-import { ALWAYS, isAsked, type Rule, succeed, type Validator, type Verdict } from "./validator.js";
-import { castBallot, footprintOf } from "./vote.js";
+import { ALWAYS, isAsked, type Rule, succeed, type Validator, type Verdict } from "../data/validator.js";
+import type { LockTable } from "../locks.js";
+import type { Inquire, Prepare, VerdictReport } from "../message.js";
+import type { Env, Outgoing, Output } from "../protocol.js";
+import type { Address, Millis, NodeId, TxnId, Why } from "../transaction.js";
+import { castBallot, footprintOf } from "../vote.js";
 
 /** A `prepare` to vote on at once, and the rule for that vote. */
 export type DueVote = { coordinator: NodeId; prepare: Prepare; ruling: Validator | Verdict; hasWaited?: true };

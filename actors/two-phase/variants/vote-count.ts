@@ -3,10 +3,10 @@
  * kept on disk.
  */
 
-import { fingerprint } from "../data/hash.js";
-import { stamped } from "../data/timestamps.js";
-import type { Begin, Decide, Part, Prepare, VoteReport } from "../message.js";
-import type { Millis, NodeId, Position, TransactionStatus, TxnId, Why } from "../transaction.js";
+import { fingerprint } from "../../data/hash.js";
+import { stamped } from "../../data/timestamps.js";
+import type { Begin, Decide, Part, Prepare, VoteReport } from "../../message.js";
+import type { Millis, NodeId, Position, TransactionStatus, TxnId, Why } from "../../transaction.js";
 
 /** The attempt of a client that counts the votes. Those of coordinators begin with 1. */
 export const COUNTED = 0;

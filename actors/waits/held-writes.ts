@@ -3,11 +3,11 @@
  * has no lock and no record, and no later event about its transaction or its sender overtakes it.
  */
 
-import type { Begin, Message, Prepare } from "./message.js";
-import type { Event } from "./protocol.js";
-import type { Readers } from "./readers.js";
-import type { Address, Millis, TxnId } from "./transaction.js";
-import { footprintOf } from "./vote.js";
+import type { Begin, Message, Prepare } from "../message.js";
+import type { Event } from "../protocol.js";
+import type { Readers } from "../reads/readers.js";
+import type { Address, Millis, TxnId } from "../transaction.js";
+import { footprintOf } from "../vote.js";
 
 /** `reader` identifies the read that it waits for. */
 export type HeldWrite = { source: Address; body: Prepare | Begin; reader: string; until: Millis };
