@@ -174,7 +174,7 @@ const CASES: readonly [name: string, PlaygroundProtocol, Script, outcome: string
     "2pc",
     ["run"],
     "committed aborted",
-    /^Bob: Participants n1, n2 and n3 receive PREPARE from c2 and vote NO\. "seat" is locked by Alice.*Alice came first and committed/ms,
+    /^Bob: Participants n1, n2 and n3 receive PREPARE from c2 and vote NO\. At n1, "seat" is locked by Alice.*Alice came first and committed/ms,
   ],
   [
     "the second request is delivered first",

@@ -76,9 +76,13 @@ export function raceFlight(flight: Flight, owner: string): Flight {
 /** What one film says about a frame. In a refusal, a replica votes no. */
 export type Told = Caption & { name: string; isShared: boolean; isRefusal: boolean };
 
-/** A crash concerns both transactions, so it is told once and without a name. */
+/**
+ * A crash concerns both transactions, so it is told once and without a name. The explanation is drawn below the last line, so the
+ * transaction that it explains comes last.
+ */
 export function raceCaption(captions: readonly Told[]): Caption {
-  const sentences = captions.map(({ name, says, isShared }) => (isShared ? says : `${name}: ${says}`));
   const explained = captions.find(({ isRefusal }) => isRefusal) ?? captions[0];
+  const ordered = captions.toSorted((one, other) => Number(one === explained) - Number(other === explained));
+  const sentences = ordered.map(({ name, says, isShared }) => (isShared ? says : `${name}: ${says}`));
   return { says: [...new Set(sentences)].join("\n"), means: explained?.means ?? "" };
 }

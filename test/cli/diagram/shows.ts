@@ -1,5 +1,6 @@
 /** Checks what the playground adds to the films of its transactions: cut links, blocked participants, and the locks of a race. */
 
+import { captionOf } from "../../../cli/diagram/captions.js";
 import type { Member } from "../../../cli/diagram/scene.js";
 import type { PlaygroundShow, Recorded } from "../../../cli/diagram/shows/playground-show.js";
 
@@ -29,11 +30,20 @@ export function errorsInShow(show: PlaygroundShow, { links }: Recorded): string[
         .filter(({ locked }) => locked.length > 1)
         .map(({ lane }) => `two transactions hold the key at ${lane}`),
       ...lockErrors(says, means, members),
+      ...(explainsLastLine(show, index + 1) ? [] : [`“${means}” follows the line of another transaction`]),
     ];
     return found.map((error) => `frame ${index + 1} (${says}): ${error}`);
   }).flat();
   const real = links.map(({ between, isCut }) => `${linkOf(between)} ${isCut}`);
   return String(told) === String(real) ? errors : [...errors, `the captions tell ${told}, instead of ${real}`];
+}
+
+/** The explanation is drawn below the last line. A lost message has an explanation that only the playground knows. */
+function explainsLastLine(show: PlaygroundShow, number: number): boolean {
+  const { says, means } = show.captionAt(number);
+  const own = show.films.map((film, index) => captionOf(film, show.numbersAt(number)[index] ?? 0));
+  const explained = own.filter((caption) => caption.means === means);
+  return means === "" || explained.length === 0 || explained.some((caption) => says.endsWith(caption.says));
 }
 
 /** The links over which the caption says that a message has arrived. */
