@@ -1,15 +1,16 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
-import type { Log } from "../api/log.js";
+import type { Log, LogEntry } from "../api/log.js";
 import type { AnyParticipant, Decider, Finding, Stores } from "../api/participants.js";
 import { Admission } from "../async/admission.js";
 import { Lazy } from "../async/lazy.js";
-import { warnOnce } from "../diagnostics/warnings.js";
+import { type WarningCode, warnOnce } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
 import { ADAPTERS } from "./built-in-adapters.js";
+import type { DecidingAdapter } from "./database/adapter.js";
 import { MissingTable } from "./database/decision-rows.js";
 import { layoutOf } from "./database/layout.js";
 import { factsOf, named, namedError } from "./error-labels.js";
@@ -54,6 +55,8 @@ export class Member {
     // The command line calls its only database "database".
     this.label = name === kind ? `the ${kind}` : `${kind} ${JSON.stringify(name)}`;
     this.#options = options;
+    const open = (this.decider as Partial<DecidingAdapter<unknown>> | undefined)?.connections?.openTransactions;
+    if (open) open.warn = (says) => this.#warn("store-open-transaction", "AYES_CLIENT", says);
   }
 
   /** Whether it decides in each transaction that uses it. Undefined until it has answered. */
@@ -133,12 +136,14 @@ export class Member {
 
   /** Must come before any table is created. A database that only prepares has no tables, so it gets no warnings about them. */
   async #admitTables(): Promise<void> {
-    const { log, isLazy } = this.#options;
     const warnings = (await this.#layout.get()).splice(0);
-    for (const says of isLazy ? [] : warnings.map((warning) => named(this.label, warning))) {
-      if (log) log({ level: "warn", event: "store-schema", says, store: this.name });
-      else warnOnce("AYES_SCHEMA", says);
-    }
+    for (const warning of this.#options.isLazy ? [] : warnings) this.#warn("store-schema", "AYES_SCHEMA", warning);
+  }
+
+  #warn(event: LogEntry["event"], code: WarningCode, warning: string): void {
+    const says = named(this.label, warning);
+    if (this.#options.log) this.#options.log({ level: "warn", event, says, store: this.name });
+    else warnOnce(code, says);
   }
 
   /** Why it cannot be reached. Throws `invalid` when waiting does not help: for a wrong password. */

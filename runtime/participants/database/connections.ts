@@ -2,8 +2,11 @@
 
 import type { Ask, Listening, Row } from "./adapter.js";
 import type { Statement } from "./fragment.js";
+import type { OpenTransactions } from "./open-transactions.js";
 
 export interface Connections {
+  /** Is present if Ayes shares a pool with the application. */
+  readonly openTransactions?: OpenTransactions;
   /**
    * Recognizes an open transaction that the application has begun with any library of this adapter. Throws `invalid`, with what to
    * pass instead, for a pool, a client outside of a transaction and anything else. It waits for no answer, so it cannot tell which

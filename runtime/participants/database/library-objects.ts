@@ -20,6 +20,16 @@ export function objectAt(from: unknown, ...path: string[]): object {
   return Object(propertyAt(from, ...path));
 }
 
+/**
+ * Returns a function that derives an object in which `method` sees another value of `member`. A proxy that binds its methods would hide
+ * that value, so the method comes from the object's class. The result is undefined if the object hides its class too.
+ */
+export function overriding(object: object, method: string, member: string): ((value: unknown) => object) | undefined {
+  const unbound = propertyAt(Reflect.getPrototypeOf(object), method);
+  if (typeof unbound !== "function") return undefined;
+  return (value) => Object.create(object, { [member]: { value }, [method]: { value: unbound } });
+}
+
 /** A statement in the form that Kysely and its connections execute. */
 export function kyselyQuery(text: string, parameters: readonly string[] = []): object {
   const query = { kind: "RawNode", sqlFragments: [text], parameters: [] };

@@ -40,6 +40,7 @@ export const PRIVATE_MEMBERS = {
   "Knex instance": { optional: under("client", "dialect driver.Client connectionSettings pool") },
   "Knex pool": { optional: ["used.0.resource", "creator", "destroyed"] },
   "Knex transaction": { required: under("client", "_query _stream transaction transacting acquireConnection") },
+  "Knex connection": { optional: ["__knex__disposed"] },
   "Knex savepoint": { required: ["txid"] },
   "TypeORM data source": { optional: ["driver.master"] },
   "TypeORM query runner": { required: ["databaseConnection", "broadcaster"], optional: ["releasePostgresConnection"] },
@@ -66,10 +67,10 @@ export const PRIVATE_MEMBERS = {
   },
   "mysql2 pool": {
     required: ["config.connectionConfig", "_freeConnections", "_connectionQueue", "_closed"],
-    optional: ["config.connectionConfig.database"],
+    optional: ["config.connectionConfig.database", "config.connectionLimit"],
   },
-  "mysql2 connection": { optional: under("connection", "stream config config.database") },
-  "mariadb connection": { optional: ["info"] },
+  "mysql2 connection": { optional: under("connection", "stream config config.database serverStatus _command") },
+  "mariadb connection": { optional: ["info", "info.status"] },
   "mariadb inner connection": {
     optional: ["socket", "opts", "opts._events", "opts.database", "threadId", "connect", "query"],
   },

@@ -1,14 +1,16 @@
 /** The server behind a pool: its connections, and its kind. */
 
 import { AyesError, reasonOf } from "../../api/errors.js";
-import { TIMED_OUT, within } from "../../async/deadline.js";
+import { TIMED_OUT, within, withinOrThrow } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import { tagOf } from "../database/branch-name.js";
 import type { Statement } from "../database/fragment.js";
+import { OpenTransactions } from "../database/open-transactions.js";
 import { reasonIn } from "../error-causes.js";
 import { withinText } from "../error-labels.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
+import { IdleConnections } from "./idle-connections.js";
 import { askOne, type Product, SNAPSHOT_SETTING, send } from "./session.js";
 
 export type Connection = DriverConnection &
@@ -32,6 +34,8 @@ const FIND_SNAPSHOT_SETTING = `set statement sql_select_limit = 1, sql_big_selec
 export class Server {
   /** Only keys and jobs make large statements, so the key tables read this setting. */
   packetBytes: number = Number.POSITIVE_INFINITY;
+  readonly openTransactions: OpenTransactions = new OpenTransactions();
+  readonly #idle: IdleConnections;
   readonly #pool: DriverPool;
   #isMariadb: boolean | undefined;
   #hasSnapshotSetting: boolean | undefined;
@@ -40,6 +44,7 @@ export class Server {
 
   constructor(pool: DriverPool) {
     this.#pool = pool;
+    this.#idle = new IdleConnections(this.openTransactions, pool.size);
   }
 
   /** Whether the pool resets connections when they come back. */
@@ -64,19 +69,20 @@ export class Server {
     });
   }
 
-  /**
-   * Opens something that keeps the connection. One that was lost while it lay in the pool is closed, and the next one tried;
-   * so is one that its last user left within a transaction.
-   */
+  /** Opens something that keeps the connection. One that was lost while it lay in the pool is closed, and the next one tried. */
   async open<Opened>(withinMs: number, open: (connection: Connection) => Promise<Opened>): Promise<Opened> {
     const until = performance.now() + withinMs;
+    const inTime = <Result>(work: Promise<Result>): Promise<Result> =>
+      withinOrThrow(
+        until - performance.now(),
+        work,
+        () => new AyesError("unavailable", `the database did not respond ${withinText(withinMs)}`),
+      );
     for (let tries = 1; ; tries += 1) {
-      const connection = await this.#connect(until, withinMs);
+      const { connection, checked } = await this.#idle.take(() => this.#connect(until, withinMs), inTime);
       try {
-        const opening = this.wrap(connection).then(open);
-        const opened = await within(until - performance.now(), opening);
-        if (opened !== TIMED_OUT) return opened;
-        throw new AyesError("unavailable", `the database did not respond ${withinText(withinMs)}`);
+        await checked;
+        return await inTime(this.wrap(connection).then(open));
       } catch (error) {
         connection.destroy();
         const why = explain(error);

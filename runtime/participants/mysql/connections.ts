@@ -4,6 +4,7 @@ import type { Ask, Row } from "../database/adapter.js";
 import { notOpen } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
 import type { Statement } from "../database/fragment.js";
+import type { OpenTransactions } from "../database/open-transactions.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import type { Connection, Server } from "./connection.js";
 import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
@@ -24,6 +25,10 @@ export class MysqlConnections implements Connections {
   constructor(server: Server, askOver: AskOver) {
     this.#server = server;
     this.#askOver = askOver;
+  }
+
+  get openTransactions(): OpenTransactions {
+    return this.#server.openTransactions;
   }
 
   /** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */

@@ -153,7 +153,7 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements D
         return false;
       });
     }
-    await session.release();
+    await session.release(ending);
     return isAcknowledged;
   }
 

@@ -6,11 +6,13 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, Finding } from "../../api/participants.js";
+import type { BranchOptions, Ending, Finding } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
+import { propertyAt } from "../database/library-objects.js";
 import { lockMsOf } from "../database/lock-timeout.js";
+import type { OpenTransactions } from "../database/open-transactions.js";
 import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
 import type { Watchdog } from "../database/watchdog.js";
@@ -33,6 +35,7 @@ export interface Database<Handle> {
   /** Begins a transaction with these settings. */
   begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
   readonly facts: PoolFacts;
+  readonly openTransactions: OpenTransactions;
   /** Runs a statement outside of any transaction. Its answer may take `withinMs`, which is `ANSWER_MS` by default. */
   run(statement: Statement, withinMs?: number): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
@@ -55,8 +58,6 @@ export type SchemaTool = "Prisma" | "Drizzle";
 export type Spares = {
   source?: (SpareSource<SpareConnection> & { canListen?: boolean }) | undefined;
   postgresJs?: object;
-  /** The pool of `pg` below a library that takes several times as long for a statement as the driver does. */
-  driverPool?: object;
   watchdog?: Watchdog | undefined;
   /** Is set if nothing closes a connection of this library that has stopped answering. It names the setting that helps. */
   remedy?: Finding["next"] | undefined;
@@ -109,8 +110,8 @@ export interface Session<Handle> {
   rollback(): Promise<void>;
   /** Has `release` and `drop` run this statement before the pool can lend the connection again. */
   restoreWith(statement: Statement): void;
-  /** Gives the connection back when its transaction is over. */
-  release(): Promise<void>;
+  /** Gives the connection back when its transaction is over. The hooks of a library learn the `ending`, which is a commit by default. */
+  release(ending?: Ending | "unknown"): Promise<void>;
   /** Sends nothing more, and leaves the connection to the `Watchdog` if it still waits for the server. */
   drop(): void;
 }
@@ -193,6 +194,14 @@ export async function endOrDrop(session: Session<unknown>, ending: Promise<unkno
 /** The values of the rows of an answer, in the order of their columns. */
 export function rowsOf({ rows }: Answer): readonly Row[] {
   return rows.map((row) => Object.values(row));
+}
+
+/** A result is a list of rows or has one. Several statements yield a list of results, of which the last one with rows counts. */
+export function rowsIn(result: unknown): readonly object[] {
+  const rows = Array.isArray(result) ? result : propertyAt(result, "rows");
+  if (!Array.isArray(rows)) return [];
+  const isResult = (item: unknown) => Array.isArray(item) || Array.isArray(propertyAt(item, "fields"));
+  return rows.some(isResult) ? (rows.map(rowsIn).findLast((found) => found.length > 0) ?? []) : rows;
 }
 
 /** Numbers a connection by its process and by the start of the server, which may give a process the same id again. */

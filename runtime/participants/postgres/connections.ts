@@ -2,6 +2,7 @@
 
 import type { Ask, Listening } from "../database/adapter.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
+import type { OpenTransactions } from "../database/open-transactions.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
@@ -16,6 +17,10 @@ export class PostgresConnections implements Connections {
 
   constructor(database: Database<unknown>) {
     this.#database = database;
+  }
+
+  get openTransactions(): OpenTransactions {
+    return this.#database.openTransactions;
   }
 
   transactionOf(given: unknown): ApplicationTransaction {

@@ -48,7 +48,9 @@ export const READ_ONLY = "25006";
 export const NOT_ALLOWED = "42501";
 /** Only a statement can fail like this: the transaction is read-only, or a privilege, a table or a function is missing. */
 const NEVER_OF_COMMITS = [READ_ONLY, NOT_ALLOWED, "42P01", "42883"];
-const FAILED_BEFORE = "25P02";
+export const FAILED_BEFORE = "25P02";
+/** The statement cannot run in a transaction, or not at this point of a transaction. */
+export const IN_TRANSACTION = "25001";
 const ENDED_BEFORE = "2D000";
 const AFTER_FAILURE = "To continue after an error, run the statement inside a savepoint";
 const ENDED =

@@ -7,7 +7,6 @@ import { parameter, q } from "../database/fragment.js";
 import { call, propertyAt } from "../database/library-objects.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { answered, type Database, type SpareConnection } from "./connection.js";
-import { argumentsOf } from "./dialect.js";
 
 /** Gets each payload, and no payload when notifications may have been lost. */
 type Hear = (payload?: string) => void;
@@ -21,11 +20,8 @@ const OPEN_MS = 10_000;
 /** `NOTIFY` would add an entry to `pg_stat_statements` for each payload. */
 export function notify(database: Database<unknown>, channel: string, payload: string): Promise<unknown> {
   const statement = q`select 1 as one where pg_notify(${parameter(channel)}, ${parameter(payload)}) is null`;
-  const { source, driverPool } = database.spares();
-  const withPool = (): Promise<unknown> =>
-    driverPool
-      ? answered(Promise.resolve(call(driverPool, "query", ...argumentsOf(statement))), database)
-      : database.run(statement);
+  const { source } = database.spares();
+  const withPool = (): Promise<unknown> => database.run(statement);
   return source ? ReservedConnection.of(source).use<unknown>((spare) => spare.run(statement), withPool) : withPool();
 }
 

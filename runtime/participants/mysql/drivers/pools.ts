@@ -26,6 +26,10 @@ export type ConnectionOf<Pool> = Pool extends { getConnection(): Promise<infer C
 export type DriverConnection = {
   /** A short random name that a connection keeps for as long as it lives. */
   readonly owner: string;
+  /** The same object for as long as the connection lives. */
+  readonly key: object;
+  /** The server's status flags from the last answer. They are undefined if the driver does not keep them, or a statement is running. */
+  status(): number | undefined;
   /** What the function gets. */
   readonly guarded: GuardedConnection;
   /** Runs a text of ours. Resolves with the rows of its first result. */
@@ -45,6 +49,8 @@ export type DriverPool = {
   /** Whether somebody waits for a connection, while none is free. */
   isExhausted(): boolean;
   readonly spare: SpareSource<Spare>;
+  /** NaN if the pool hides its size. */
+  readonly size: number;
 };
 
 /** The reserved connection. */
@@ -70,6 +76,10 @@ type DrivenPool = {
   /** With mariadb, the number of requests that wait for a connection. */
   taskQueueSize?(): number;
 };
+
+/** Two of the status flags of the protocol. */
+export const IN_TRANSACTION = 1;
+export const AUTOCOMMIT = 2;
 
 /** The form of our own answers, whatever the pool has been set to: rows as lists, without their columns, in plain values. */
 export const FORM: object = {
@@ -124,6 +134,7 @@ function mysql2Pool(promising: DrivenPool, pool: NonNullable<DrivenPool["pool"]>
     resets: async () => pool.config?.resetOnRelease === true,
     isExhausted: () => (pool._connectionQueue?.length ?? 0) > 0,
     spare: besideMysql2(pool, watchdog),
+    size: Number(propertyAt(pool, "config", "connectionLimit")),
   };
 }
 
@@ -134,14 +145,19 @@ function mariadbPool(pool: DrivenPool): DriverPool {
     // This pool tests an idle connection by itself before it lends it.
     idleCount: () => 0,
     isEnded: () => propertyAt(pool, "closed") === true,
-    ask: (core, sql) =>
-      new Promise((resolve, reject) => call(core, "query", { sql, opts: FORM }, resolve, reject)).then(rowsIn),
+    ask(core, sql) {
+      // Version 3.0.0 takes the options, the text and the values separately.
+      const given = propertyAt(core, "query", "length") === 5 ? [FORM, sql, undefined] : [{ sql, opts: FORM }];
+      return new Promise((resolve, reject) => call(core, "query", ...given, resolve, reject)).then(rowsIn);
+    },
   });
+  const take = sparing(async () => lent(await connect()));
   return {
     connect,
     resets: () => losesLocks(pool),
     isExhausted: () => (pool.taskQueueSize?.() ?? 0) > 0,
-    spare: { pool, open: sparing(async () => lent(await connect())) },
+    spare: { pool, open: () => take().then(requireIdle) },
+    size: Number.NaN,
   };
 }
 
@@ -178,12 +194,28 @@ function lent(connection: DriverConnection): Spare {
   return { connection, close: (isBroken) => (isBroken ? connection.destroy() : void connection.release()) };
 }
 
+/** Statements use the pool until a later attempt gets a connection without a transaction of the application. */
+function requireIdle(spare: Spare): Spare {
+  if (!((spare.connection.status() ?? 0) & IN_TRANSACTION)) return spare;
+  spare.close(false);
+  throw new Error("the connection has an open transaction");
+}
+
 function ofMysql2(driven: Driven, hasCallbacks: boolean, watchdog: MysqlWatchdog): DriverConnection {
   const own = (hasCallbacks ? driven.connection : driven) ?? driven;
-  const { cutOff, ...watched } = watchdog.watch(driven, (sql) => askMysql2(driven, sql));
+  const key = driven.connection ?? driven;
+  // Older versions show the flags only in the answer to a statement without rows.
+  let status = (propertyAt(key, "_command") ? undefined : propertyAt(key, "serverStatus")) as number | undefined;
+  const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => {
+    const [result] = (await driven.query({ ...FORM, sql })) as unknown[];
+    status = propertyAt(result, "serverStatus") as number | undefined;
+    return rowsIn(result);
+  });
   const guarded = new GuardedConnection(own, cutOff);
   return {
-    owner: ownerOf(driven.connection ?? driven),
+    owner: ownerOf(key),
+    key,
+    status: () => status,
     guarded,
     configuredDatabase: () => databaseOptionOf(driven),
     ...watched,
@@ -199,6 +231,8 @@ function ofMariadb(driven: Driven, watchdog: MysqlWatchdog): DriverConnection {
   const guarded = new GuardedConnection(driven, cutOff);
   return {
     owner: ownerOf(driven.info ?? driven),
+    key: driven.info ?? driven,
+    status: () => propertyAt(driven.info, "status") as number | undefined,
     guarded,
     configuredDatabase: () => databaseOptionOf(driven),
     ...watched,

@@ -12,11 +12,20 @@ import {
 import type { ApplicationTransaction } from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
-import { call, hasAll, objectAt, prisma8Plan, propertyAt, runPrisma } from "../../database/library-objects.js";
+import {
+  call,
+  hasAll,
+  objectAt,
+  overriding,
+  prisma8Plan,
+  propertyAt,
+  runPrisma,
+} from "../../database/library-objects.js";
 import { requireMembers } from "../../database/private-members.js";
 import { outermostOf, sequelizeTransaction } from "../../database/sequelize-transaction.js";
 import { runEach } from "../../database/statements.js";
 import { TransactionPin } from "../../database/transaction-pin.js";
+import { rowsIn } from "../connection.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts, SessionFacts } from "../session/opening.js";
@@ -32,6 +41,7 @@ import {
   pinToPrismaScope,
 } from "./transaction-ends.js";
 import { marking } from "./transaction-marks.js";
+import { statusOf } from "./transaction-status.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
 /** Runs the statements as the pool's role. Without the pool's facts, it leaves the role alone. */
@@ -122,11 +132,6 @@ function apart(transaction: object, run: Run): AskAs {
   };
 }
 
-/** False if the client of `pg` cannot tell: its status is out of date while a query is running, and older versions do not have it. */
-export function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
-  return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
-}
-
 function observe(client: object, end: End): void {
   end.pin.observe(client, ["query"]);
   end.hold = () => undefined;
@@ -143,7 +148,7 @@ function inPgClient(client: object, name: LibraryName, end: End): Ask {
   observe(client, end);
   return async (statements) =>
     valuesIn(
-      await sendPinned(client, isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], end),
+      await sendPinned(client, statusOf(client) === "T" ? statements : [...REQUIRE_TRANSACTION, ...statements], end),
     );
 }
 
@@ -185,12 +190,12 @@ function inDrizzle(tx: object, end: End): AskAs {
 function inDrizzleOverPg(tx: object, client: object, end: End): Ask {
   requireOtherDriver(tx);
   if ("totalCount" in client) throw notATransaction("Drizzle");
+  const [session, inSession] = [objectAt(tx, "session"), overriding(tx, "execute", "session")];
+  if (!inSession) return inPgClient(client, "Drizzle", end);
   observe(client, end);
   return async (statements) => {
-    const session: object = Object.create(objectAt(tx, "session"), {
-      client: { value: sending(client, statements, end) },
-    });
-    return valuesIn(await runDrizzle(Object.create(tx, { session: { value: session } }), loggedText(statements)));
+    const own: object = Object.create(session, { client: { value: sending(client, statements, end) } });
+    return valuesIn(await runDrizzle(inSession(own), loggedText(statements)));
   };
 }
 
@@ -211,13 +216,12 @@ function inTypeorm(given: object, end: End): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
   if (propertyAt(runner, "isTransactionActive")) requireMembers("TypeORM query runner", runner);
+  const withConnect = overriding(runner, "query", "connect");
   observe(objectAt(runner, "databaseConnection"), end);
   return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
     const connect = async (): Promise<object> => sending((await call(runner, "connect")) as object, statements, end);
-    return valuesIn(
-      await call(Object.create(runner, { connect: { value: connect } }), "query", loggedText(statements)),
-    );
+    return valuesIn(await call(withConnect?.(connect) ?? (await connect()), "query", loggedText(statements)));
   };
 }
 
@@ -285,12 +289,4 @@ function inOneMessage(statements: readonly Statement[], run: Run): ReturnType<As
 
 function valuesIn(result: unknown): readonly Row[] {
   return rowsIn(result).map((row) => Object.values(row));
-}
-
-/** A result is a list of rows or has one. Several statements yield a list of results, of which the last one with rows counts. */
-export function rowsIn(result: unknown): readonly object[] {
-  const rows = Array.isArray(result) ? result : propertyAt(result, "rows");
-  if (!Array.isArray(rows)) return [];
-  const isResult = (item: unknown) => Array.isArray(item) || Array.isArray(propertyAt(item, "fields"));
-  return rows.some(isResult) ? (rows.map(rowsIn).findLast((found) => found.length > 0) ?? []) : rows;
 }

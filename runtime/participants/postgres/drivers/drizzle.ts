@@ -1,10 +1,7 @@
-/** Begins transactions of Drizzle, and keeps a lost connection from harming its pool. */
+/** Begins transactions of Drizzle, runs statements through it, and finds its driver. */
 
 import { AyesError } from "../../../api/errors.js";
 import { call, objectAt, propertyAt } from "../../database/library-objects.js";
-import { isPgPool } from "./pg-pool-errors.js";
-
-type Client = { release(isLost?: boolean): void };
 
 /** The sessions over a driver with the interface of `pg`, postgres.js or PGlite. */
 const KNOWN_SESSIONS = /^(?:NodePg|Neon|VercelPg|NetlifyDb(?:Ws)?|PostgresJs|BunSQL|Pglite)Session$/;
@@ -32,33 +29,15 @@ function sessionKindOf(tx: object): unknown {
   return Reflect.get(objectAt(prototype, "constructor"), Symbol.for("drizzle:entityKind"));
 }
 
-/** Drizzle does not release a connection of `pg` whose BEGIN has failed. Each failover would take connections from the pool for good. */
-export async function beginDrizzle(
-  given: object,
-  work: (tx: object) => Promise<void>,
-  config: object | undefined,
-): Promise<unknown> {
+/** The same database over another pool. */
+export function drizzleOver(given: object, client: object): object {
   const db = primaryOf(given);
-  const session: object = Reflect.get(db, "session");
-  const pool = poolOfDrizzle(db);
-  if (!isPgPool(pool)) return call(db, "transaction", work, config);
-  let release: Client["release"] | undefined;
-  const connect = async () => {
-    const client = (await call(pool, "connect")) as Client;
-    release = client.release.bind(client);
-    return client;
-  };
-  const client = Object.create(pool, { connect: { value: connect } });
-  const watched = Object.create(db, { session: { value: Object.create(session, { client: { value: client } }) } });
-  const begun = (tx: object) => {
-    release = undefined;
-    return work(tx);
-  };
-  try {
-    return await call(watched, "transaction", begun, config);
-  } finally {
-    releaseOnce(release);
-  }
+  const session: object = Object.create(objectAt(db, "session"), { client: { value: client } });
+  return Object.create(db, { session: { value: session } });
+}
+
+export function beginDrizzle(db: object, work: (tx: object) => Promise<void>, config: object | undefined): unknown {
+  return call(primaryOf(db), "transaction", work, config);
 }
 
 /** Drizzle takes parameters only in its own objects, so this passes an object that compiles to the statement. */
@@ -74,12 +53,4 @@ export function poolOfDrizzle(db: object): object {
 /** `withReplicas` passes transactions on to the object of the primary. */
 function primaryOf(db: object): object {
   return propertyAt(db, "$primary") ?? db;
-}
-
-function releaseOnce(release: Client["release"] | undefined): void {
-  try {
-    release?.(true);
-  } catch {
-    // The pool throws when a version of Drizzle has already released the connection.
-  }
 }

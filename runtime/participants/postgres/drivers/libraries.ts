@@ -3,18 +3,30 @@
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
 import { call, hasAll, objectAt, propertyAt, runKysely, runPrisma } from "../../database/library-objects.js";
+import { OpenTransactions } from "../../database/open-transactions.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
-import type { Library } from "./callback-transaction.js";
+import { type Library, OUTCOME_UNKNOWN } from "./callback-session.js";
 import { beginDrizzle, poolOfDrizzle, runDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
-import { beginPrisma, guardPrisma, watchPrisma } from "./prisma.js";
+import {
+  type Pin,
+  type PinRequest,
+  pinDrizzle,
+  pinKnex,
+  pinKysely,
+  pinPostgresJs,
+  pinPrisma,
+  pinTypeorm,
+} from "./pinning.js";
+import { beginPrisma, guardPrisma, poolOfPrisma, watchPrisma } from "./prisma.js";
 import { sparesOf } from "./spare-connections.js";
+import { confirmRollback, countOpenLoans } from "./transaction-status.js";
 
 type Work = (tx: object) => Promise<void>;
 
@@ -30,6 +42,8 @@ type Way = {
   isShared?(db: object): boolean;
   /** Finds its pool, where it shows one. */
   poolOf?(db: object): unknown;
+  /** Returns undefined if this object does not let Ayes choose the connection. */
+  pinOf(request: PinRequest): Pin | undefined;
 };
 
 const WAYS: Readonly<Record<string, Way>> = {
@@ -40,14 +54,16 @@ const WAYS: Readonly<Record<string, Way>> = {
     run: runPrisma,
     guard: guardPrisma,
     isShared: (db) => !hasAll(db, ["$extends"]),
+    poolOf: poolOfPrisma,
+    pinOf: pinPrisma,
   },
   typeorm: {
     shape: ["createQueryRunner", "transaction", "query"],
-    begin: (db, work, { isolation }) =>
-      isolation ? call(db, "transaction", isolation.toUpperCase(), work) : call(db, "transaction", work),
+    begin: beginTypeorm,
     run: runTypeorm,
     guard: guardTypeorm,
     poolOf: (db) => propertyAt(db, "driver", "master"),
+    pinOf: pinTypeorm,
   },
   drizzle: {
     // The last one is known to PostgreSQL alone.
@@ -58,6 +74,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     guard: guardDrizzle,
     isShared: (db) => hasAll(db, ["rollback"]) || isOneConnection(Object(Reflect.get(db, "$client"))),
     poolOf: poolOfDrizzle,
+    pinOf: pinDrizzle,
   },
   kysely: {
     shape: ["selectFrom", "transaction", "executeQuery"],
@@ -72,6 +89,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     run: runKysely,
     isShared: isTransaction,
     guard: guardKysely,
+    pinOf: pinKysely,
   },
   knex: {
     shape: ["raw", "transaction", "transactionProvider"],
@@ -80,14 +98,28 @@ const WAYS: Readonly<Record<string, Way>> = {
     guard: guardKnex,
     isShared: isTransaction,
     poolOf: (db) => propertyAt(db, "client", "pool"),
+    pinOf: pinKnex,
   },
   postgresJs: {
     shape: ["begin", "unsafe", "reserve"],
     begin: (db, work, { isolation }) => call(db, "begin", isolation ? `isolation level ${isolation}` : "", work),
     run: (at, ...given) => call(at, "unsafe", ...given),
     guard: guardPostgresJs,
+    pinOf: pinPostgresJs,
   },
 };
+
+/** TypeORM calls the hooks of a rollback whenever the callback fails in an active transaction. An unknown outcome must call no hook. */
+function beginTypeorm(db: object, work: Work, { isolation }: BranchOptions): unknown {
+  const run: Work = (manager) =>
+    work(manager).catch(async (error: unknown) => {
+      if (error !== OUTCOME_UNKNOWN) throw error;
+      Reflect.set(objectAt(manager, "queryRunner"), "isTransactionActive", false);
+      await call(manager, "query", "rollback");
+      throw error;
+    });
+  return isolation ? call(db, "transaction", isolation.toUpperCase(), run) : call(db, "transaction", run);
+}
 
 /** TypeORM answers an UPDATE or a DELETE with its rows and their count. */
 async function runTypeorm(at: object, text: string, parameters?: string[]): Promise<unknown> {
@@ -108,28 +140,53 @@ function isOneConnection(client: object): boolean {
 /** Finds how the library works that has made this object; undefined when it is none of those. `pool` is the option of `postgres`. */
 export function libraryOf<Tx extends object>(db: object, pool?: object): Library<Tx> | undefined {
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
-  if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
+  if (!way) return undefined;
+  if (way.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
   if (way === WAYS.prisma) watchPrisma(db);
   const describesFirst =
     way === WAYS.postgresJs || (way === WAYS.drizzle && hasAll(objectAt(db, "session", "client"), ["unsafe"]));
-  const poolInUse = (): unknown => pool ?? way?.poolOf?.(db);
+  const poolInUse = (): unknown => pool ?? way.poolOf?.(db);
   // TypeORM creates its pool in `initialize`, which can come later and more than once.
   const use = <Result>(work: () => Promise<Result>): Promise<Result> => {
     guardAgainstErrorEvents(poolInUse());
     return plainly(work);
   };
-  return (
-    way && {
-      transaction: (work, options, gate) => use(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
-      run: (tx, ...given) => use(async () => answerIn(await way.run(tx ?? db, ...given))),
-      guard: (tx, gate) => way.guard(tx, gate) as Tx,
-      spares: () => sparesOf(pool ?? db),
-      schemaTool: way.schemaTool,
-      describesFirst,
-      mayBeBinary: !describesFirst,
-      isExhausted: () => isWaitedFor(poolInUse()),
-    }
-  );
+  const open = new OpenTransactions();
+  const pinOf = (isTransaction: boolean): Pin | undefined =>
+    way.pinOf({ db, pool: poolInUse(), open, isTransaction, run: async (at, text) => (await run(at, text)).rows });
+  const run = async (at: object, text: string, parameters?: string[]): Promise<Answer> =>
+    answerIn(await way.run(at, text, parameters));
+  // The chain leaves an empty transaction for the library's own ROLLBACK.
+  const confirming =
+    (work: Work): Work =>
+    async (tx) => {
+      try {
+        await work(tx);
+      } catch (error) {
+        if (!describesFirst) await confirmRollback(() => way.run(tx, "rollback and chain"));
+        throw error;
+      }
+    };
+  return {
+    transaction: (given, options, gate) =>
+      use(async () => {
+        const [pin, work] = [pinOf(true), given as Work];
+        return pin
+          ? pin(async (at) => way.begin(at, work, options, gate))
+          : way.begin(db, confirming(work), options, gate);
+      }),
+    run: (tx, ...given) => use(() => run(tx ?? db, ...given)),
+    runIdle: (...given) => use(() => pinOf(false)?.((at) => run(at, ...given)) ?? run(db, ...given)),
+    canPin: (isTransaction) => pinOf(isTransaction) !== undefined,
+    countOpenLoans: () => countOpenLoans(poolInUse()),
+    openTransactions: open,
+    guard: (tx, gate) => way.guard(tx, gate) as Tx,
+    spares: () => sparesOf(pool ?? db),
+    schemaTool: way.schemaTool,
+    describesFirst,
+    mayBeBinary: !describesFirst,
+    isExhausted: () => isWaitedFor(poolInUse()),
+  };
 }
 
 /** Some libraries answer with rows, some with an object that holds them. */

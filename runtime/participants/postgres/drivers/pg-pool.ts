@@ -1,8 +1,9 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
-import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { Statement } from "../../database/fragment.js";
+import { call } from "../../database/library-objects.js";
+import { OpenTransactions } from "../../database/open-transactions.js";
 import { Gate } from "../../database/statement-gate.js";
 import type { Watchdog } from "../../database/watchdog.js";
 import {
@@ -32,8 +33,8 @@ import {
   takesSnapshot,
 } from "../session/opening.js";
 import { retryAsRole } from "../session/role.js";
-import { isInTransaction } from "./application-transactions.js";
 import { GuardedClient } from "./pg-guarded-client.js";
+import { type Borrowed, takeFromPool } from "./pg-idle-client.js";
 import { sendAll } from "./pg-pipeline.js";
 import { PreparedStatements } from "./pg-prepared.js";
 import { closeWhenIdle, watchdogOfPool } from "./pg-watchdog.js";
@@ -43,8 +44,6 @@ type Listened = {
   on(event: "error" | "notice", listener: (said: { routine?: string }) => void): unknown;
   off(event: "error" | "notice", listener: (said: { routine?: string }) => void): unknown;
 };
-/** What is used of a client. */
-type Client = Listened & { query(text: string): Promise<unknown>; release(isLost?: boolean): void };
 
 type Take = (error: unknown, client?: unknown) => void;
 export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(text: string): Promise<unknown> };
@@ -52,8 +51,6 @@ export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(te
 /** The statements that begin a transaction. They depend on whether the first statement takes the snapshot. */
 type Begin = (takesSnapshot: boolean) => readonly Statement[];
 
-const LEFT_OPEN = "a connection of the pool has an open transaction, which Ayes would commit. Nothing was written";
-const END_IT = "end that transaction before you release its client, or pass that client to send() as `transaction`";
 const SESSION = "select pg_backend_pid()::text as session";
 /** How long a pool may take to give a second client. */
 const SECOND_CLIENT_MS = 1000;
@@ -63,6 +60,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
   readonly #watchdog: Watchdog | undefined;
   readonly #sessions = new WeakMap<object, SessionFacts>();
   readonly facts: PoolFacts = new PoolFacts((text) => this.run(text));
+  readonly openTransactions: OpenTransactions = new OpenTransactions();
 
   /** Without a listener, a server that stops would end the program by the connections that lie in its pool. */
   constructor(pool: Pool) {
@@ -74,13 +72,9 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
 
   async begin(settings: Settings, { isolation, isLazy, isOwn = false }: BeginOptions): Promise<Begun<Handle>> {
     const { role } = this.facts.known ?? (await this.facts.get());
-    const client = (await connected(this.#pool)) as Handle & Client;
-    // PostgreSQL ignores a second BEGIN, so our COMMIT or ROLLBACK would end the application's transaction.
-    if (isInTransaction(client as object)) {
-      giveBack(client);
-      throw new AyesError("invalid", LEFT_OPEN, { next: END_IT });
-    }
-    const session = new ClientSession<Handle>(client, this.#watchdog);
+    const taken = await this.#take();
+    const { client } = taken;
+    const session = new ClientSession<Handle>(taken, this.#watchdog);
     const level = isolation === undefined ? "" : ` isolation level ${isolation}`;
     try {
       const known = this.#sessions.get(client);
@@ -106,21 +100,26 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
 
   /** A client whose statement fails is closed, because it may be dead or lead to a standby. A missing privilege shows neither. */
   async #run(statement: Statement, withinMs?: number): Promise<Answer> {
-    const connecting = connected(this.#pool) as Promise<Client>;
-    const client = await within(ANSWER_MS, connecting);
-    if (client === TIMED_OUT) {
-      connecting.then(giveBack, ignore);
+    const taking = this.#take();
+    const taken = await within(ANSWER_MS, taking);
+    if (taken === TIMED_OUT) {
+      taking.then((late) => late.release(), ignore);
       throw noConnection(this, ANSWER_MS);
     }
+    const { client, release } = taken;
     try {
       const result = await answered(sendAll(client, [statement], PreparedStatements.of(client)), this, withinMs);
-      giveBack(client);
+      release();
       return answerIn(result);
     } catch (error) {
-      if (stateOf(error) === NOT_ALLOWED) giveBack(client);
-      else closeWhenIdle(client, this.#watchdog, () => giveBack(client, true));
+      if (stateOf(error) === NOT_ALLOWED) release();
+      else closeWhenIdle(client, this.#watchdog, () => release(true));
       throw error;
     }
+  }
+
+  #take(): Promise<Borrowed> {
+    return takeFromPool(this.#pool, this.openTransactions);
   }
 
   spares(): Spares {
@@ -133,25 +132,26 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
 
   /** Looks whether two clients have a session each, and keep it. */
   async isMultiplexed(): Promise<boolean> {
-    const clients = [connected(this.#pool), connected(this.#pool)] as Promise<Client>[];
+    const clients = [this.#take(), this.#take()];
     try {
       const both = await within(SECOND_CLIENT_MS, Promise.all(clients));
       // A pool of one connection has nothing to compare.
       if (both === TIMED_OUT) return false;
       const seen: unknown[] = [];
-      for (const client of [...both, ...both])
-        seen.push(answerIn(await answered(client.query(SESSION), this)).rows[0]?.session);
+      for (const { client } of [...both, ...both])
+        seen.push(answerIn(await answered(call(client, "query", SESSION) as Promise<unknown>, this)).rows[0]?.session);
       const [one, other] = seen;
       return one === other || one !== seen[2] || other !== seen[3];
     } finally {
-      const leave = (client: Client) => closeWhenIdle(client, this.#watchdog, () => giveBack(client));
+      const leave = ({ client, release }: Borrowed) => closeWhenIdle(client, this.#watchdog, release);
       for (const client of clients) client.then(leave, ignore);
     }
   }
 }
 
 class ClientSession<Handle extends object> implements Session<Handle> {
-  readonly #client: Client;
+  readonly #client: Listened;
+  readonly #release: Borrowed["release"];
   readonly #watchdog: Watchdog | undefined;
   readonly #guarded: GuardedClient<Handle>;
   readonly gate = new Gate(TOKENS);
@@ -164,18 +164,19 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   #isBack = false;
   #isReadOnly = false;
 
-  constructor(client: Handle & Client, watchdog: Watchdog | undefined) {
+  constructor({ client, release }: Borrowed, watchdog: Watchdog | undefined) {
     this.#watchdog = watchdog;
-    this.#client = client;
+    this.#client = client as Listened;
+    this.#release = release;
     const fail = (error: unknown) => {
       this.gate.lose(error);
       this.drop();
     };
-    this.#guarded = new GuardedClient<Handle>(client, this.gate, {
+    this.#guarded = new GuardedClient(client as Handle, this.gate, {
       take: (text) => this.#takeBegin(takesSnapshot(text)),
       fail,
     });
-    client.on("notice", this.#noteWarning);
+    this.#client.on("notice", this.#noteWarning);
   }
 
   /** The message depends on the server's language, and the name of the routine does not. */
@@ -263,37 +264,15 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     this.#isBack = true;
     this.#client.off("notice", this.#noteWarning);
     this.gate.close();
-    if (isLost) closeWhenIdle(this.#client, this.#watchdog, () => giveBack(this.#client, true));
-    else giveBack(this.#client);
+    if (isLost) closeWhenIdle(this.#client, this.#watchdog, () => this.#release(true));
+    else this.#release();
   }
-}
-
-/**
- * A client that always has a listener for errors: without one, a lost connection would end the program. It is added when the
- * pool calls back, since a promise comes a moment too late for an error that arrived together with the greeting. The next
- * statement tells of it.
- */
-function connected(pool: Pool): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const take: Take = (error, client) => {
-      if (error) return reject(error);
-      (client as Client).on("error", ignore);
-      resolve(client);
-    };
-    const answer = pool.connect(take);
-    if (answer instanceof Promise) answer.then((client) => client && take(undefined, client), reject);
-  });
 }
 
 /** Whether a request waits for a connection in a pool of `pg` or Knex. */
 export function isWaitedFor(pool: unknown): boolean {
   const queue = (pool ?? {}) as { readonly waitingCount?: number; numPendingAcquires?(): number };
   return (queue.waitingCount ?? queue.numPendingAcquires?.() ?? 0) > 0;
-}
-
-function giveBack(client: Client, isLost = false): void {
-  client.release(isLost);
-  client.off("error", ignore);
 }
 
 function ignore(): void {}

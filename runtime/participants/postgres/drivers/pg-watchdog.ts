@@ -21,6 +21,9 @@ const SESSIONS = `select pid::text, ${STATE} as state, nullif(client_port, -1)::
     (query_start < now() - interval '1 second')::text as slow, (pid = pg_backend_pid())::text as probe
   from pg_stat_activity where usename = session_user and datname = current_database() and backend_type = 'client backend'`;
 
+/** The server answers a comment without running a statement, so a transaction that the application has left open is not affected. */
+const PING = "-- ping";
+
 type SessionRow = { pid: string; state: ServerSession["state"]; port: string | null; slow: string; probe: string };
 
 const watchdogs = new WeakMap<object, Watchdog>();
@@ -33,7 +36,7 @@ export function watchdogOfPool(pool: object): Watchdog | undefined {
   return watchdogOf(pool, {
     waiting: () => (propertyAt(pool, "_clients") as object[]).flatMap((client) => waitingOf(client) ?? []),
     probe: (client) => probeOver(clientLike(client, Reflect.get(pool, "Client"), objectAt(pool, "options"))),
-    testIdle: () => repeat(Number(propertyAt(pool, "idleCount")), () => call(pool, "query", "select 1")),
+    testIdle: () => repeat(Number(propertyAt(pool, "idleCount")), () => call(pool, "query", PING)),
     isEnded: () => propertyAt(pool, "ending") === true,
   });
 }
@@ -47,7 +50,7 @@ export function watchdogOfKnex(knex: object): Watchdog | undefined {
       (propertyAt(pool, "used") as object[]).flatMap((used) => waitingOf(objectAt(used, "resource")) ?? []),
     probe: (client) =>
       probeOver(clientLike(client, Reflect.get(driver, "Client"), objectAt(knex, "client", "connectionSettings"))),
-    testIdle: () => repeat(Number(call(pool, "numFree")), () => call(knex, "raw", "select 1")),
+    testIdle: () => repeat(Number(call(pool, "numFree")), () => call(knex, "raw", PING)),
     isEnded: () => propertyAt(pool, "destroyed") === true,
   });
 }

@@ -3,11 +3,13 @@
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../../api/participants.js";
 import { warnOfOptions } from "../../../validation/options.js";
 import { call } from "../../database/library-objects.js";
+import { OpenTransactions } from "../../database/open-transactions.js";
 import type { Answer } from "../connection.js";
 import { checkSchema, POSTGRES_RULES } from "../options.js";
 import { PostgresParticipant } from "../participant.js";
 import { CallbackDatabase } from "./callback-transaction.js";
 import { guardPglite } from "./library-guards.js";
+import { pinSingle } from "./pinning.js";
 
 /** A database or a transaction of PGlite. */
 type Runs = { exec(text: string): Promise<readonly object[]> };
@@ -35,10 +37,16 @@ export function pglite<Tx extends Runs>(
   options: { decides?: boolean } & SchemaOption = {},
 ): DatabaseParticipant<Tx> | Decider<Tx> {
   warnOfOptions("pglite", options, POSTGRES_RULES);
+  const run = async (at: Runs, text: string, parameters?: string[]): Promise<Answer> =>
+    (parameters ? await call(at, "query", text, parameters) : (await at.exec(text)).at(-1)) as Answer;
+  const open = new OpenTransactions();
+  const pin = pinSingle({ db, open, run: async (_, text) => (await run(db, text)).rows });
   const database = new CallbackDatabase<Tx>({
-    transaction: (work) => db.transaction(work),
-    run: async (tx, text, parameters) =>
-      (parameters ? await call(tx ?? db, "query", text, parameters) : (await (tx ?? db).exec(text)).at(-1)) as Answer,
+    transaction: (work) => pin(() => db.transaction(work)),
+    run: (tx, ...given) => run(tx ?? db, ...given),
+    runIdle: (...given) => pin(() => run(db, ...given)),
+    canPin: () => true,
+    openTransactions: open,
     guard: (tx, gate) => guardPglite(tx, gate) as Tx,
     isSingle: true,
   });

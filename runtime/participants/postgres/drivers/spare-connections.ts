@@ -10,13 +10,13 @@ import type { Statement } from "../../database/fragment.js";
 import { call, hasAll, kyselyQuery, objectAt, propertyAt } from "../../database/library-objects.js";
 import { SPARE_FROM, sparing } from "../../database/reserved-connection.js";
 import type { Watchdog } from "../../database/watchdog.js";
-import { answered, LEAVE_STANDBY, type SpareConnection, type Spares } from "../connection.js";
+import { answered, LEAVE_STANDBY, rowsIn, type SpareConnection, type Spares } from "../connection.js";
 import { argumentsOf, asOneText } from "../dialect.js";
-import { rowsIn } from "./application-transactions.js";
 import { poolOfDrizzle } from "./drizzle.js";
 import { sendAll } from "./pg-pipeline.js";
 import { closeWhenIdle, endClient, watchdogOfKnex, watchdogOfPool } from "./pg-watchdog.js";
 import { poolOfPrisma } from "./prisma.js";
+import { probeTransaction } from "./transaction-status.js";
 
 type Source = NonNullable<Spares["source"]>;
 type Notification = { channel: string; payload?: string };
@@ -58,7 +58,7 @@ function remedyOf(options: { query_timeout?: number; keep_alive?: number }): str
 function sparesOfPrisma(db: object): Spares {
   const pool = poolOfPrisma(db);
   const source = besidePrisma(db);
-  return pool ? { source, watchdog: watchdogOfPool(pool), driverPool: pool } : { source, remedy: REMEDIES.prisma };
+  return pool ? { source, watchdog: watchdogOfPool(pool) } : { source, remedy: REMEDIES.prisma };
 }
 
 function besidePool(pool: object): Source | undefined {
@@ -170,11 +170,7 @@ function fromPostgresJs(sql: object): Source | undefined {
           : call(reserved, "unsafe", asOneText([statement]), [], hook),
       () => isClosed || call(reserved, "release"),
     );
-    await spare.run("select 1").catch((error: unknown) => {
-      spare.close(true);
-      throw error;
-    });
-    return spare;
+    return requireIdle(spare);
   };
   return { pool: sql, open };
 }
@@ -195,7 +191,19 @@ function fromKysely(db: object): Source {
       (call(call(db, "getExecutor") as object, "provideConnection", keep) as Promise<void>).catch(reject);
     });
   // Objects from `withPlugin` and `withSchema` share the pool and the adapter.
-  return { pool: objectAt(call(db, "getExecutor"), "adapter"), open: sparing(take) };
+  const open = sparing(take);
+  return { pool: objectAt(call(db, "getExecutor"), "adapter"), open: () => open().then(requireIdle) };
+}
+
+/** Statements use the pool until a later attempt gets a connection without a transaction of the application. */
+async function requireIdle(spare: SpareConnection): Promise<SpareConnection> {
+  const isOpen = await probeTransaction(spare.run).catch((error: unknown) => {
+    spare.close(true);
+    throw error;
+  });
+  if (!isOpen) return spare;
+  spare.close(false);
+  throw new Error("the connection has an open transaction");
 }
 
 /** These libraries cannot close one connection, so a connection to a standby ends itself before it returns to the pool. */

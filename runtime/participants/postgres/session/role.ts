@@ -4,14 +4,12 @@ import { parameter, q, reusable, type Statement, trusted } from "../../database/
 import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import { ANSWER_MS, type Answer, type Database, inTransaction } from "../connection.js";
 import { asOneText, literalOf } from "../dialect.js";
-import { NOT_ALLOWED, stateOf } from "../errors.js";
+import { IN_TRANSACTION, NOT_ALLOWED, stateOf } from "../errors.js";
 
 type Run = (statement: Statement) => Promise<readonly object[]>;
 
 /** `ayes.role` holds the application's role while our statements have the session. */
 export const IS_BORROWED = "coalesce(current_setting('ayes.role', true), '') <> ''";
-/** A statement such as COMMIT PREPARED cannot run in a transaction. */
-const IN_TRANSACTION = "25001";
 const HAS_ROWS = /^\s*(?:select|with)\b|\breturning\b/i;
 
 function differsFrom(role: string): string {

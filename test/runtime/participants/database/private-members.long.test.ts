@@ -1,5 +1,6 @@
 /** The list of private members agrees with the real libraries and with the source, and a client that lacks a required member is refused. */
 
+import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { mysql, postgres } from "../../../../runtime/client.js";
@@ -35,16 +36,18 @@ const ABSENT: Record<string, string[]> = {
     `${SCOPE}.scopeId`,
     "_.relations",
     "broadcastBeforeQueryEvent",
+    "connection.serverStatus",
   ],
   latest: ["connection.writer"],
 };
-/** The other names that the source looks up: public members of the libraries, an error code, and members of Node. */
+/** The other names that the source looks up: public members of the libraries, an error code, our own columns, and members of Node. */
 const PUBLIC =
   `$client $connect $extends $primary $queryRawUnsafe $transaction P2034 _handle affectedCount begin build beginTransaction closed code
   createEntityManager createQueryRunner dataSource destroy emit end escapeIdentifier exec fields getConnection idleCount inTransaction
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
   off on once onConnect pipeline prependListener promise query queryRunner target raw refreshMaterializedView release releaseConnection reserve rollback rows
   addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
+  alone cause getTransactionStatus manager mark
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
@@ -145,6 +148,11 @@ async function ofOrms(
     "Kysely executor": (show) => ofKysely((tx) => replaced(tx, "getExecutor", () => show(tx.getExecutor()))),
     "Knex instance": (show) => show(knex),
     "Knex pool": (show) => knex.transaction(async () => void show(knex.client.pool)),
+    async "Knex connection"(show) {
+      const client = await knex.client.acquireConnection();
+      await Promise.all([once(client, "end"), client.end()]);
+      knex.client.releaseConnection(show(client));
+    },
     "Knex transaction": (show) => attach(showing(knex, "transaction", show)),
     "Knex savepoint": (show) =>
       inFunction(showing(knex, "transaction", nesting(show)), (tx) => tx.transaction(async () => undefined)),
@@ -198,7 +206,12 @@ async function ofDrivers(
     "pg client": (show) => show(client),
     "pg protocol": (show) => show(client),
     "mysql2 pool": (show) => mysql(replaced(mysql2, "pool", show(mysql2.pool))),
-    "mysql2 connection": async (show) => show(await mysql2.getConnection()).release(),
+    async "mysql2 connection"(show) {
+      const connection = await mysql2.getConnection();
+      const running = connection.query("select 1");
+      show(connection);
+      await running.finally(() => connection.release());
+    },
     "mariadb connection": (show) => show(mariadb),
     "mariadb inner connection"(show) {
       mariadb.on("newListener", function (this: object) {

@@ -11,6 +11,9 @@ import { t } from "../../../tap.js";
 
 const SCOPE = "0123456789abcdef";
 
+// Without a log, a transaction that a test leaves in the pool is reported as a warning of the process.
+process.removeAllListeners("warning");
+
 t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
   const server = await MariadbServer.start();
   const pool = createPool({ ...server.options, connectionLimit: 1 });

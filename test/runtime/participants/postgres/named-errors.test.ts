@@ -10,6 +10,9 @@ import { t } from "../../../tap.js";
 
 const THROW = { aborts: "throw" } as const;
 
+// A notification that meets the transaction which a test leaves in the pool is reported as a warning of the process.
+process.removeAllListeners("warning");
+
 t.test("errors name their database", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start({ max_prepared_transactions: 0, deadlock_timeout: 100 });
   const pools: Pool[] = [];

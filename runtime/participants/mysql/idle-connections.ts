@@ -1,0 +1,69 @@
+/** Takes a connection of MariaDB or MySQL that has no transaction. The driver usually knows that from the server's last answer. */
+
+import type { Lent, OpenTransactions } from "../database/open-transactions.js";
+import { AUTOCOMMIT, type DriverConnection, IN_TRANSACTION } from "./drivers/pools.js";
+
+/** `checked` rejects if the connection has failed before it was known to have no transaction. */
+type Checked = { connection: DriverConnection; checked: Promise<boolean> };
+type InTime = (work: Promise<boolean>) => Promise<boolean>;
+
+export class IdleConnections {
+  readonly #open: OpenTransactions;
+  readonly #poolSize: number;
+  #hasReported = false;
+
+  constructor(open: OpenTransactions, poolSize: number) {
+    this.#open = open;
+    this.#poolSize = poolSize;
+  }
+
+  async take(connect: () => Promise<DriverConnection>, inTime: InTime): Promise<Checked> {
+    const take = async (): Promise<Lent & Checked> => {
+      const connection = await connect();
+      const isIdle = ((connection.status() ?? 0) & (IN_TRANSACTION | AUTOCOMMIT)) === AUTOCOMMIT;
+      const lent: Lent & Checked = {
+        connection,
+        checked: Promise.resolve(false),
+        key: connection.key,
+        release: connection.release,
+        isInTransaction: () => {
+          if (!isIdle) lent.checked = inTime(this.#isLeftOpen(connection));
+          return lent.checked.catch(() => false);
+        },
+        rollBack() {
+          lent.checked = inTime(rollBack(connection));
+        },
+      };
+      return lent;
+    };
+    const { connection: lent, releaseSkipped } = await this.#open.skip(take, this.#poolSize);
+    const thenSkipped =
+      <Result>(leave: () => Result) =>
+      (): Result => {
+        const result = leave();
+        releaseSkipped();
+        return result;
+      };
+    const { connection, checked } = lent;
+    return {
+      connection: { ...connection, release: thenSkipped(connection.release), destroy: thenSkipped(connection.destroy) },
+      checked,
+    };
+  }
+
+  /** Without `autocommit`, each query of the application leaves a transaction, so skipping those would exhaust the pool. */
+  async #isLeftOpen(connection: DriverConnection): Promise<boolean> {
+    await connection.ask("do 0");
+    const status = connection.status() ?? 0;
+    if (!(status & IN_TRANSACTION)) return false;
+    if (status & AUTOCOMMIT) return true;
+    if (!this.#hasReported) this.#open.reportRollback("the connection has no autocommit");
+    this.#hasReported = true;
+    return rollBack(connection);
+  }
+}
+
+async function rollBack(connection: DriverConnection): Promise<false> {
+  await connection.ask("rollback and no chain no release");
+  return false;
+}

@@ -1,0 +1,62 @@
+/**
+ * For the libraries that choose the connection themselves. Ayes sees a transaction that the application has left open only after the
+ * library's BEGIN, which PostgreSQL ignores. The library then ends that transaction in any case, so Ayes has it rolled back.
+ */
+
+import type { Statement } from "../../database/fragment.js";
+import type { Answer, Session } from "../connection.js";
+import { argumentsOf } from "../dialect.js";
+import { FAILED_BEFORE, IN_TRANSACTION, stateOf } from "../errors.js";
+import type { Library } from "./callback-session.js";
+
+/** Fails after any query of the transaction, and takes no snapshot itself. */
+const REQUIRE_NEW = "set transaction not deferrable";
+/** If so many transactions in a row have had a query, a wrapper of the application begins each with one, and the check proves nothing. */
+const MAX_IN_A_ROW = 25;
+/** PostgreSQL itself refuses these statements in a transaction. */
+const ENDS_PREPARED = /^(?:commit|rollback) prepared /;
+
+type Parts = Pick<Library<object>, "countOpenLoans" | "openTransactions">;
+
+export class UnpinnedTransactions {
+  readonly #library: Parts;
+  #canCheck = true;
+
+  constructor(library: Parts) {
+    this.#library = library;
+  }
+
+  /** Repeats `begin` until its transaction is a new one. */
+  async begin<Tx>(begin: () => Promise<Session<Tx>>, tries = 1): Promise<Session<Tx>> {
+    if (!this.#canCheck) return begin();
+    const count = (): number => this.#library.countOpenLoans?.() ?? Number.NaN;
+    const before = count();
+    let session: Session<Tx> | undefined;
+    try {
+      session = await begin();
+      if (count() !== before) await session.run(REQUIRE_NEW);
+    } catch (error) {
+      await session?.rollback();
+      const state = stateOf(error);
+      if (state !== IN_TRANSACTION && state !== FAILED_BEFORE) throw error;
+      if (tries === MAX_IN_A_ROW) this.#canCheck = false;
+      return this.begin(begin, tries + 1);
+    }
+    if (tries > 1) this.#library.openTransactions.reportRollback("this client library cannot skip a connection");
+    return session;
+  }
+
+  /** Runs a single statement in a transaction of its own, because only there can Ayes check whose transaction it is. */
+  async run(
+    statement: Statement,
+    runAlone: () => Promise<Answer>,
+    begin: () => Promise<Session<unknown>>,
+  ): Promise<Answer> {
+    if (!this.#canCheck || ENDS_PREPARED.test(argumentsOf(statement)[0])) return runAlone();
+    const session = await begin();
+    return session.commit([statement]).catch(async (error: unknown) => {
+      await session.rollback();
+      throw error;
+    });
+  }
+}

@@ -1,0 +1,401 @@
+/**
+ * Ayes keeps out of the transactions that are left open in a pool, with each library and after each cause. A connection outside of the
+ * pool judges what is stored.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cli/terminal/polling.js";
+import { type LogEntry, pglite } from "../../../runtime/client.js";
+import { newId } from "../../../runtime/encoding/ids.js";
+import { join } from "../../fixture.js";
+import { NO_LIBRARIES } from "../../oldest/libraries.js";
+import { skipUnlessChosen } from "../../requirements.js";
+import { sample } from "../../sample.js";
+import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
+import { newPglite } from "../../servers/pglite-folder.js";
+import { SKIP } from "../../servers/sql-servers.js";
+import { type Test, t } from "../../tap.js";
+import { createDatabase } from "../provisioning.js";
+import { Servers } from "../servers.js";
+import { NO_LIMIT_MS, ROWS, type Untyped } from "./shared-pools.js";
+
+const TIMEOUT_MS = 300;
+const POOL_SIZE = 5;
+const skip = NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB;
+const servers = new Servers();
+t.teardown(async () => {
+  await servers.stop();
+  // The engine of Prisma 5 leaves the timer of each transaction running.
+  setTimeout(() => process.exit(), 3000).unref();
+});
+
+// A refused notification is reported as a warning of the process.
+process.removeAllListeners("warning");
+
+const insert = (id: string) => `insert into orders values ('${id}', 'tea')`;
+const ignore = () => undefined;
+
+async function start(t: Test, row: (typeof ROWS)[number], max: number) {
+  const owner = await createDatabase(servers, { side: "first", database: row.server, role: "prepares" });
+  const { host, port = 5432, socketPath, user, database } = owner.address;
+  const proxy = await BreakpointProxy.to(socketPath ?? `${host}/.s.PGSQL.${port}`);
+  const limit = { ms: NO_LIMIT_MS };
+  const pool = await row.open({ ...proxy.options, user, database }, max, limit);
+  const warnings: string[] = [];
+  const log = ({ event, says }: LogEntry) => void (event === "store-open-transaction" && warnings.push(says));
+  const app: Untyped = await join({ db: pool.adapter }, { aborts: "throw", log });
+  t.teardown(async () => {
+    await app.close();
+    await Promise.race([pool.close(), sleep(1000)]).catch(ignore);
+    proxy.close();
+    await owner.close();
+  });
+  await Promise.all([app.send("others", 0), app.put("other", 0), owner.query(insert("locked"))]);
+  const orders = async () =>
+    (await owner.query("select id from orders where id <> 'locked' order by id")).map(({ id }) => id);
+  return { app, pool, owner, proxy, limit, warnings, orders, row };
+}
+
+type Scene = Awaited<ReturnType<typeof start>>;
+
+/** Each cause leaves the row "lost" in a transaction that nobody has committed. */
+const CAUSES: Record<string, (t: Test, scene: Scene) => Promise<unknown>> = {
+  "a forgotten transaction": (_, { pool }) => pool.borrow((query) => query("begin").then(() => query(insert("lost")))),
+
+  "a failed transaction": (t, { pool }) =>
+    pool.borrow(async (query) => {
+      await query("begin");
+      await query(insert("lost"));
+      await t.rejects(query(insert("lost")), { message: /duplicate/i });
+    }),
+
+  async "a timeout of the client"(t, scene) {
+    const { app, pool, owner, limit } = scene;
+    await owner.query("begin");
+    await owner.query("update orders set item = 'milk' where id = 'locked'");
+    let attempts = 0;
+    const failure = app
+      .transaction(async (tx: Untyped) => {
+        attempts += 1;
+        if (attempts > 1) throw new Error("timeout");
+        const db = await tx.join("db");
+        await pool.run(db, insert("lost"));
+        tx.send("mails", "lost");
+        limit.ms = TIMEOUT_MS;
+        // postgres.js 3 has no timeout, so the application brings its own.
+        const blocked = pool.run(db, "update orders set item = 'tea' where id = 'locked'");
+        await Promise.race([blocked, sleep(3 * TIMEOUT_MS).then(() => Promise.reject(new Error("timeout")))]);
+      })
+      .catch((error: unknown) => error);
+    await until("the statement is sent", () => limit.ms === TIMEOUT_MS);
+    await sleep(6 * TIMEOUT_MS);
+    limit.ms = NO_LIMIT_MS;
+    await owner.query("rollback");
+    t.ok((await failure) instanceof Error, "the transaction has failed");
+  },
+
+  async "a rollback that never arrives"(t, { app, pool, proxy, limit }) {
+    let isHeld = false;
+    const action = ({ stall }: { stall(): unknown }) => {
+      isHeld = true;
+      limit.ms = NO_LIMIT_MS;
+      return stall();
+    };
+    proxy.breakAt({ marker: "'lost'", statement: /rollback/i, moment: "before", action });
+    const aborting = app.transaction(async (tx: Untyped) => {
+      await pool.run(await tx.join("db"), insert("lost"));
+      tx.send("mails", "lost");
+      limit.ms = TIMEOUT_MS;
+      throw new Error("sold out");
+    });
+    await t.rejects(aborting, { message: /sold out/ });
+    await until("the rollback is held", () => isHeld);
+  },
+};
+
+/** Sends, puts and joins. */
+async function useAyes(t: Test, { app, pool, owner, orders }: Scene): Promise<void> {
+  const ids = ["a", "b", "c"];
+  const states = async () =>
+    (await owner.query("select state from ayes_jobs where queue = 'mails'")).map(({ state }) => state);
+  for (const id of ids) {
+    await app.send("mails", id);
+    await app.put(id, id);
+    await app.transaction(async (tx: Untyped) => void (await pool.run(await tx.join("db"), insert(id))));
+    t.equal((await app.get(id)).value, id);
+  }
+  t.same(await orders(), ids);
+  t.equal((await owner.query("select 1 from ayes_keys where name in ('a', 'b', 'c')")).length, 3);
+  t.equal((await states()).length, 3, "the jobs are stored");
+}
+
+async function runWorker(t: Test, { app, owner }: Scene, queue: string, count: number): Promise<void> {
+  const [ran, completed]: unknown[][] = [[], []];
+  const worker = app.work(queue, (job: Untyped) => void ran?.push(job.data), { concurrency: 1 });
+  worker.on("completed", (job: Untyped) => completed?.push(job.data));
+  await until("the worker has completed the jobs", () => completed?.length === count);
+  const done = await owner.query(`select 1 from ayes_jobs where queue = '${queue}' and state = 'done'`);
+  t.same([done.length, ran], [count, completed], "each completed job has run once, and is stored as done");
+  await worker.close();
+}
+
+/** Takes several connections at once. With `ending`, the application first ends the transaction that it finds on each. */
+async function usePool(t: Test, { pool, orders }: Scene, count: number, ending: string | undefined): Promise<void> {
+  const ids = Array.from({ length: count }, (_, index) => `z${index}`);
+  const nested = ([id, ...rest]: readonly string[]): Promise<unknown> =>
+    pool.borrow(async (query) => {
+      if (ending) await query(ending);
+      await query(insert(String(id)));
+      if (rest.length > 0) await nested(rest);
+    });
+  await nested(ids);
+  t.same((await orders()).slice(-count), ids, "the pool still serves the application");
+}
+
+for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
+  const isTheirs = cause.endsWith("transaction");
+  t.test(cause, { skip, jobs: isTheirs ? 4 : 16 }, async (t) => {
+    for (const row of sample(ROWS, { stride: 3, first })) {
+      void t.test(row.name, async (t) => {
+        const scene = await start(t, row, POOL_SIZE);
+        await leave(t, scene);
+        await runWorker(t, scene, "others", 1);
+        await useAyes(t, scene);
+        await runWorker(t, scene, "mails", 3);
+        // Together, these transactions meet each connection, wherever it lies in the pool.
+        const hold = (tx: Untyped) => tx.join("db").then(() => sleep(100));
+        await Promise.all(Array.from({ length: 2 * POOL_SIZE }, () => scene.app.transaction(hold)));
+        await scene.app.close();
+        t.same(await scene.orders(), ["a", "b", "c"], "the lost row is not stored");
+        const fate = isTheirs ? row.fate : "ended";
+        const told = { kept: [/"db".*does not use/], "rolled back": /"db".*rolled it back/, ended: [] };
+        t.match(fate === "rolled back" ? scene.warnings.join("\n") : scene.warnings, told[fate]);
+        // PostgreSQL turns the COMMIT of a failed transaction into a rollback.
+        const survives = fate === "kept" && (cause === "a forgotten transaction" || row.server === "MariaDB");
+        // A stalled connection keeps its place in the pool, and so does one on which BEGIN has failed in postgres.js 3.
+        await (fate === "kept" ? usePool(t, scene, POOL_SIZE, "commit") : usePool(t, scene, POOL_SIZE - 1, undefined));
+        t.equal((await scene.orders()).includes("lost"), survives, "only the application can commit its transaction");
+      });
+    }
+  });
+}
+
+const latest = (library: string) => ROWS.findLast((row) => row.library === library) as (typeof ROWS)[number];
+const leaveOpen = ({ pool }: Pick<Scene, "pool">, id: string) =>
+  pool.borrow((query) => query("begin").then(() => query(insert(id))));
+
+t.test(
+  "a pool without another connection is refused until the transaction has ended",
+  { skip, jobs: 12 },
+  async (t) => {
+    for (const row of ROWS.filter(
+      ({ fate, library, server }) => server === "PostgreSQL" && (fate === "kept" || library.endsWith("postgres.js")),
+    )) {
+      void t.test(row.name, async (t) => {
+        const scene = await start(t, row, 1);
+        const { app, pool, warnings } = scene;
+        // Version 4 of postgres.js would close a reserved connection with a transaction.
+        const direct = row.library.endsWith("postgres.js") && ((text: string) => pool.run(pool.db, text));
+        await (direct ? direct("begin").then(() => direct(insert("theirs"))) : leaveOpen(scene, "theirs"));
+        if (row.library === "Kysely") {
+          // This pool hides its size, so Ayes waits for another connection.
+          await t.rejects(app.get("other", { deadlineMs: 2000 }), { code: "store-away" });
+          await until("the warning is logged", () => warnings.length > 0);
+        } else {
+          const refusal = { code: "invalid", message: /open transaction that Ayes did not begin.*Nothing was written/ };
+          await t.rejects(app.get("other"), refusal);
+          await t.rejects(app.send("mails", "refused"), refusal);
+        }
+        await (direct ? direct("commit") : pool.borrow((query) => query("commit")));
+        await app.send("mails", "sent");
+        t.same([await scene.orders(), (await app.queue("mails").list()).length], [["theirs"], 1]);
+      });
+    }
+  },
+);
+
+t.test(
+  "in MariaDB, the transaction on the only connection is rolled back with a warning",
+  { skip, jobs: 6 },
+  async (t) => {
+    for (const row of ROWS.filter(({ fate, server }) => server === "MariaDB" && fate === "kept")) {
+      void t.test(row.name, async (t) => {
+        const scene = await start(t, row, 1);
+        await leaveOpen(scene, "lost");
+        await useAyes(t, scene);
+        t.match(scene.warnings.join("\n"), /rolled it back, because the pool has no other connection/);
+      });
+    }
+  },
+);
+
+// The adapter is used alone, because the background work of an instance would change the order of the pool.
+t.test(
+  "a script gets its connection back between the BEGIN and the COMMIT that it sends through a pool",
+  { skip },
+  async (t) => {
+    for (const library of ["pg", "Drizzle over pg", "TypeORM", "Knex", "Kysely", "mysql2"]) {
+      await t.test(library, async (t) => {
+        const scene = await start(t, latest(library), POOL_SIZE);
+        const { app, pool, orders } = scene;
+        const { decider } = pool.adapter as Untyped;
+        await app.close();
+        await leaveOpen(scene, "theirs");
+        await decider.decisions();
+        await (await decider.begin(newId(), { deadlineMs: 60_000 })).commit([]);
+        t.same(await orders(), []);
+        await pool.borrow((query) => query("commit"));
+        t.same(await orders(), ["theirs"]);
+      });
+    }
+  },
+);
+
+t.test(
+  "a connection on which a statement of the application still waits is skipped, and stays open",
+  { skip },
+  async (t) => {
+    const scene = await start(t, latest("Drizzle over pg"), POOL_SIZE);
+    const { pool, owner, limit } = scene;
+    await owner.query("begin");
+    await owner.query("update orders set item = 'milk' where id = 'locked'");
+    const timingOut = pool.db.transaction(async (tx: Untyped) => {
+      await pool.run(tx, insert("lost"));
+      limit.ms = TIMEOUT_MS;
+      await pool.run(tx, "update orders set item = 'tea' where id = 'locked'");
+    });
+    await t.rejects(timingOut, { message: /rollback/ });
+    limit.ms = NO_LIMIT_MS;
+    await useAyes(t, scene);
+    await owner.query("rollback");
+    await until("its transaction is idle", async () => (await owner.openTransactions?.()) === 1);
+    await runWorker(t, scene, "mails", 3);
+    t.same(await scene.orders(), ["a", "b", "c"]);
+  },
+);
+
+t.test("a wrapper that begins each transaction with a query is no forgotten transaction", { skip }, async (t) => {
+  const row = latest("a subclass of TypeORM");
+  const open: typeof row.open = async (...given) => {
+    const pool = await row.open(...given);
+    const afterTransactionStart = ({ queryRunner }: Untyped) =>
+      queryRunner.query("select set_config('shop.tenant', 'ann', true)");
+    pool.db.subscribers.push({ afterTransactionStart });
+    return pool;
+  };
+  const scene = await start(t, { ...row, open }, POOL_SIZE);
+  await useAyes(t, scene);
+  const tenant = async (tx: Untyped) => (await tx.join("db")).query("select current_setting('shop.tenant') as name");
+  t.same([await scene.app.transaction(tenant), scene.warnings], [[{ name: "ann" }], []]);
+});
+
+t.test("without autocommit, what the application has left is rolled back with one warning", { skip }, async (t) => {
+  const row = latest("mysql2");
+  const open: typeof row.open = async (...given) => {
+    const pool = await row.open(...given);
+    pool.db.on("connection", (connection: Untyped) => connection.query("set autocommit = 0"));
+    return pool;
+  };
+  const scene = await start(t, { ...row, open }, 1);
+  await runWorker(t, scene, "others", 1);
+  t.same(scene.warnings, [], "Ayes itself leaves no transaction");
+  await scene.pool.borrow((query) => query(insert("lost")));
+  await useAyes(t, scene);
+  await scene.pool.borrow((query) => query("select * from orders"));
+  await runWorker(t, scene, "mails", 3);
+  t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
+});
+
+t.test("the hooks of a library learn the outcome of a prepared transaction", { skip }, async (t) => {
+  for (const row of ROWS.filter(({ library }) => /Knex|TypeORM/.test(library))) {
+    await t.test(row.name, async (t) => {
+      const { app, pool, orders, owner } = await start(t, row, POOL_SIZE);
+      await app.close();
+      const [adapter, isKnex] = [pool.adapter as Untyped, row.library === "Knex"];
+      let heard: string[] = [];
+      pool.db.subscribers?.push({
+        afterTransactionCommit: () => void heard.push("commit"),
+        afterTransactionRollback: () => void heard.push("rollback"),
+      });
+      const expected = { committed: ["commit"], aborted: ["rollback"], unknown: isKnex ? ["rollback"] : [] };
+      for (const [ending, hooks] of Object.entries(expected)) {
+        const branch = await adapter.begin({ scope: "abcdefgh", txn: newId(), store: "db" }, { deadlineMs: 60_000 });
+        heard = [];
+        const settled = branch.handle.executionPromise?.then(
+          () => heard.push("commit"),
+          () => heard.push("rollback"),
+        );
+        await pool.run(branch.handle, insert(ending));
+        t.equal(await branch.prepare(), "prepared");
+        t.same(heard, []);
+        await branch.end(ending);
+        await settled;
+        t.same(heard, hooks, ending);
+      }
+      t.same(
+        [await orders(), (await owner.prepared()).length, await owner.openTransactions?.()],
+        [["committed"], 1, 0],
+      );
+    });
+  }
+});
+
+t.test(
+  "a proxy that binds the methods of a transaction, as nestjs-cls injects it, is that transaction",
+  { skip },
+  async (t) => {
+    const bound = (tx: Untyped, showsClass: boolean) =>
+      new Proxy(
+        {},
+        {
+          get: (_, name) => (typeof tx[name] === "function" ? tx[name].bind(tx) : tx[name]),
+          has: (_, name) => name in tx,
+          ...(showsClass && { getPrototypeOf: () => Object.getPrototypeOf(tx) }),
+        },
+      );
+    for (const row of ROWS.filter(({ library }) => /^(Drizzle|TypeORM)/.test(library))) {
+      await t.test(row.name, async (t) => {
+        const { app, pool, orders } = await start(t, row, POOL_SIZE);
+        const order = (id: string, showsClass: boolean) =>
+          pool.db.transaction(async (tx: Untyped) => {
+            await pool.run(tx, insert(id));
+            await app.send("mails", id, { transaction: bound(tx.queryRunner ?? tx, showsClass) });
+            if (id === "undone") throw new Error(id);
+          });
+        for (const showsClass of [true, false]) {
+          await order(String(showsClass), showsClass);
+          await t.rejects(order("undone", showsClass), { message: "undone" });
+        }
+        const jobs = (await app.queue("mails").list()).map(({ data }: Untyped) => data).sort();
+        t.same(
+          [await orders(), jobs],
+          [
+            ["false", "true"],
+            ["false", "true"],
+          ],
+        );
+      });
+    }
+  },
+);
+
+t.test(
+  "PGlite is refused while a transaction that it has not begun is open",
+  { skip: skipUnlessChosen("pglite") },
+  async (t) => {
+    const db = await newPglite();
+    t.teardown(() => db.close());
+    await using app = await join({ db: pglite(db) }, { aborts: "throw", log: ignore });
+    await Promise.all([app.put("a", 1), app.send("mails", 1), db.exec("create table orders (id text)")]);
+    for (const opening of ["begin", "start transaction; insert into orders values ('lost')", "begin; select 1 / 0"]) {
+      await db.exec(opening).catch(ignore);
+      const refusal = { code: "invalid", message: /open transaction that Ayes did not begin/ };
+      for (const call of [() => app.get("a"), () => app.put("a", 2), () => app.send("mails", 2)])
+        await t.rejects(call() as Promise<unknown>, refusal);
+      await db.exec("rollback");
+    }
+    await app.send("mails", 3);
+    t.same([(await app.get("a")).value, (await app.queue("mails").list()).length], [1, 2]);
+    t.same((await db.query("select * from orders")).rows, []);
+  },
+);
