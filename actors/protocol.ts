@@ -55,8 +55,8 @@ export type World = {
   room(): number;
   /** The same for writes that free space, which may use a reserve. */
   spare(): number;
-  /** Why a JSON text does not fit a JSON Schema; undefined if it does. */
-  misfit(schema: string, value: string): string | undefined;
+  /** Why a JSON text does not fit a JSON Schema; undefined if it does. `stored` reads the value that the text replaces. */
+  misfit(schema: string, value: string, stored?: () => unknown): string | undefined;
   /** FILE1. Whether this node has the content with this digest on disk, for good or until its next promise takes it. */
   holds(content: Digest): boolean;
 };

@@ -162,8 +162,8 @@ export class Turn implements Env {
     }
   }
 
-  misfit(schema: string, value: string): string | undefined {
-    return this.#world.misfit(schema, value);
+  misfit(schema: string, value: string, stored?: () => unknown): string | undefined {
+    return this.#world.misfit(schema, value, stored);
   }
 
   holds(content: Digest): boolean {

@@ -58,7 +58,7 @@ function judgeLive(prepare: Prepare, keys: Footprint, live: LiveData, env: Judge
     read: (key) => live.read(key),
     scan: (range, limit, reverse) => live.scan(range, limit, reverse),
     writtenSince: (position, range) => env.writtenSince(position, range),
-    misfit: (schema, value) => env.misfit(schema, value),
+    misfit: (...asked) => env.misfit(...asked),
   });
   const { soonest, hiddenUpTo } = live;
   if (soonest && soonest.at <= env.expiries.upTo)

@@ -132,7 +132,8 @@ export class Constraints {
 
   #objectionToChange(write: Write, sight: Sight, lookedAt: Position | undefined): Objection | undefined {
     const constraint = constraintIn(write);
-    if (!constraint) return undefined;
+    // Every write since has been checked against an unchanged constraint.
+    if (!constraint || sight.read(write.key)?.value === write.value) return undefined;
     const text = constraintText(constraint);
     if (this.#count >= MOST && sight.read(write.key) === undefined) {
       return {
@@ -201,8 +202,9 @@ export class Violators {
     return this.#constraint.kind !== "createOnly" && this.#constraint.kind !== "mustExist";
   }
 
-  look({ key, stored }: Entry, sight: Pick<Sight, "read" | "misfit">): void {
-    if (flawOf({ key, ...stored }, this.#constraint, sight) === undefined) return;
+  look({ key, stored }: Entry, sight: Pick<Sight, "misfit">): void {
+    const ofEntry = { read: () => stored, misfit: sight.misfit.bind(sight) };
+    if (flawOf({ key, ...stored }, this.#constraint, ofEntry) === undefined) return;
     this.#count += 1;
     if (this.#keys.length < NAMED) this.#keys.push(key);
   }

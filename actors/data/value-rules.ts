@@ -1,7 +1,7 @@
 /** Demands on a single write, made by a validator or a constraint. */
 
 import type { World } from "../protocol.js";
-import type { Value, Write } from "../transaction.js";
+import type { Key, Value, Write } from "../transaction.js";
 
 export const VALUE_TYPES = ["string", "number", "boolean", "object", "array", "null", "bytes"] as const;
 /** The type of a value: one of the JSON types, or `bytes`. */
@@ -42,13 +42,13 @@ export function flawOf({ key, value }: Write, demand: Demand, sight: Sight): str
       return sight.read(key) === undefined ? `${becoming(value)}, but the key does not exist` : undefined;
     default: {
       const judge = VALUE_FLAWS[demand.kind] as ValueFlaw<Kind>;
-      const flaw = value === undefined ? undefined : judge(value, demand.limit, sight);
+      const flaw = value === undefined ? undefined : judge(value, demand.limit, sight, key);
       return flaw === undefined ? undefined : becoming(value) + flaw;
     }
   }
 }
 
-type ValueFlaw<K extends Kind> = (value: Value, limit: Limits[K], sight: Sight) => string | undefined;
+type ValueFlaw<K extends Kind> = (value: Value, limit: Limits[K], sight: Sight, key: Key) => string | undefined;
 
 /** Flaws of a value, in words that stand behind the value in a message. */
 const VALUE_FLAWS: { [K in ValueKind]: ValueFlaw<K> } = {
@@ -59,8 +59,9 @@ const VALUE_FLAWS: { [K in ValueKind]: ValueFlaw<K> } = {
     const bytes = byteLength(value);
     return bytes > most ? `, which is ${bytes} ${bytes === 1 ? "byte" : "bytes"} long` : undefined;
   },
-  shape: (value, schema, sight) => {
-    const misfit = typeof value === "string" ? sight.misfit(schema, value) : "the value is not JSON";
+  shape: (value, schema, sight, key) => {
+    const stored = (): Value | undefined => sight.read(key)?.value;
+    const misfit = typeof value === "string" ? sight.misfit(schema, value, stored) : "the value is not JSON";
     return misfit === undefined ? undefined : `: ${misfit}`;
   },
 };

@@ -13,6 +13,7 @@ import type {
 } from "ajv/dist/2020.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
+import { warnOnce } from "../diagnostics/warnings.js";
 import { edits } from "../encoding/text/nearest.js";
 import { findFlaw } from "../support/json-shape.js";
 import { inUnits } from "../support/text.js";
@@ -27,25 +28,21 @@ const OPTIONS: Options = {
   strictTypes: false,
   strictTuples: false,
   strictRequired: false,
-  ownProperties: true,
   logger: false,
 };
 /** For schemas of committed constraints, which were checked before: unknown words in them are notes. */
 const TRUSTED: Options = { ...OPTIONS, strictSchema: false, meta: false, validateSchema: false };
 
-/** Ajv divides binary fractions, by which 19.99 is no multiple of 0.01. */
-const MULTIPLE_OF: KeywordDefinition = {
-  keyword: "multipleOf",
-  type: "number",
-  errors: false,
-  error: { message: ({ schema }) => `must be multiple of ${schema}` },
-  validate: (step: number, value: number): boolean => {
-    const [dividend, divisor] = [decimalOf(value), decimalOf(step)];
-    const least = Math.min(dividend.exponent, divisor.exponent);
-    const scaled = ({ digits, exponent }: Decimal): bigint => digits * 10n ** BigInt(exponent - least);
-    return scaled(dividend) % scaled(divisor) === 0n;
-  },
-};
+/**
+ * The rules in which releases differ. Only the decimal test takes 19.99 for a multiple of 0.01, and only the division takes `35 * 0.01` for
+ * one. Without `ownProperties`, every object has a field `constructor`.
+ */
+const RULES = {
+  current: { ownProperties: true, multipleTests: [isDecimalMultiple, isWholeQuotient] },
+  "0.8.0": { ownProperties: true, multipleTests: [isDecimalMultiple] },
+  "0.7.0": { ownProperties: false, multipleTests: [isWholeQuotient] },
+} as const;
+type Rules = keyof typeof RULES;
 
 /** The number is `digits` times ten to the power of `exponent`. */
 type Decimal = { digits: bigint; exponent: number };
@@ -71,10 +68,21 @@ export function checkSchema(schema: unknown, name: string): string {
   return text;
 }
 
-/** Why a JSON text does not fit a schema; undefined if it does. A text that cannot be compared does not fit. */
-export function misfit(schema: string, value: string): string | undefined {
+/**
+ * Why a JSON text does not fit a schema; undefined if it does. `stored` returns the text that the key has. A key whose text fits only by
+ * the rules of an earlier release can be written by those rules, so that old data can be imported and changed.
+ */
+export function misfit(schema: string, value: string, stored?: () => unknown): string | undefined {
+  const reason = misfitBy("current", schema, value);
+  const before = reason && stored?.();
+  if (!reason || typeof before !== "string" || !misfitBy("current", schema, before)) return reason;
+  return misfitBy("0.8.0", schema, value) && misfitBy("0.7.0", schema, value) && reason;
+}
+
+/** A text that cannot be compared does not fit. */
+function misfitBy(rules: Rules, schema: string, value: string): string | undefined {
   try {
-    const validate = validatorOf(schema);
+    const validate = validatorOf(schema, rules);
     if (validate(JSON.parse(value))) return undefined;
     const [error] = validate.errors ?? [];
     return brief(`${error?.instancePath || "the value"} ${error?.message ?? "does not match the schema"}`);
@@ -86,7 +94,7 @@ export function misfit(schema: string, value: string): string | undefined {
 
 function reasonAgainst(text: string): string | undefined {
   try {
-    const { $schema, ...own } = JSON.parse(text, refuseProto) as { $schema?: unknown };
+    const { $schema, ...own } = JSON.parse(text, warnOfProto) as { $schema?: unknown };
     const isOlder = isDraft07($schema);
     // A misspelt keyword would have no effect, so everything that ajv passes over is checked.
     const remarks: string[] = [];
@@ -104,10 +112,11 @@ function reasonAgainst(text: string): string | undefined {
   }
 }
 
-/** Ajv would skip this property without a remark. */
-function refuseProto(keyword: string, value: unknown): unknown {
-  if (keyword !== "properties" || !Object.hasOwn(Object(value), "__proto__")) return value;
-  throw new Error('properties cannot check __proto__. Use patternProperties with "^__proto__$"');
+/** Ajv skips this property without a remark. The schema stays valid, because the constraints of 0.7.0 can contain it. */
+function warnOfProto(keyword: string, value: unknown): unknown {
+  if (keyword === "properties" && Object.hasOwn(Object(value), "__proto__"))
+    warnOnce("AYES_OPTION", 'constrain: properties cannot check __proto__. Use patternProperties with "^__proto__$"');
+  return value;
 }
 
 /** Refuses a format that nothing would check. Zod writes formats of its own, next to one pattern or to an `allOf` of several. */
@@ -156,26 +165,46 @@ function differenceIn(schema: AnySchema): string | undefined {
   return beside && "draft-07 ignores keywords next to $ref, but 2020-12 applies them. Put both into an allOf";
 }
 
-function validatorOf(text: string): ValidateFunction {
-  const known = compiled.get(text);
+function validatorOf(text: string, rules: Rules): ValidateFunction {
+  const name = rules === "current" ? text : rules + text;
+  const known = compiled.get(name);
   if (known) return known;
-  const validate = compilerOf(TRUSTED).compile(JSON.parse(text) as AnySchema);
+  const validate = compilerOf(TRUSTED, rules).compile(JSON.parse(text) as AnySchema);
   if (compiled.size >= KEPT) compiled.clear();
-  compiled.set(text, validate);
+  compiled.set(name, validate);
   return validate;
 }
 
 /**
  * A new ajv for each schema, so that none can refer to another one. Loaded when first needed, since that takes a while.
  */
-function compilerOf(options: Options): Ajv2020 {
+function compilerOf(options: Options, rules: Rules = "current"): Ajv2020 {
+  const { ownProperties, multipleTests } = RULES[rules];
   const ajv = createRequire(import.meta.url)("ajv/dist/2020.js") as { Ajv2020: typeof Ajv2020 };
   const { fullFormats } = createRequire(import.meta.url)("ajv-formats/dist/formats.js");
   // The library has deprecated `url`, which is no format of JSON Schema and refuses private addresses.
   const { url: _, ...formats }: Record<string, Format> = fullFormats;
-  const compiler = new ajv.Ajv2020({ ...options, formats: { ...formats, byte: isBase64 } });
-  compiler.removeKeyword("multipleOf").addKeyword(MULTIPLE_OF);
+  const compiler = new ajv.Ajv2020({ ...options, ownProperties, formats: { ...formats, byte: isBase64 } });
+  compiler.removeKeyword("multipleOf").addKeyword({
+    keyword: "multipleOf",
+    type: "number",
+    errors: false,
+    error: { message: ({ schema }) => `must be multiple of ${schema}` },
+    validate: (step: number, value: number): boolean => multipleTests.some((test) => test(value, step)),
+  });
   return compiler;
+}
+
+function isDecimalMultiple(value: number, step: number): boolean {
+  const [dividend, divisor] = [decimalOf(value), decimalOf(step)];
+  const least = Math.min(dividend.exponent, divisor.exponent);
+  const scaled = ({ digits, exponent }: Decimal): bigint => digits * 10n ** BigInt(exponent - least);
+  return scaled(dividend) % scaled(divisor) === 0n;
+}
+
+/** This is the test of Ajv, which takes no quotient from 1e21 on for a whole number. */
+function isWholeQuotient(value: number, step: number): boolean {
+  return Number.isInteger(value / step) && Math.abs(value / step) < 1e21;
 }
 
 /** The library accepts any text as `byte` if one of its lines is base64 or empty. */

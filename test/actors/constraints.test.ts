@@ -235,3 +235,10 @@ t.test("rows say the same as what they were made of, whatever the prefix", async
   }
   t.equal(constraintIn({ key: "min/a", value: "0" }), undefined);
 });
+
+t.test("declaring an unchanged constraint examines no data", async (t) => {
+  const constraint: Constraint = { kind: "min", prefix: "a/", limit: 0 };
+  const scene = new Scene().write("a/x", "-5").demand(constraint);
+  t.equal(scene.objection(...rowOf(constraint)), undefined);
+  t.match(scene.objection(...rowOf({ ...constraint, limit: -1 })), { key: "a/x" });
+});

@@ -11,6 +11,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { expectDatabase } from "./database.js";
 import { describeFormats } from "./description.js";
+import { expectExport } from "./exports.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 import { expectGuards } from "./guards.js";
 
@@ -72,6 +73,15 @@ for (const version of versions) {
     }
   });
 }
+
+t.test("the export of each release imports, and its constraints can be declared again", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  for (const version of versions) {
+    await t.test(version, (t) => expectExport(t, cluster, join(FORMATS, version, "export.jsonl")));
+    for (const { prefix } of await cluster.constraints()) await cluster.unconstrain(prefix);
+    await cluster.clear({ prefix: "" });
+  }
+});
 
 t.test("a newer format is refused, with the version to use, and nothing is changed", async (t) => {
   const data = temporaryFolder(t);

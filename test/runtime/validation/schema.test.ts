@@ -4,6 +4,7 @@ import { z } from "zod";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { checkSchema, misfit } from "../../../runtime/validation/json-schema.js";
 import { type Test, t } from "../../tap.js";
+import { takeWarning } from "../jobs/warnings.js";
 
 function refuses(t: Test, schema: unknown, code: string, reason: RegExp): void {
   try {
@@ -45,7 +46,6 @@ t.test("what cannot be judged is refused, with the reason", async (t) => {
   refuses(t, { $ref: "#/$defs/none" }, "invalid", /can't resolve/);
   refuses(t, { type: "string", format: "emial" }, "invalid", /unknown format "emial".*add a "pattern"/);
   refuses(t, { items: { type: "integer", format: "uint8" } }, "invalid", /unknown format "uint8"/);
-  refuses(t, { properties: { ["__proto__"]: false } }, "invalid", /cannot check __proto__.*patternProperties/);
   refuses(t, { pattern: "(" }, "invalid", /Invalid regular expression/);
   refuses(t, { $async: true }, "invalid", /\$async/);
   refuses(
@@ -95,6 +95,19 @@ t.test("multipleOf compares decimals", async (t) => {
   t.same(fitting({ multipleOf: 1e-8 }, [3e-8, 3.5e-8]), [3e-8]);
   t.equal(misfit('{"items":{"multipleOf":0.01}}', "[0.001]"), "/0 must be multiple of 0.01");
   refuses(t, { multipleOf: 0 }, "invalid", /must be > 0/);
+});
+
+t.test("a computed multiple fits, also next to a typed one", async (t) => {
+  const prices = Array.from({ length: 300 }, (_, cents) => cents * 0.01).filter((price) =>
+    Number.isInteger(price / 0.01),
+  );
+  t.ok(prices.includes(0.35000000000000003));
+  t.equal(misfit('{"items":{"multipleOf":0.01}}', JSON.stringify([...prices, 19.99])), undefined);
+});
+
+t.test("a schema with __proto__ among its properties stays valid, with a warning", async (t) => {
+  t.equal(checkSchema({ properties: { ["__proto__"]: false } }, "shape"), '{"properties":{"__proto__":false}}');
+  t.match(await takeWarning("cannot check __proto__"), /patternProperties/);
 });
 
 t.test("only the own fields of an object count", async (t) => {

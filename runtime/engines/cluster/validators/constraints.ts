@@ -37,7 +37,7 @@ import {
 import { misfit } from "../../../validation/json-schema.js";
 import { checkPrefix } from "../../../validation/keys.js";
 import type { CheckedTransaction } from "../../../validation/transactions.js";
-import { type Ask, rowPages } from "../reads/row-pages.js";
+import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
 
 const PAGE = 1000;
 /** Keys that a new rule is compared with at once. */
@@ -94,9 +94,9 @@ export class Constraints implements Constraining {
       return rule ? [new Violators(rule)] : [];
     });
     const violators = rules.filter(({ canBe }) => canBe);
-    const sight = { read: () => undefined, misfit };
+    const sight = { misfit };
     let since: Position | undefined;
-    if (violators.length === 0) return undefined;
+    if (violators.length === 0 || (await this.#areStored(operations, deadlineMs))) return undefined;
     const pages = rowPages(this.#options.ask, boundRange(bound), LOOKED_AT_ONCE, deadlineMs);
     for await (const { entries, more, position } of pages) {
       // Replicas look at a few themselves: that is as quick as any transaction.
@@ -105,6 +105,13 @@ export class Constraints implements Constraining {
       for (const violator of violators) for (const entry of entries) violator.look(entry, sight);
     }
     return violators.find(({ objection }) => objection)?.objection ?? since;
+  }
+
+  /** Replicas examine no data for such constraints either, unless a constraint changes before the commit. */
+  async #areStored(operations: readonly ClientOperation[], deadlineMs: number): Promise<boolean> {
+    const keys = operations.map(({ key }) => key);
+    const { values } = await this.#options.ask(questionFor({ keys }, deadlineMs));
+    return operations.every((operation, index) => "value" in operation && operation.value === values[index]?.value);
   }
 
   async unconstrain(prefix: Key, kinds?: readonly ConstraintKind[], options?: ChangeOptions): Promise<Result> {
