@@ -19,8 +19,8 @@ type Writing = Pick<Transaction, "keys" | "del">;
 type Part = ScanQuery & { limit: number };
 /** Whether a key of the range is one to delete: longer keys than its own may stand within a collection. */
 type Choice = (key: Key) => boolean;
-/** `inspect` gets all keys with the prefix before any key is deleted, and throws to refuse the deletion. */
-type Survey = { prefix: string; inspect(keys: readonly Key[]): void };
+/** Gets the keys that would be deleted, page by page, before any key is deleted. It throws to refuse the deletion. */
+type Survey = (keys: readonly Key[]) => void;
 export type Selection = { has: Choice; survey?: Survey };
 /** Lists keys in a transaction function without making its commit depend on them. */
 export type Peek = (query: ScanQuery) => Promise<KeyPage>;
@@ -35,7 +35,8 @@ export async function clearIn(
   peek: Peek = (page) => t.keys(page),
 ): Promise<number> {
   requireNoSecondFilter(options);
-  if (survey) await runSurvey(survey, async (page) => ({ outcome: "committed", value: await peek(page), attempts: 1 }));
+  if (survey)
+    await runSurvey(survey, query, async (page) => ({ outcome: "committed", value: await peek(page), attempts: 1 }));
   let deleted = 0;
   const most = query.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery | undefined = boundedBy(query); rest && deleted < most; ) {
@@ -58,7 +59,7 @@ export async function clear(
   const waiting = awaitEarlier(checkScan({ ...boundedBy(query), limit: 1 }).range, options);
   const why = waiting && (await waiting);
   if (why) return { outcome: "aborted", why, attempts: 0 };
-  const failure = survey && (await runSurvey(survey, (page) => run((t) => t.keys(page), options)));
+  const failure = survey && (await runSurvey(survey, query, (page) => run((t) => t.keys(page), options)));
   if (failure) return failure;
   let [deleted, attempts] = [0, 0];
   const most = query.limit ?? Number.POSITIVE_INFINITY;
@@ -83,13 +84,16 @@ export async function clear(
 
 /** Resolves with the result of a read that has failed. */
 async function runSurvey(
-  { prefix, inspect }: Survey,
+  inspect: Survey,
+  query: ClearQuery,
   list: (page: ScanQuery) => Promise<FunctionResult<KeyPage>>,
 ): Promise<FunctionResult<never> | undefined> {
-  for (let rest: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations }; rest; ) {
-    const read = await list(rest);
+  let left = query.limit ?? Number.POSITIVE_INFINITY;
+  for (let rest: ScanQuery | undefined = query; rest && left > 0; ) {
+    const read = await list({ ...rest, limit: Math.min(LIMITS.lightOperations, left) });
     if (read.outcome !== "committed") return read;
     inspect(read.value.keys);
+    left -= read.value.keys.length;
     rest = read.value.next;
   }
   return undefined;

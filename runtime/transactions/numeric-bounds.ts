@@ -1,6 +1,7 @@
 /**
- * A collection with a text name orders its ids as text, so 1000 comes before 500. `clear` with a number as a bound is refused if the
- * numeric order selects other ids. Deleting the numeric range instead would remove entries that `scan` does not list for the same query.
+ * A collection with a text name orders its ids as text, so 1000 comes before 500. `clear` with a number as a bound is refused if it
+ * would delete an id outside the numeric range. Ids that only the numeric range contains stay, as `scan` does not list them either. Finding
+ * them would mean reading the whole collection.
  */
 
 import { compareKeys } from "../../actors/data/key-order.js";
@@ -9,23 +10,20 @@ import { AyesError } from "../api/errors.js";
 import type { Key } from "../api/operations.js";
 import type { Selection } from "./clear.js";
 
-type Compare = (id: string, bound: CollectionId) => number;
-
 const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]\d+)?$/;
 
-const asText: Compare = (id, bound) => compareKeys(id, String(bound));
 /** As in a collection with an array name, numbers come before other ids. */
-const byValue: Compare = (id, bound) => {
-  if (typeof bound === "string") return asText(id, bound);
+function compare(id: string, bound: CollectionId): number {
+  if (typeof bound === "string") return compareKeys(id, bound);
   return NUMBER.test(id) ? Number(id) - bound : 1;
-};
+}
 
 /** Returns undefined for a query without a number as a bound. */
 export function numericSelection(name: string, { start, end, after, reverse }: CollectionQuery): Selection | undefined {
   if (![start, end, after].some((bound) => typeof bound === "number")) return undefined;
   const prefix = `${name}/`;
   const idOf = (key: Key): string => String(key).slice(prefix.length);
-  const isWithin = (id: string, compare: Compare): boolean =>
+  const isWithin = (id: string): boolean =>
     (start === undefined || compare(id, start) >= 0) &&
     (end === undefined || compare(id, end) < 0) &&
     (after === undefined || (reverse ? compare(id, after) < 0 : compare(id, after) > 0));
@@ -34,7 +32,7 @@ export function numericSelection(name: string, { start, end, after, reverse }: C
   const inspect = (keys: readonly Key[]): void => {
     for (const id of keys.map(idOf)) {
       hasNumbers ||= NUMBER.test(id);
-      if (id !== "" && isWithin(id, asText) !== isWithin(id, byValue)) disputed ??= id;
+      if (id !== "" && !isWithin(id)) disputed ??= id;
     }
     // Ids such as "20300115-a" have no other order than that of text.
     if (!hasNumbers || disputed === undefined) return;
@@ -44,6 +42,6 @@ export function numericSelection(name: string, { start, end, after, reverse }: C
     });
   };
   // An id that is written after the survey must not be deleted from outside the numeric range either.
-  const has = (key: Key): boolean => idOf(key) !== "" && (!NUMBER.test(idOf(key)) || isWithin(idOf(key), byValue));
-  return { has, survey: { prefix, inspect } };
+  const has = (key: Key): boolean => idOf(key) !== "" && (!NUMBER.test(idOf(key)) || isWithin(idOf(key)));
+  return { has, survey: inspect };
 }

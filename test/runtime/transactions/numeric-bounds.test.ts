@@ -1,4 +1,4 @@
-/** A collection with a text name orders its ids as text. `clear` with a number as a bound never deletes another range than the numeric one. */
+/** A collection with a text name orders its ids as text. `clear` with a number as a bound never deletes outside the numeric range. */
 
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { CollectionId, CollectionQuery } from "../../../runtime/client.js";
@@ -28,13 +28,12 @@ async function idsIn(name: string): Promise<string> {
 }
 
 for (const [way, clear] of Object.entries(CLEARS)) {
-  t.test(`it is refused where the two orders disagree, ${way}`, async (t) => {
+  t.test(`it is refused where it would delete outside the numeric range, ${way}`, async (t) => {
     const cases: Case[] = [
       [[3, 500, 1000], { end: 500 }],
-      [[3, 60, 500], { end: 500 }],
-      [[5, 9, 10], { start: 5 }],
+      [[5, 9, 10], { start: 10 }],
       [[2, 7, 30], { start: 2, end: 8 }],
-      [[5, 9, 10], { after: 5 }],
+      [[5, 9, 10], { after: 10 }],
       [[3, 9, 10], { after: 5, reverse: true }],
       [[3, 1000], { start: "0", end: 500, limit: 1 }],
       [[-1, -5, 2], { end: -3 }],
@@ -48,12 +47,15 @@ for (const [way, clear] of Object.entries(CLEARS)) {
     }
   });
 
-  t.test(`it deletes where they agree, and with strings as bounds, ${way}`, async (t) => {
+  t.test(`otherwise it deletes what a scan lists, ${way}`, async (t) => {
     const cases: [...Case, left: string][] = [
       [DIGITS, { end: 5 }, "5,6,7,8,9"],
       [DIGITS, { start: 3, end: 8 }, "1,2,8,9"],
       [DIGITS, { after: 2, limit: 3 }, "1,2,6,7,8,9"],
       [DIGITS, { after: 4, reverse: true }, "4,5,6,7,8,9"],
+      [[3, 60, 500], { end: 500 }, "500,60"],
+      [[5, 9, 10], { start: 5 }, "10"],
+      [[1, 2, 30], { end: 5, limit: 2 }, "30"],
       [[3, 7, "latest"], { end: 5 }, "7,latest"],
       [["20300115-a", "20300215-b"], { start: 20300101, end: 20300201 }, "20300215-b"],
       [[3, 60, 1000], { end: "500" }, "60"],
@@ -67,8 +69,22 @@ for (const [way, clear] of Object.entries(CLEARS)) {
 }
 
 t.test("an id beyond the first page counts too", async (t) => {
-  const name = await filled([...Array.from({ length: 1100 }, (_, index) => 10_000 + index), 9]);
-  for (const clear of Object.values(CLEARS)) await t.rejects(clear(name, { end: 10_005 }), REFUSAL);
+  const name = await filled([...Array.from({ length: 1100 }, (_, index) => 10_000 + index), 200_000]);
+  for (const clear of Object.values(CLEARS)) await t.rejects(clear(name, { end: 30_000 }), REFUSAL);
+});
+
+t.test("it reads no id outside its range", async (t) => {
+  const name = await filled(DIGITS);
+  const readsOf = async (end: CollectionId): Promise<number> => {
+    const count = async () => Number(/^ayes_read_duration_seconds_count\S* (\d+)/m.exec(await app.metrics())?.[1]);
+    const before = await count();
+    await app.collection(name).clear({ end });
+    return (await count()) - before;
+  };
+  const ofFewIds = await readsOf(2);
+  await app.transact(Array.from({ length: 3000 }, (_, id) => ({ op: "put", key: `${name}/9${id}`, value: true })));
+  t.ok(ofFewIds > 0);
+  t.equal(await readsOf(3), ofFewIds);
 });
 
 t.test("a transaction compares its own writes, and does not conflict with writes outside the range", async (t) => {
