@@ -56,25 +56,23 @@ export async function boundsIn(query: Query, hasKey: Probe): Promise<Bounds> {
   // A range from an array into the strings would also take those that sort before the text of its start.
   const reachesStrings = bounds.end === undefined || (typeof bounds.end === "string" && bounds.end > LIKE_ARRAYS.start);
   if (!(await hasKey(isPrefix ? strings : { ...LIKE_ARRAYS, ...(!reachesStrings && strings) }))) {
-    if (name === "start" && isStringEnd(query, bounds)) throw mixedRange();
+    if (name === "start" && isStringEnd(query, bounds.end)) throw mixedRange();
     return bounds;
   }
-  if (!(await hasKey(isPrefix ? bounds : arraysWithin(bounds)))) return { ...bounds, ...strings };
+  const arraysWithin = { ...bounds, end: Array.isArray(bounds.end) ? bounds.end : AFTER_ARRAYS };
+  if (!(await hasKey(isPrefix ? bounds : arraysWithin))) return { ...bounds, ...strings };
   throw new AyesError("invalid", `the parameter ${name} selects both array keys and string keys. Nothing was changed`, {
     next: `use ${name}Json, with an array for the array keys or with a JSON string for the string keys`,
   });
 }
 
-/**
- * Every array key sorts before every string. So a deletion whose `end` is a mistyped array would take all later array keys, and a
- * deletion from an array without an `end` would take all strings.
- */
-export async function requireMeantEnd(query: Query, bounds: Bounds, hasKey: Probe): Promise<void> {
-  const isOpen = "start" in query && Array.isArray(bounds.start) && bounds.end === undefined;
-  if (isOpen && (await hasKey({ start: AFTER_ARRAYS }))) throw mixedRange();
-  if (!isStringEnd(query, bounds)) return;
-  if (Array.isArray(bounds.start) || (query.end?.startsWith("[") && (await hasKey(arraysWithin(bounds)))))
-    throw mixedRange();
+/** Array keys sort before strings. Refuses a deletion that would take keys of another kind than a bound without `Json` names. */
+export async function requireMeantEnd(query: Query, { start, end }: Bounds, hasKey: Probe): Promise<void> {
+  const isOpen = end === undefined && isJsonArray(query.start) && !("startJson" in query);
+  if (isOpen && (await hasKey({ start: Array.isArray(start) ? AFTER_ARRAYS : LIKE_ARRAYS.end }))) throw mixedRange();
+  if (!isStringEnd(query, end)) return;
+  const others = compact({ start, end: start === undefined && isJsonArray(end) ? LIKE_ARRAYS.start : AFTER_ARRAYS });
+  if (Array.isArray(start) || (await hasKey(others))) throw mixedRange();
 }
 
 /** A range that the client may not read, or that ends before it starts, has no key. */
@@ -101,17 +99,13 @@ function isJsonArray(text: unknown): text is string {
 }
 
 /** The bounds in `next` and `range` can be array keys in their encoded form. */
-function isStringEnd(query: Query, { end }: Bounds): boolean {
+function isStringEnd(query: Query, end: Key | undefined): boolean {
   return typeof end === "string" && !("endJson" in query) && !end.startsWith(COMPOSITE_MARK) && end !== AFTER_ARRAYS;
 }
 
-function arraysWithin({ start, end }: Bounds): Bounds {
-  return compact({ start, end: Array.isArray(end) ? end : AFTER_ARRAYS });
-}
-
 function mixedRange(): AyesError {
-  const detail = "the range starts among the array keys, but end is not a JSON array. Nothing was changed";
+  const detail = "the range reaches from the array keys into the string keys. Nothing was changed";
   const next =
-    'write end as JSON, such as ["logs",3]. If the range should reach the string keys, use startJson, and endJson="TEXT" or no end';
+    'write end as JSON, such as ["logs",3]. For strings only, add a string as start. For both kinds, use endJson="TEXT", or startJson and no end';
   return new AyesError("invalid", detail, { next });
 }

@@ -60,7 +60,7 @@ t.test("a scan and a deletion select what the library selects", async (t) => {
     { prefix: "[draft]" },
     { start: "[", end: "[e" },
     { start: "logs/", end: "logs0" },
-    { end: "B" },
+    { start: "0", end: "B" },
   ];
   for (const bounds of cases)
     for (const suffix of ["", "Json"]) {
@@ -96,6 +96,9 @@ t.test("a range whose ends cannot be meant together is refused, and deletes noth
   const mistyped = [
     { start: '["users"]' },
     { end: "[logs,3]" },
+    { end: "logs,3" },
+    { end: encodeURIComponent('["logs",3]') },
+    { end: `'["logs",3]'` },
     { end: "['logs', 3]" },
     { startJson: '["logs"]', end: "logs/3" },
   ];
@@ -104,6 +107,23 @@ t.test("a range whose ends cannot be meant together is refused, and deletes noth
   t.same(await stored(), before);
   t.match(await ask("DELETE", { start: '["users"]', end: "B" }), { body: { error: { next: /endJson="TEXT"/ } } });
   t.match(await ask("DELETE", { start: '["users"]', endJson: '"B"' }), { status: 200, body: { deleted: 3 } });
+});
+
+t.test("a string as the only bound deletes array keys only with endJson", async (t) => {
+  await fill([...ARRAYS, ...STRINGS]);
+  t.match(await ask("DELETE", { end: "B" }), { status: 400, body: { error: { next: /endJson/ } } });
+  t.match(await ask("DELETE", { endJson: '"B"' }), { body: { deleted: ARRAYS.length + 1 } });
+  t.match(await ask("DELETE", { end: "m" }), { body: { deleted: 2 } });
+});
+
+t.test("an array as the only bound deletes no other strings than those that look like arrays", async (t) => {
+  for (const other of ["A", ["users", "ann"]]) {
+    await fill([...LIKE_ARRAYS, other]);
+    t.match(await ask("DELETE", { end: '["logs",3]' }), { status: 400 });
+  }
+  await fill([...LIKE_ARRAYS, "users/ann"]);
+  t.match(await ask("DELETE", { start: '["logs",3]' }), { status: 400 });
+  t.match(await ask("DELETE", { end: '["logs",3]' }), { body: { deleted: 2 } });
 });
 
 t.test("string keys that look like arrays keep their meaning", async (t) => {
