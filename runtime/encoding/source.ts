@@ -59,7 +59,7 @@ export class Source implements AsyncIterable<Uint8Array> {
     // An error without a listener would end the process. The second listener keeps a flowing stream from losing chunks.
     given.on("error", (error) => this.#interruptWith(error)).on("readable", ignore);
     this.#minipass = MinipassReader.of(given);
-    this.#streamx = "_duplexState" in given ? holdStreamx(given) : undefined;
+    this.#streamx = "_duplexState" in given || !isIterable(given) ? holdStreamx(given) : undefined;
   }
 
   /** Whether it can be read more than once. */
@@ -231,7 +231,7 @@ function readerOf(stream: Stream, drainsRequest: boolean): Reader {
   const isFormFile = typeof Object(stream).truncated === "boolean";
   const drained = (isFormFile || (drainsRequest && isRequest)) && stream instanceof Readable ? stream : undefined;
   const chunks = (async function* () {
-    yield* drained?.iterator({ destroyOnReturn: false }) ?? stream;
+    yield* drained?.iterator({ destroyOnReturn: false }) ?? iterableOf(stream);
   })();
   return {
     next: () => chunks.next(),
@@ -242,6 +242,16 @@ function readerOf(stream: Stream, drainsRequest: boolean): Reader {
       return chunks.return().then(() => drained?.on("data", ignore).resume());
     },
   };
+}
+
+/** A stream of readable-stream 2 has no iterator. The iterator of Node needs only `read` and the events. */
+function iterableOf(stream: Stream): Stream {
+  return isIterable(stream) ? stream : Readable.prototype[Symbol.asyncIterator].call(stream);
+}
+
+function isIterable(given: unknown): boolean {
+  const { [Symbol.asyncIterator]: asynchronous, [Symbol.iterator]: synchronous } = Object(given);
+  return typeof asynchronous === "function" || typeof synchronous === "function";
 }
 
 async function drain(chunks: AsyncIterator<unknown>): Promise<void> {
@@ -270,15 +280,13 @@ function isDisturbed(given: unknown): boolean {
 }
 
 function requireStream(given: unknown): Stream {
-  const { [Symbol.asyncIterator]: asynchronous, [Symbol.iterator]: synchronous } = Object(given);
-  if (typeof asynchronous === "function" || typeof synchronous === "function") return Object(given) as Stream;
-  throw new AyesError(
-    "invalid",
-    `the source of a file must be a string, a Uint8Array or a stream of bytes, not ${describe(given)}`,
-  );
+  if (isIterable(given) || isNodeStream(given)) return Object(given) as Stream;
+  const detail = `the source of a file must be a string, a Uint8Array or a stream of bytes, not ${describe(given)}`;
+  const next = "pipe a stream without a read() method into a PassThrough of node:stream, and pass that";
+  throw new AyesError("invalid", detail, typeof Object(given).pipe === "function" ? { next } : {});
 }
 
-/** A `readable` listener does not hold back a stream of the package streamx. `pause()` does, and the count shows any loss after a `resume()`. */
+/** A `readable` listener does not hold back a stream of streamx or readable-stream 2. `pause()` does, and the count shows any loss after a `resume()`. */
 function holdStreamx(stream: Readable): Held {
   const count = (chunk: Uint8Array): void => {
     held.emittedBytes += chunk.length;

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { PassThrough, Readable } from "node:stream";
+import { PassThrough, Readable, Stream } from "node:stream";
 import { mock } from "node:test";
 import { createGzip, gunzipSync } from "node:zlib";
 import busboy from "busboy";
@@ -190,6 +190,23 @@ t.test("a stream of streamx that flows is stored whole, or refused", async (t) =
     ),
     { message: /has 600000 bytes, but delivered only/ },
   );
+});
+
+/** Like a stream of readable-stream 2, which JSZip returns, it has no iterator. */
+function withoutIterator(stream: Readable): Readable {
+  return Object.defineProperty(stream, Symbol.asyncIterator, { value: undefined });
+}
+
+t.test("a stream without an iterator is stored whole, or refused", async (t) => {
+  const stream = withoutIterator(Readable.from([LARGE, LARGE]).on("data", () => {}));
+  await app.files.write("archive", stream);
+  await t.rejects(app.files.write("archive", stream), USED_UP);
+  const failing = withoutIterator(new PassThrough());
+  const writing = app.files.write("archive", failing);
+  failing.destroy(new Error("the archive is broken"));
+  await t.rejects(writing, { message: /the archive is broken/ });
+  await t.rejects(app.files.write("archive", new Stream() as Readable), { code: "invalid", next: /PassThrough/ });
+  t.ok((await stored("archive")).equals(Buffer.concat([LARGE, LARGE])));
 });
 
 t.test("a retry refuses a pipe from a used-up stream, also under another path", async (t) => {
