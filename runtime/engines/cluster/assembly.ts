@@ -315,10 +315,10 @@ export class Assembly {
     return new DoubtService({ supervisor, faults, requireOpen: checkOpen, stores, readLog, log });
   }
 
-  #foldersOf({ folder, shape }: Parts): FolderService {
+  #foldersOf({ folder, shape, options }: Parts): FolderService {
     return new FolderService({
-      data: folder,
-      cluster: shape.cluster,
+      ...{ data: folder, cluster: shape.cluster },
+      log: options.log,
       ask: (question) => this.#reads.read(question),
       run: (transaction) => this.#whole.run(transaction),
       freshId: (protocol) => this.runner.freshId(protocol),

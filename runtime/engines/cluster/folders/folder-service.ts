@@ -3,19 +3,20 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ProtocolName } from "../../../../actors/transaction.js";
-import { AyesError } from "../../../api/errors.js";
+import { AyesError, sentences } from "../../../api/errors.js";
 import type { FolderStatus, Folders } from "../../../api/folders.js";
 import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
+import type { Log } from "../../../api/log.js";
 import type { Operation, Result, TransactOptions } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
 import { ofFreshId } from "../../../encoding/results.js";
 import { AttachedFolder, attachedToOriginal } from "../../../participants/folder/attached-folder.js";
 import { FolderBranch } from "../../../participants/folder/branch.js";
 import { FolderDraft } from "../../../participants/folder/draft.js";
-import { keptFile, undoable } from "../../../participants/folder/intent.js";
+import { keptFile, readIntent, undoable } from "../../../participants/folder/intent.js";
 import { Layout } from "../../../participants/folder/layout.js";
 import { digest } from "../../../participants/folder/plain-file.js";
-import type { RowGround } from "../../../participants/folder/row.js";
+import { FolderRow, type RowGround } from "../../../participants/folder/row.js";
 import { FolderStagings } from "../../../participants/folder/staging.js";
 import { requireEmptied } from "../../../participants/folder/vote.js";
 import type { KnownPromises } from "../../../participants/recovery/in-doubt-list.js";
@@ -24,7 +25,7 @@ import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
 import { commitWithFolders } from "../../commit/folders-only.js";
 import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engine.js";
-import { holdsCluster, isSameFolder } from "../maintenance/location.js";
+import { holdsCluster, isDeleted, isSameFolder } from "../maintenance/location.js";
 import { takeTurn } from "./folder-turn.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
 
@@ -32,6 +33,7 @@ export type FolderServiceOptions = RowGround & {
   /** The data folder, and the cluster in it. */
   data: string;
   cluster: string;
+  log: Log | undefined;
   freshId(protocol: ProtocolName | undefined): string;
   check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
 };
@@ -52,15 +54,30 @@ export class FolderService implements Folders, AttachedFolders {
    * folders stay attached to the data folder `copiedFrom`.
    */
   async begin(copiedFrom: string | undefined): Promise<void> {
-    const { data } = this.#options;
+    const { data, log } = this.#options;
     const stored = readFolders(data);
     for (const { original = copiedFrom, ...known } of stored) {
-      // A copy that has taken the place of its original is the original.
-      const isOwn = original === undefined || isSameFolder(original, data);
-      this.#folders.set(known.name, this.#folderOf(isOwn ? known : { ...known, original }));
+      const isOwn = original === undefined || (await this.#replaces(original, known));
+      const folder = this.#folderOf(isOwn ? known : { ...known, original });
+      this.#folders.set(known.name, folder);
+      if (isOwn) continue;
+      const { message, next } = attachedToOriginal("unavailable", folder);
+      log?.({ level: "warn", event: "folder-copied", says: sentences(message, next) });
     }
     if (stored.some(({ name, original }) => original !== this.of(name).original)) this.save();
     await Promise.all([...this.#folders.values()].map((folder) => folder.open()));
+  }
+
+  /** A copy is the original if it has taken its place. It also is if the original is deleted, and has not changed the folder since the copy. */
+  async #replaces(original: string, { id, dir }: Registered): Promise<boolean> {
+    const { data, cluster } = this.#options;
+    if (isSameFolder(original, data)) return true;
+    if (!isDeleted(original, data, cluster)) return false;
+    const layout = new Layout(dir);
+    return Promise.all([new FolderRow(id, this.#options).version(), readIntent(layout), undoable(layout)]).then(
+      ([version, ...changes]) => changes.every((change) => !change || change.txn <= (version ?? "")),
+      () => false,
+    );
   }
 
   async close(): Promise<void> {

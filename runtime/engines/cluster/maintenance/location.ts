@@ -3,8 +3,8 @@
  * to another folder with the same cluster, this folder is a copy. A copy that cannot see its original is not detected.
  */
 
-import { readFileSync, realpathSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { prefixRange } from "../../../../actors/data/key-order.js";
 import type { ClientOperation } from "../../../../actors/transaction.js";
 import type { Shape } from "../../../api/cluster/shape.js";
@@ -52,6 +52,17 @@ export function isSameFolder(one: string, other: string): boolean {
 /** An unreadable path proves nothing: a folder may have moved from a home folder to a service that runs as another user. */
 export function holdsCluster(folder: string, cluster: string): boolean {
   return tryOr(false, () => JSON.parse(readFileSync(join(folder, SHAPE_FILE), "utf8")).cluster === cluster);
+}
+
+/** Whether nothing is left at the path of the original, and no folder next to that path is the renamed original or another copy. */
+export function isDeleted(original: string, copy: string, cluster: string): boolean {
+  const parent = dirname(original);
+  const isRival = (path: string): boolean => holdsCluster(path, cluster) && !isSameFolder(path, copy);
+  const isMissing = (path: string): boolean => statSync(path, { throwIfNoEntry: false }) === undefined;
+  return tryOr(false, () => {
+    if (!isMissing(join(original, SHAPE_FILE))) return false;
+    return isMissing(parent) || !readdirSync(parent).some((name) => isRival(join(parent, name)));
+  });
 }
 
 /** Records the present path. A copy must have marked all that it has inherited before, because the next start no longer detects it. */

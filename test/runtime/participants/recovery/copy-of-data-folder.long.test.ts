@@ -63,6 +63,28 @@ t.test("a copy stays one when its original moves, and the moved folder keeps eve
   t.same(await new Scene(moved, scene).survivors(), []);
 });
 
+t.test(
+  "a copy takes over when its original is deleted, unless the original has changed the folder since",
+  async (t) => {
+    for (const hasChanged of [false, true]) {
+      const { data, other } = await stopped(t);
+      copy(data, other);
+      const events: string[] = [];
+      await (await openAt(other, { log: ({ event }: { event: string }) => events.push(event) })).close();
+      t.ok(events.includes("folder-copied"));
+      if (hasChanged) {
+        await using original = await openAt(data);
+        await publish(original, "later");
+      }
+      rmSync(data, { recursive: true });
+      for (const start of ["first", "second"]) {
+        await using moved = await openAt(other);
+        t.match(await publish(moved, start), { outcome: hasChanged ? "aborted" : "committed" }, start);
+      }
+    }
+  },
+);
+
 t.test("a link to the data folder is no copy", async (t) => {
   const { data, other } = await stopped(t);
   renameSync(data, other);
