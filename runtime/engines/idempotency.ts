@@ -5,6 +5,7 @@
  * - A transaction function stores its return value in a hidden key, in every engine.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
+ * - A retry under the HTTP header `Idempotency-Key` stores the hidden key of SQL in every engine (`contention/keyed-writes.ts`).
  */
 
 import { createHash } from "node:crypto";
@@ -18,6 +19,16 @@ import type { Engine } from "./engine.js";
 
 /** How long a record is kept at least. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000;
+
+/**
+ * Marks the options of a write whose `id` is the HTTP header `Idempotency-Key`. Such a key is opaque, and an abort does not use it up. A
+ * symbol passes the checks of the options, and no client can send one.
+ */
+export const FROM_HEADER = Symbol("Idempotency-Key");
+
+export function isFromHeader(options: unknown): boolean {
+  return FROM_HEADER in Object(options);
+}
 
 /** The record of a transaction function. */
 export const functionRecord = {
@@ -67,13 +78,15 @@ export function idReused(id: string): AyesError {
   return new AyesError("id-reused", detail);
 }
 
-/** Completes what an engine knows of a transaction id: the id may also be the idempotency key of a function that has committed. */
-export async function withFunctionRecord(known: OutcomeAnswer, engine: Engine): Promise<OutcomeAnswer> {
+/** Completes what an engine knows of a transaction id: the id may also be an idempotency key under which another transaction has committed. */
+export async function withRecords(known: OutcomeAnswer, engine: Pick<Engine, "snapshot">): Promise<OutcomeAnswer> {
   const { outcome, txn } = known;
   if (outcome === "committed" || outcome === "undecided") return known;
   try {
-    const { entries } = await engine.snapshot({ keys: [functionRecord.keyOf(txn)] });
-    return entries[0]?.value === undefined ? known : { outcome: "committed", txn };
+    const { entries } = await engine.snapshot({ keys: [functionRecord.keyOf(txn), sqlRecord.keyOf(txn)] });
+    const [ofFunction, ofRetry] = entries;
+    if (ofRetry?.version !== undefined) return { outcome: "committed", txn: ofRetry.version };
+    return ofFunction?.value === undefined ? known : { outcome: "committed", txn };
   } catch (error) {
     if (asAyesError(error).code === "blocked") return { outcome: "undecided", txn };
     throw error;

@@ -5,7 +5,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
-import { functionRecord, RETENTION_MS } from "../engines/idempotency.js";
+import { functionRecord, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
 import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { warnIfIgnored } from "../validation/options.js";
@@ -59,7 +59,7 @@ async function once<T>(run: Run, work: TransactionFunction<T>, { id, keepMs, ...
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
-    if (Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
+    if (!isFromHeader(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
     const record = functionRecord.encode(await settledResult(t, work));
     t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
     // The first call gets what a repeated call will get.
@@ -79,7 +79,7 @@ function resultOf<T>(id: string, ended: FunctionResult<Found<T>>): FunctionResul
 
 function checkKeep(ms: unknown = RETENTION_MS): number {
   const most = LIMITS.ttlMs - MARGIN_MS;
-  if (typeof ms === "number" && Number.isInteger(ms) && ms >= RETENTION_MS && ms <= most) return ms;
+  if (typeof ms === "number" && ms >= RETENTION_MS && ms <= most) return Math.ceil(ms);
   throw new AyesError(
     "invalid",
     `keepMs must be an integer from ${RETENTION_MS} (one day) to ${most}, not ${describe(ms)}`,

@@ -55,6 +55,7 @@ import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transact
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
+import { KeyedWrites } from "./contention/keyed-writes.js";
 import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
@@ -83,6 +84,7 @@ export type StoreOptions = {
 export class EngineStore extends ReadMethods implements Store {
   readonly #engine: Engine;
   readonly #writeOrder: WriteOrder;
+  readonly #keyed: KeyedWrites;
   readonly #dashboard: StoreOptions["dashboard"];
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
@@ -113,7 +115,9 @@ export class EngineStore extends ReadMethods implements Store {
     const { count, maxLockedKeys, participants } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
-    this.#writeOrder = new WriteOrder(engine, ordersWrites);
+    this.#keyed = new KeyedWrites(engine);
+    // A view passes an idempotency key on to its store, because the token of the view may have no access to the record.
+    this.#writeOrder = new WriteOrder(engine, ordersWrites, meter ? undefined : this.#keyed);
     this.traffic = engine.capabilities.files;
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
@@ -162,7 +166,7 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   outcome(txn: string): Promise<OutcomeAnswer> {
-    return this.#engine.outcome(txn);
+    return this.#keyed.outcome(txn);
   }
 
   dashboard(options?: DashboardOptions): DashboardHandler {
@@ -197,7 +201,8 @@ export class EngineStore extends ReadMethods implements Store {
 
   async #delInOrder(key: Key, options: TransactOptions): Promise<Result> {
     const checked = checkKey(key);
-    const how = { deadlineMs: DEFAULT_FUNCTION_MS, ...compact(options) };
+    const { deadlineMs = DEFAULT_FUNCTION_MS } = options;
+    const how = { ...options, deadlineMs };
     return this.#writeOrder.run(checked, how, (rest) => this.#delSeen(shownKey(checked), rest));
   }
 

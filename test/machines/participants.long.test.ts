@@ -10,7 +10,7 @@ import { checkParticipants } from "../../runtime/engines/cluster/machines/option
 import { type BackupEntry, readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { requireProof } from "../../runtime/validation/machine-addresses.js";
-import { defaultDeadlines } from "../fixture.js";
+import { defaultDeadlines, GENEROUS, open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 
@@ -230,4 +230,24 @@ t.test("beyond this computer nothing is reached or served without certificates",
   });
   t.throws(() => checkParticipants({ participants: { B: "10.0.0.2" } }), { code: "invalid", message: /HOST:PORT/ });
   t.doesNotThrow(() => checkParticipants({ participants: { B: "127.0.0.1:8001", C: "[::1]:8002" } }));
+});
+
+t.test("a participant does not deny a retry that has committed under an idempotency key", async (t) => {
+  const participants: Record<string, string> = {};
+  for (const id of ["D", "E"]) {
+    const participant = await startParticipant({ id, listen: "127.0.0.1:0", data: `${folder}/keyed-${id}` });
+    running.set(id, participant);
+    participants[id] = new URL(participant.url).host;
+  }
+  const cluster = await open({ data: `${folder}/keyed`, participants });
+  t.teardown(() => cluster.close());
+  const headers = { "idempotency-key": "order" };
+  const body = JSON.stringify({ operations: [{ op: "add", key: "paid", delta: 1 }], ...GENEROUS });
+  const pay = () =>
+    cluster.dashboard()(new Request("http://127.0.0.1/v1/transactions", { method: "POST", headers, body }));
+  await cluster.validate("E", { rule: "no-next" });
+  t.equal((await pay()).status, 409);
+  t.equal((await pay()).status, 200);
+  await cluster.close();
+  t.match(await askAt("D", (link) => link.outcome("order")), { outcome: "committed" });
 });

@@ -140,7 +140,12 @@ export const IdPath = z.object({ id: Id });
 export const NodePath = z.object({ id: z.string().meta({ description: "The name of a node.", example: "n1" }) });
 export const WriteQuery = z.object({ id: Id, protocol: Protocol, deadlineMs: Deadline }).partial();
 export const IdempotencyKey = z.object({
-  "idempotency-key": z.string().optional().describe("Acts as `id` if the request has no `id`. Quotes are optional."),
+  "idempotency-key": z
+    .string()
+    .optional()
+    .describe(
+      "At most one request with this key commits, and a retry is executed if none has. An `id` in the request wins. Quotes are optional.",
+    ),
 });
 export const ReadQuery = z.object({
   read: z.enum(["linearizable", "committed"]).describe("Default: linearizable."),

@@ -10,10 +10,11 @@ import { orEarlier, refuse } from "../../encoding/results.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
 import { outcomeWithSends, whileSending } from "../first-sends.js";
-import { withFunctionRecord } from "../idempotency.js";
+import { withRecords } from "../idempotency.js";
 import { Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
+import { keysSince } from "./data-folder/keys-since.js";
 import { pausesMs } from "./machines/options.js";
 import { ISOLATED, mayBeOverruled } from "./machines/outdated-coordinator.js";
 import type { Parts } from "./parts.js";
@@ -54,6 +55,7 @@ export class EmbeddedEngine implements ClusterEngine {
       count: (...args) => this.#count(...args),
       listKeys: (...args) => this.#inner.sharing.keys(...args),
       commitDelayMs: pausesMs("3pc", parts.distance),
+      recordsKeysSince: keysSince(parts.folder, parts.isNew === true),
     };
   }
 
@@ -96,7 +98,7 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
-    return outcomeWithSends(checkId(txn), async () => withFunctionRecord(await this.#outcome(txn), this));
+    return outcomeWithSends(checkId(txn), async () => withRecords(await this.#outcome(txn), this));
   }
 
   async #outcome(txn: string): Promise<OutcomeAnswer> {

@@ -1,6 +1,6 @@
 /** Opens a cluster: finds or makes its folder, locks it, and cleans up when that fails. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
@@ -14,6 +14,7 @@ import {
   makeFolder,
   readShape,
   requireCurrent,
+  SHAPE_FILE,
   withVersion,
 } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
@@ -63,6 +64,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     if (isRebuilt) await adoptCluster(folder, { ...options, id }, certificates?.current);
     else await requireOneMoment(folder);
     warnOf(folder, options.log);
+    const isNew = !existsSync(join(folder, SHAPE_FILE));
     const shape = readShape(folder, { ...options, id });
     requireCurrent(shape);
     requireOwnStorage(folder, shape);
@@ -74,7 +76,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => rmSync(sockets, { recursive: true, force: true }));
-    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, options, cleanUp });
+    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, isNew, options, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;

@@ -10,7 +10,7 @@ import type { Life, TraceQuery } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import type { OutcomeAnswer } from "../../api/operations.js";
-import type { ReadOptions } from "../../api/reads.js";
+import type { ReadOptions, SnapshotQuery } from "../../api/reads.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import { shownWhy } from "../../encoding/user-keys.js";
 import type { Enrolment } from "../../nodes/hosts/machine.js";
@@ -21,6 +21,7 @@ import type { SomeCalls } from "../calls/engine.js";
 import { partialEngine } from "../calls/engine.js";
 import type { ClusterEngine } from "../engine.js";
 import { OpenFiles } from "../files/open-files.js";
+import { withRecords } from "../idempotency.js";
 import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
 import { ExpiryClock } from "./expiry/clock.js";
 import { FolderKeeper } from "./files/keeper.js";
@@ -94,7 +95,7 @@ class View {
       status: () => this.#status(),
       outcome: async (asked: string) => {
         const txn = checkId(asked);
-        return outcomeOf(txn, await inspection.records(self, txn)) ?? refuse();
+        return this.#withRetries(outcomeOf(txn, await inspection.records(self, txn)) ?? (await refuse()));
       },
       trace: (txn: string) => traces.trace(txn),
       traces: (query?: TraceQuery) => traces.traces(query),
@@ -102,6 +103,14 @@ class View {
       log: (node: string, limit?: number) => inspection.log(node, limit),
     };
     return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
+  }
+
+  /** A retry under an idempotency key may have committed with another id. A participant that is cut off answers from its own data. */
+  async #withRetries(known: OutcomeAnswer): Promise<OutcomeAnswer> {
+    const calls = this.#post.reads?.calls;
+    if (!calls) return known;
+    const snapshot = (query: SnapshotQuery) => calls.snapshot(query, { read: "committed" });
+    return withRecords(known, calls).catch(() => withRecords(known, { snapshot }));
   }
 
   /** An external decision log resolves transactions without the coordinator. */

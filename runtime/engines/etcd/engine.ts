@@ -19,7 +19,7 @@ import { checkId, checkTransaction } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { Capabilities, Engine } from "../engine.js";
 import { EngineFiles, type FilesOptions } from "../files/engine-files.js";
-import { withFunctionRecord } from "../idempotency.js";
+import { withRecords } from "../idempotency.js";
 import { EtcdChanges } from "./change-feed.js";
 import { EtcdCommits, type Parts } from "./commits.js";
 import { EtcdJudge } from "./decision-log.js";
@@ -139,7 +139,7 @@ export class EtcdEngine implements Engine {
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
     this.#requireOpen();
-    return withFunctionRecord(await this.#commits.outcome(checkId(txn)), this);
+    return withRecords(await this.#commits.outcome(checkId(txn)), this);
   }
 
   async close(): Promise<void> {

@@ -22,7 +22,7 @@ import { checkId } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { Capabilities, Engine } from "../engine.js";
 import { EngineFiles } from "../files/engine-files.js";
-import { withFunctionRecord } from "../idempotency.js";
+import { withRecords } from "../idempotency.js";
 import { sqlFiles } from "./files.js";
 import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
@@ -85,6 +85,7 @@ export class SqlEngine implements Engine {
       functionFiles: (current) => files.forFunction(current),
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       maxLockedKeys: LOCKS_MOST,
+      forgetsAborts: true,
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
       jobStore: (access, outages) => new SqlJobStore(jobs, access, outages),
@@ -122,7 +123,7 @@ export class SqlEngine implements Engine {
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
     this.#requireOpen();
-    return withFunctionRecord(await this.#keys.outcome(checkId(txn)), this);
+    return withRecords(await this.#keys.outcome(checkId(txn)), this);
   }
 
   async close(): Promise<void> {

@@ -16,10 +16,12 @@ import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
+import { isFromHeader } from "../../engines/idempotency.js";
 import { retryBackoffMs } from "../../engines/retries.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
 import { copiedWrite } from "./copied-write.js";
+import type { KeyedWrites } from "./keyed-writes.js";
 import { type SlowWrite, SlowWrites } from "./slow-writes.js";
 import { TurnTaking } from "./turn-taking.js";
 import { UnknownWrites } from "./unknown-writes.js";
@@ -41,6 +43,7 @@ type Write = {
 export class WriteOrder {
   readonly #engine: Engine;
   readonly #isEnabled: boolean;
+  readonly #keyed: KeyedWrites | undefined;
   readonly #queue = new KeyedQueue();
   readonly #slow = new SlowWrites();
   readonly #unknown: UnknownWrites;
@@ -50,7 +53,8 @@ export class WriteOrder {
   readonly #preparing = new Set<Deferred<Operation | undefined>>();
 
   /** A server orders nothing, because its writes come from different clients. */
-  constructor(engine: Engine, isEnabled = true) {
+  constructor(engine: Engine, isEnabled = true, keyed?: KeyedWrites) {
+    this.#keyed = keyed;
     this.#engine = engine;
     this.#isEnabled = isEnabled;
     this.#unknown = new UnknownWrites(engine);
@@ -58,6 +62,17 @@ export class WriteOrder {
 
   /** `ownChecks` are added by a call such as `files.delete`. They do not make the write conditional. */
   transact(given: readonly Operation[], how?: TransactOptions, ownChecks: readonly Check[] = []): Promise<Result> {
+    if (!this.#keyed || !how || !isFromHeader(how)) return this.#transact(given, how, ownChecks);
+    return this.#keyed.run(given, how, (operations, options, checks) =>
+      this.#transact(operations, options, [...ownChecks, ...checks]),
+    );
+  }
+
+  #transact(
+    given: readonly Operation[],
+    how: TransactOptions | undefined,
+    ownChecks: readonly Check[],
+  ): Promise<Result> {
     const copy = this.#isEnabled ? copiedWrite(given, how) : undefined;
     if (!copy) return this.#engine.transact(given, withChecks(how, ownChecks));
     const { operations } = copy;
@@ -145,7 +160,7 @@ export class WriteOrder {
 
   /** Whether a write says nothing of what must hold, and may be sent again under another id. */
   #orders({ id, retry, checks, decision, deadlineMs = 1, signal }: TransactOptions): boolean {
-    const hasDeadline = Number.isInteger(deadlineMs) && deadlineMs >= 1 && deadlineMs <= LIMITS.deadlineMs;
+    const hasDeadline = typeof deadlineMs === "number" && deadlineMs > 0 && deadlineMs <= LIMITS.deadlineMs;
     const isValid = hasDeadline && (signal === undefined || tryOr(undefined, () => checkSignal(signal)) !== undefined);
     const mayWait = this.#isEnabled && isValid && id === undefined && retry !== false && decision === undefined;
     return mayWait && (checks === undefined || (Array.isArray(checks) && checks.length === 0));

@@ -7,6 +7,7 @@ import { LIMITS } from "../../../api/limits.js";
 import type { TransactOptions } from "../../../api/operations.js";
 import type { ReadOptions } from "../../../api/reads.js";
 import { sha256 } from "../../../encoding/file-contents.js";
+import { FROM_HEADER } from "../../../engines/idempotency.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import { checkDeadline, checkId, checkProtocol, requireObject } from "../../../validation/transactions.js";
 import { BODY_BYTES, readBody, readJsonBody } from "./body.js";
@@ -100,15 +101,15 @@ export function idempotencyKeyOf({ req }: Request): string | undefined {
   return isId ? key : sha256(Buffer.from(key, "latin1")).toString("hex");
 }
 
-/** Some clients send the header with every request. Such a write waits for its turn like a write without an id, so that it rarely conflicts. */
+/** Some clients send the header with every request, so such a write waits for its turn and is retried like a write without an id. */
 export function withIdempotencyKey(request: Request, options: TransactOptions): TransactOptions {
   const id = options.id === undefined ? idempotencyKeyOf(request) : undefined;
-  return id === undefined ? options : { ...options, id, retry: true };
+  return id === undefined ? options : { ...options, id, retry: true, ...{ [FROM_HEADER]: true } };
 }
 
-/** A whole number, or the text as it is for the message that refuses it. */
+/** A number, or the text as it is for the message that refuses it. */
 export function numberOf(text: string | undefined): number | string | undefined {
-  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : text;
+  return text !== undefined && /^\d{1,15}(\.\d+)?$/.test(text) ? Number(text) : text;
 }
 
 /** The object in the body, which has no fields but these, if they are named. */

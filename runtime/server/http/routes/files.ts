@@ -6,6 +6,7 @@ import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files
 import type { Result, TransactOptions } from "../../../api/operations.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../../encoding/file-sources.js";
+import { isFromHeader } from "../../../engines/idempotency.js";
 import { isStaged } from "../../../transactions/files/files.js";
 import { checkPath } from "../../../validation/file-paths.js";
 import { type Answer, answerToResult, ok } from "../protocol/answers.js";
@@ -117,7 +118,7 @@ async function write(request: Request, { cluster, bodies }: FilesServed, path: s
   const conditions = preconditionsIn(headers);
   const found = await statFor(cluster, conditions, path, options);
   // A repeated request finds its own write, which has replaced the file that its precondition names.
-  const isRepeated = found !== undefined && found.version === options.id;
+  const isRepeated = found !== undefined && (await isWrittenUnder(cluster, found, options));
   const checks = isRepeated ? [] : checksOf(conditions, path, found, options);
   const { traffic } = cluster;
   const sent = await bodies.take(request.env, (pieces) => send(traffic, pieces, declared));
@@ -156,6 +157,14 @@ function checksOf(
 
 function needsStat(conditions: Preconditions, { id }: TransactOptions): boolean {
   return isConditional(conditions) && !(isBare(conditions) && id !== undefined);
+}
+
+/** A retry under an idempotency key commits with another id, which the outcome of the key names. */
+async function isWrittenUnder(cluster: Cluster, { version }: FileStat, options: TransactOptions): Promise<boolean> {
+  const { id = "" } = options;
+  if (version === id || !isFromHeader(options)) return version === id;
+  // Three-phase commit works without the coordinator that answers for the key.
+  return (await cluster.outcome(id).catch(() => undefined))?.txn === version;
 }
 
 function repeatedResult(found: FileStat, sent: Sent, type = found.type): Result {
