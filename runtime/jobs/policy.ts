@@ -8,7 +8,7 @@ import { warn } from "../diagnostics/warnings.js";
 import { redactUrls } from "../support/redaction.js";
 import { unicodeEscape } from "../support/text.js";
 import { messageOf, propertyOf, truncate } from "../support/thrown-values.js";
-import { checkInteger } from "../validation/numbers.js";
+import { checkInteger, checkMs } from "../validation/numbers.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
 import { REFUSED_RESULT } from "./outcomes.js";
 
@@ -99,7 +99,7 @@ function defaultBackoffMs(attempt: number): number {
 /** Checks a worker's backoff option, which is a number or a function. */
 export function checkBackoff(backoff: unknown, name: string): RetryPolicy["backoffMs"] {
   if (typeof backoff !== "function") {
-    const ms = checkInteger(backoff, name, 0, LIMITS.ttlMs);
+    const ms = checkMs(backoff, name, 0, LIMITS.ttlMs);
     return () => ms;
   }
   return (attempt, cause) => {

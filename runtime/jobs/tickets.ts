@@ -13,7 +13,7 @@ import { Bell } from "../async/wake-up.js";
 import { encodePayload } from "../encoding/payloads.js";
 import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
-import { checkInteger } from "../validation/numbers.js";
+import { checkInteger, checkMs } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import { claimJobs } from "./claim.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
@@ -55,14 +55,14 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
   const request: Request = {
     queue: checkQueue(record.queue),
     limit: checkInteger(record.limit ?? 1, "limit", 1, MAX_JOBS),
-    leaseMs: checkInteger(record.deadlineMs ?? DEFAULT_POLICY.deadlineMs, "deadlineMs", 1, DAY_MS),
+    leaseMs: checkMs(record.deadlineMs ?? DEFAULT_POLICY.deadlineMs, "deadlineMs", 1, DAY_MS),
     isRenewed: false,
     allowsSuspects: true,
     onFailure: checkOnFailure(record.onFailure ?? undefined, record.queue),
     globalConcurrency,
     rateLimit,
   };
-  const until = performance.now() + checkInteger(record.waitMs ?? 0, "waitMs", 0, MAX_WAIT_MS);
+  const until = performance.now() + checkMs(record.waitMs ?? 0, "waitMs", 0, MAX_WAIT_MS);
   const jobs = jobsIn(served);
   const bell = new Bell();
   const ring = (): void => bell.ring();
@@ -160,7 +160,7 @@ export async function failTicket(
 /** Hands a job back without using an attempt. Resolves with when it is due again. */
 export async function postponeTicket(served: Served, ticket: string, retryAfterMs: unknown): Promise<number> {
   const { store } = jobsIn(served);
-  const delayMs = checkInteger(retryAfterMs, "retryAfterMs", 0, LIMITS.ttlMs);
+  const delayMs = checkMs(retryAfterMs, "retryAfterMs", 0, LIMITS.ttlMs);
   await end(jobsIn(served), releaseOf(await leasedBy(store, ticket), delayMs));
   return Date.now() + delayMs;
 }

@@ -14,7 +14,7 @@ import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
-import { checkInteger } from "../validation/numbers.js";
+import { checkInteger, checkMs } from "../validation/numbers.js";
 import { warnOfOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
@@ -137,8 +137,7 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
     delayMs: delayMs === undefined ? undefined : checkDuration(delayMs, "delayMs"),
     at: at === undefined ? undefined : checkTime(at),
-    deduplicateMs:
-      deduplicateMs === undefined ? undefined : checkInteger(deduplicateMs, "deduplicateMs", 0, LIMITS.ttlMs),
+    deduplicateMs: deduplicateMs === undefined ? undefined : checkMs(deduplicateMs, "deduplicateMs", 0, LIMITS.ttlMs),
     maxAttempts: checkOwnAttempts(maxAttempts),
   };
 }
@@ -252,7 +251,10 @@ export function checkPolicy(options: unknown): Policy {
     name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure" | "strict">,
     least: number,
     most: number,
-  ): number => checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
+  ): number => {
+    const check = name.endsWith("Ms") ? checkMs : checkInteger;
+    return check(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
+  };
   return {
     concurrency: atOnce === undefined ? integer("concurrency", 1, 1000) : checkInteger(atOnce, "atOnce", 1, 1000),
     globalConcurrency: globalConcurrency === undefined ? undefined : integer("globalConcurrency", 1, MILLION),
@@ -272,7 +274,7 @@ function checkRateLimit(rateLimit: unknown): RateLimit {
   const { max, perMs } = requireObject(rateLimit, "rateLimit", ["max", "perMs"]);
   return {
     max: checkInteger(max, "rateLimit.max", 1, MILLION),
-    perMs: checkInteger(perMs, "rateLimit.perMs", 1, DAY_MS),
+    perMs: checkMs(perMs, "rateLimit.perMs", 1, DAY_MS),
   };
 }
 
@@ -297,5 +299,5 @@ export function checkClose(options: unknown): number | undefined {
   if (Object(options) === options && Object.getPrototypeOf(options) === Object.prototype)
     warnOfOptions("close", Object(options), { deadlineMs: "checked" });
   const { deadlineMs } = Object(options) as CloseOptions;
-  return deadlineMs === undefined ? undefined : checkInteger(deadlineMs, "deadlineMs", 0, DAY_MS);
+  return deadlineMs === undefined ? undefined : checkMs(deadlineMs, "deadlineMs", 0, DAY_MS);
 }

@@ -33,7 +33,7 @@ import {
 } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
 import { requireNoBareFilter } from "../validation/deletions.js";
-import { checkInteger } from "../validation/numbers.js";
+import { checkMs } from "../validation/numbers.js";
 import { warnIfIgnored } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
@@ -122,7 +122,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async result<Result>(id: string, options: unknown = {}): Promise<Result> {
     const { deadlineMs = DEFAULT_RESULT_MS } = requireObject(options, "the options", ["deadlineMs"]);
-    const waitMs = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
+    const waitMs = checkMs(deadlineMs, "deadlineMs", 1, DAY_MS);
     return withoutTags(await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
   }
 

@@ -24,7 +24,7 @@ import { Storage, storageFailure } from "../uploads/storage.js";
 import { Sweeper } from "../uploads/sweeper.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkType } from "../validation/file-operations.js";
-import { checkInteger } from "../validation/numbers.js";
+import { checkInteger, checkMs } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import { Attempt } from "./attempt.js";
 import { jobTransactionOf } from "./job-transaction.js";
@@ -112,7 +112,7 @@ export class StoreUploads implements Uploads {
     const parts = { keys: this.#jobs.keys, storage: this.#storage, deletions: this.#deletions, closing };
     const file = new Provisional(parts, keyOf, {
       id: this.#newId(),
-      expiresMs: checkInteger(expiresMs, "expiresMs", MIN_EXPIRES_MS, LIMITS.ttlMs),
+      expiresMs: checkMs(expiresMs, "expiresMs", MIN_EXPIRES_MS, LIMITS.ttlMs),
       maxBytes: maxBytes === undefined ? undefined : checkInteger(maxBytes, "maxBytes", 0, Number.MAX_SAFE_INTEGER),
     });
     if (newKeys.get(file.key)) throw mustBe("the result of newId", "a new id for each call", file.id);

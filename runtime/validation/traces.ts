@@ -4,7 +4,7 @@ import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
 import { explain } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import { checkChoice, mustBe } from "./expectations.js";
-import { checkInteger } from "./numbers.js";
+import { checkInteger, checkMs } from "./numbers.js";
 import { requireObject } from "./transactions.js";
 
 type CheckedTraceQuery = TraceQuery & { limit: number };
@@ -20,7 +20,7 @@ export function checkTraceQuery(query: unknown = {}): CheckedTraceQuery {
   const { limit, olderThanMs, outcome, internal } = asked;
   if (internal !== undefined && typeof internal !== "boolean") throw mustBe("internal", "true or false", internal);
   if (limit !== undefined) checkInteger(limit, "limit", 0, LIMITS.traces);
-  if (olderThanMs !== undefined) checkInteger(olderThanMs, "olderThanMs", 0, Number.MAX_SAFE_INTEGER);
+  if (olderThanMs !== undefined) checkMs(olderThanMs, "olderThanMs", 0, Number.MAX_SAFE_INTEGER);
   if (outcome !== undefined) checkChoice(outcome, ["committed", "aborted", "undecided"], "outcome");
   return { limit: DEFAULT_ENTRIES, ...asked } as CheckedTraceQuery;
 }

@@ -29,7 +29,7 @@ import {
 } from "./file-operations.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
-import { checkInteger } from "./numbers.js";
+import { checkMs } from "./numbers.js";
 import { TransactionSize } from "./transaction-size.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
@@ -227,14 +227,14 @@ function checkLife(record: Readonly<Record<string, unknown>>, name: string): { t
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw new AyesError("invalid", `${name} has both ttlMs and expiresAt. Use only one of them`);
   }
-  if (ttlMs !== undefined) return { ttlMs: checkInteger(ttlMs, `${name}.ttlMs`, 1, LIMITS.ttlMs) };
+  if (ttlMs !== undefined) return { ttlMs: checkMs(ttlMs, `${name}.ttlMs`, 1, LIMITS.ttlMs) };
   if (expiresAt === undefined) return {};
-  return { expiresAt: checkInteger(expiresAt, `${name}.expiresAt`, 1, Number.MAX_SAFE_INTEGER) };
+  return { expiresAt: checkMs(expiresAt, `${name}.expiresAt`, 1, Number.MAX_SAFE_INTEGER) };
 }
 
 /** Checks how long a call may wait, 1 to 600,000 ms, and fills in the default. */
 export function checkDeadline(ms: unknown): number {
-  return ms === undefined ? DEFAULT_DEADLINE_MS : checkInteger(ms, "deadlineMs", 1, LIMITS.deadlineMs);
+  return ms === undefined ? DEFAULT_DEADLINE_MS : checkMs(ms, "deadlineMs", 1, LIMITS.deadlineMs);
 }
 
 /** Checks the name of a protocol. */

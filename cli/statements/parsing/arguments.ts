@@ -195,8 +195,8 @@ export function integerOf(token: Token, what: string, least: number): number {
 
 /** A word as a span of time in milliseconds: `500`, `500ms`, `5s`, `10m`, `2h`, `1d`. */
 export function durationOf(token: Token, what: string): number {
-  const [, digits = "", unit = ""] = /^(\d{1,12})(ms|[smhd]?)$/i.exec(token.text) ?? [];
-  const ms = Number(digits) * (UNITS[unit.toLowerCase()] ?? 0);
+  const [, digits = "", unit = ""] = /^(\d{1,12}(?:\.\d+)?)(ms|[smhd]?)$/i.exec(token.text) ?? [];
+  const ms = Math.ceil(Number(digits) * (UNITS[unit.toLowerCase()] ?? 0));
   if (ms >= 1) return ms;
   throw new Problem(
     `${what} must be a number of milliseconds or a duration such as 5s, 10m, 2h or 1d, not ${quote(token.text)}`,

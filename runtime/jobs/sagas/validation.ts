@@ -8,7 +8,7 @@ import { copyOfPayload, encodePayload, withTags } from "../../encoding/payloads.
 import { copyOfArgument } from "../../support/copied-arguments.js";
 import { propertyOf } from "../../support/thrown-values.js";
 import { mustBe } from "../../validation/expectations.js";
-import { checkInteger } from "../../validation/numbers.js";
+import { checkMs } from "../../validation/numbers.js";
 import { checkId, requireObject } from "../../validation/transactions.js";
 import type { NewJob } from "../job-store.js";
 import { DAY_MS, DEFAULT_CALL_MS, type RetryPolicy } from "../policy.js";
@@ -80,7 +80,7 @@ export async function checkCall(work: unknown, given: unknown = {}): Promise<Cal
     undo: await checkUndo(undo),
     undoIfFailed,
     retry: checkRetry(retry),
-    deadlineMs: checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS),
+    deadlineMs: checkMs(deadlineMs, "deadlineMs", 1, DAY_MS),
   };
 }
 

@@ -73,10 +73,10 @@ export class FaultInjector implements Disturbing {
   }
 
   async delay(one: string, other: string, delayMs: number): Promise<void> {
-    if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > LONGEST_DELAY_MS) {
+    if (!Number.isFinite(delayMs) || delayMs < 0 || delayMs > LONGEST_DELAY_MS) {
       throw mustBe("the delay", `from 0 to ${LONGEST_DELAY_MS} ms`, delayMs);
     }
-    await this.#change(one, other, { delayMs });
+    await this.#change(one, other, { delayMs: Math.ceil(delayMs) });
   }
 
   /** Wakes paused nodes, so that they can hear that they have to stop. */

@@ -6,7 +6,7 @@
 import type { NodeId } from "../../../actors/transaction.js";
 import type { Held, HeldList, StepPlan } from "../../api/cluster/stepping.js";
 import { AyesError } from "../../api/errors.js";
-import { checkInteger } from "../../validation/numbers.js";
+import { checkMs } from "../../validation/numbers.js";
 import { checkHeldId, checkHeldNumber, checkStepPlan } from "../../validation/requests.js";
 import type { PausableClock } from "../clock.js";
 import type { HeldAtNode } from "../instrumentation/stepper.js";
@@ -84,8 +84,8 @@ export class StepControl {
     throw new AyesError("not-waiting", `step ${id} is not a held message, so nothing was dropped`);
   }
 
-  async advance(ms: number): Promise<void> {
-    checkInteger(ms, "the time to advance", 1, LONGEST_ADVANCE_MS);
+  async advance(given: number): Promise<void> {
+    const ms = checkMs(given, "the time to advance", 1, LONGEST_ADVANCE_MS);
     if (!this.isOn) {
       throw new AyesError("invalid", "the clocks can be advanced only during stepping", { next: "call step() first" });
     }

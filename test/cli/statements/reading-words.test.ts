@@ -89,7 +89,7 @@ t.test("put: how long it lasts, alone and within a transaction", async (t) => {
   t.same(only(tx), { kind: "tx", options: { id: "x" }, steps });
   t.same(parseWords(["tx", "put", "a", "1", "--ttl", "5s,", "del", "b"]), only("tx put a 1 --ttl 5s, del b"));
   t.same(parseWords(["put", "a", "1", "--ttl", "5s"]), only("put a 1 --ttl 5s"));
-  for (const time of ["0", "0s", "-1", "1.5s", "5w", "soon", "s"]) {
+  for (const time of ["0", "0s", "-1", "1.s", "0.0s", "5w", "soon", "s"]) {
     t.throws(
       () => parse(`put a 1 --ttl ${time}`),
       { message: /--ttl must be a number of milliseconds or a duration/ },

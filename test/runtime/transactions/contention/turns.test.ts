@@ -320,7 +320,7 @@ t.test("what the last one has left is never taken for true: others may have writ
 t.test("a plain write with a deadline that cannot be is refused like all others", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
-  for (const deadlineMs of [-5, 0, 0.5]) {
+  for (const deadlineMs of [-5, 0, -0.5]) {
     await t.rejects(cluster.put("late", 1, { deadlineMs }), { code: "invalid" }, `${deadlineMs}`);
   }
   t.equal((await cluster.get("late")).value, undefined);

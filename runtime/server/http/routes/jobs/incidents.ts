@@ -7,7 +7,7 @@ import { activityOf, causesOf } from "../../../../jobs/observability/failures.js
 import { BULK_ACTIONS } from "../../../../jobs/selection/summary.js";
 import { checkQueue } from "../../../../jobs/validation.js";
 import { checkChoice, mustBe } from "../../../../validation/expectations.js";
-import { checkInteger } from "../../../../validation/numbers.js";
+import { checkInteger, checkMs } from "../../../../validation/numbers.js";
 import { ok } from "../../protocol/answers.js";
 import { readObject } from "../../protocol/request.js";
 import { fromQuery, type Route } from "../../route.js";
@@ -55,9 +55,7 @@ export const incidentRoutes: readonly Route[] = [
       const { queue, action, filter, dryRun = false, asOf, deadlineMs } = await readObject(request, BULK_FIELDS);
       if (typeof dryRun !== "boolean") throw mustBe("dryRun", "true or false", dryRun);
       const limitMs =
-        deadlineMs === undefined
-          ? Number.POSITIVE_INFINITY
-          : checkInteger(deadlineMs, "deadlineMs", 1, LIMITS.deadlineMs);
+        deadlineMs === undefined ? Number.POSITIVE_INFINITY : checkMs(deadlineMs, "deadlineMs", 1, LIMITS.deadlineMs);
       const bulk = new BulkRun(jobsIn(cluster), queue, checkChoice(action, BULK_ACTIONS, "action"), filter);
       if (asOf !== undefined) bulk.asOf = checkInteger(asOf, "asOf", 0, Number.MAX_SAFE_INTEGER);
       if (dryRun) return ok({ count: await bulk.count(), isComplete: true, asOf: bulk.asOf, failures: bulk.repeated });
