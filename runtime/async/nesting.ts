@@ -21,6 +21,8 @@ export class Scope {
   hasReturned = false;
   /** The unhandled rejections of its code since `watchRejections`. */
   readonly rejections: unknown[] = [];
+  /** The keys and files that its code has written through a store instead of `t`. */
+  readonly outerWrites: string[] = [];
   #leaveDomain: (() => void) | undefined;
 
   run<T>(work: () => T): T {

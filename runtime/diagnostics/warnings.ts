@@ -9,6 +9,7 @@ export type WarningCode =
   | "AYES_AFTER_COMMIT"
   | "AYES_OVERLOOKED"
   | "AYES_OPTION"
+  | "AYES_OUTER_WRITE"
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
   | "AYES_CLIENT"

@@ -4,6 +4,7 @@ import { getHeapStatistics } from "node:v8";
 import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
+import type { Log } from "../api/log.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
 import { inUnits } from "../support/text.js";
@@ -20,6 +21,7 @@ export type JobSink = {
   readonly store: Pick<JobStore, "usesTables">;
   readonly sagas: Pick<JobWriter, "write"> & { readonly commits: Pick<PendingCommits, "deletionOf"> };
   readonly meter: Pick<AttemptMeter, "noteSent">;
+  readonly log: Log | undefined;
   /** How long a job of this queue is kept after it is cancelled. */
   keepMsOf(queue: string): number;
 };

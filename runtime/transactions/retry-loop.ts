@@ -25,6 +25,7 @@ import { checkNode } from "../validation/requests.js";
 import { checkDeadline, checkProtocol, requireFields, requireObject } from "../validation/transactions.js";
 import { Attempt } from "./attempt.js";
 import { AttemptCommit } from "./commit.js";
+import { OuterWrites } from "./contention/outer-writes.js";
 import { TurnTaking } from "./contention/turn-taking.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
@@ -60,6 +61,7 @@ export async function runFunction<T>(
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
   let branches: Branches | undefined;
   let expected = NOTHING;
+  const outerWrites = new OuterWrites(jobs.log);
   let last: { run: Run; result: FunctionResult<T> };
   try {
     if (key !== undefined) await turns.expect(key, patienceMs(turns.serviceMs));
@@ -68,6 +70,7 @@ export async function runFunction<T>(
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
+      outerWrites.examine(ended, run.scope);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.folders.isCrowdedOut;
       last = { run, result: { ...ended, attempts } };
@@ -87,7 +90,7 @@ export async function runFunction<T>(
   if (finishing) await finishing;
   const deleting = jobs.sagas.commits.deletionOf(branches);
   if (deleting) await deleting;
-  return last.result;
+  return outerWrites.explain(last.result);
 }
 
 /** What all attempts of a function share. */
@@ -108,7 +111,7 @@ class Run {
   readonly #attempt: Attempt;
   readonly #enlisted: Enlisted;
   readonly #stagings: Stagings;
-  readonly #scope = new Scope();
+  readonly scope = new Scope();
   /** Whether all that it has read is what another function has left. Only its replicas know whether that is still true. */
   #isUnproven = false;
 
@@ -125,7 +128,7 @@ class Run {
     };
     this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
     const { branches } = enlisted;
-    if (branches && branches.coordinator.members.length > 1) this.#scope.txn = branches.txn;
+    if (branches && branches.coordinator.members.length > 1) this.scope.txn = branches.txn;
     this.#attempt.jobDraft.sink = shared.jobs;
   }
 
@@ -154,7 +157,7 @@ class Run {
     const isCancelled = "why" in ended && ended.why.code === CANCELLED.code;
     const why = isFinal && !isCancelled ? await this.#changed() : undefined;
     if (why) ended = { outcome: "aborted", why };
-    else if (isFinal || ("outcome" in ended && ended.outcome !== "aborted")) this.#scope.onFinal?.();
+    else if (isFinal || ("outcome" in ended && ended.outcome !== "aborted")) this.scope.onFinal?.();
     if ("thrown" in ended) throw ended.thrown;
     const hasOnlyRead = ended.outcome === "committed" && this.#attempt.onlyReads && !this.#enlisted.isUsed;
     if (!hasOnlyRead) this.#shared.tally?.add(ended, performance.now() - startedAt);
@@ -195,7 +198,7 @@ class Run {
   async #call<T>(work: TransactionFunction<T>): Promise<{ value: T } | { why: Why }> {
     if (this.#shared.settings.signal?.aborted) return { why: CANCELLED };
     const attempt = this.#attempt;
-    const scope = this.#scope;
+    const scope = this.scope;
     const end = () => {
       attempt.end();
       scope.end();

@@ -305,7 +305,7 @@ function withoutValues(service: TurnService): Turns {
 }
 
 /** The key that was lost to another transaction, if it is known. */
-function keysIn({ code, key, file }: Why): string[] {
+export function keysIn({ code, key, file }: Why): string[] {
   if (code !== "conflict" && code !== "check-failed") return [];
   if (file !== undefined) return [fileKey(file)];
   return key === undefined ? [] : [coreKey(key)];

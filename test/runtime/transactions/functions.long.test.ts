@@ -1,5 +1,6 @@
 /** Transaction functions, reads of several keys and scans, embedded and over a connection, on a real cluster. */
 
+import { AsyncResource } from "node:async_hooks";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
@@ -229,11 +230,12 @@ t.test("many at once on one key all get through, and none is lost", async (t) =>
 
 t.test("bounds: attempts, time, and a check of its own are not overrun", async (t) => {
   let runs = 0;
+  const rival = AsyncResource.bind(() => cluster.put("spoilt", runs));
   const spoilt = await cluster.transaction(
     async (t) => {
       runs += 1;
       await t.get("spoilt");
-      await cluster.put("spoilt", runs);
+      await rival();
       t.put("other", 1);
     },
     { maxAttempts: 3 },

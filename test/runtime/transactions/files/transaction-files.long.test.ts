@@ -1,5 +1,6 @@
 /** Files and keys in one commit, as transaction functions change them: over threads, over processes, and over a connection. */
 
+import { AsyncResource } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open, serve } from "../../../fixture.js";
@@ -102,11 +103,12 @@ const STORIES: Record<string, Story> = {
     })();
     await cluster.put("runs", 0);
     let runs = 0;
+    const rival = AsyncResource.bind(() => cluster.put("runs", runs));
     const result = await cluster.transaction(async (t) => {
       runs += 1;
       const { value } = await t.get("runs");
       await t.files.write("streamed", stream);
-      if (runs < 3) await cluster.put("runs", runs);
+      if (runs < 3) await rival();
       t.put("seen", value ?? null);
     });
     t.match(result, { outcome: "committed", attempts: 3 });
