@@ -41,9 +41,9 @@ export function flawOf({ key, value }: Write, demand: Demand, sight: Sight): str
     case "mustExist":
       return sight.read(key) === undefined ? `${becoming(value)}, but the key does not exist` : undefined;
     default: {
-      const judge = VALUE_FLAWS[demand.kind] as ValueFlaw<Kind>;
-      const flaw = value === undefined ? undefined : judge(value, demand.limit, sight, key);
-      return flaw === undefined ? undefined : becoming(value) + flaw;
+      const check = VALUE_FLAWS[demand.kind] as ValueFlaw<Kind>;
+      const violation = value === undefined ? undefined : check(value, demand.limit, sight, key);
+      return violation === undefined ? undefined : becoming(value) + violation;
     }
   }
 }
