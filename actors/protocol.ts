@@ -92,6 +92,8 @@ export interface Env extends World {
   hasExpiries(): boolean;
   /** POS4. All commits up to here had taken effect when the turn began, and no more will come. */
   readonly frontier: Position;
+  /** The frontier at this step. `read` and `scan` show every commit up to it, but `changes` lacks those of this turn. */
+  readonly readFrontier: Position;
   /** Whether the failure detector has reported this node as up. */
   isUp(node: NodeId): boolean;
   /** The newest incarnation that it has reported of a node. */

@@ -124,6 +124,10 @@ export class Turn implements Env {
     this.output.isForced ||= this.#positions.clock > clock;
   }
 
+  get readFrontier(): Position {
+    return this.#positions.frontier;
+  }
+
   read(key: Key): Stored | undefined {
     return this.#written.has(key) ? this.#written.get(key) : this.#world.read(key);
   }

@@ -259,7 +259,7 @@ function undecided(
 }
 
 function answer({ request, date }: Read, seen: Seen, waited: boolean, env: Env): Values {
-  const body: Values = { kind: "values", request, ...seen, waited, position: env.frontier };
+  const body: Values = { kind: "values", request, ...seen, waited, position: env.readFrontier };
   if (date !== undefined && date < env.expiries.upTo) body.expiredUpTo = env.expiries.upTo;
   return body;
 }

@@ -140,6 +140,18 @@ rule("a watch sees each transaction once, in order, also after a pause", async (
   await again.return();
 });
 
+rule("a watch from the position of a read begins after the last write that the read has seen", async (t, [shop]) => {
+  for (let round = 0; round < 5; round += 1) {
+    const prefix = `seen/${round}/`;
+    await shop.put(`${prefix}a`, 1);
+    const { position } = await (round % 2 ? shop.get(`${prefix}a`) : shop.scan({ prefix }));
+    const { txn } = await shop.put(`${prefix}b`, 2);
+    const watch = shop.watch({ prefix, since: position });
+    t.equal((await watch.next()).value?.txn, txn);
+    await watch.return();
+  }
+});
+
 rule("a repeated request runs once", async (t, [shop, other]) => {
   const operation = { op: "add", key: "once", delta: 1 } as const;
   const sent = (store: typeof shop) => store.transact([operation], { id: "order 17" });

@@ -28,6 +28,8 @@ function normalized(data: unknown): unknown {
 function inCommonForm(data: Message | LogRecord): object {
   if (data.kind === "prepared" || data.kind === "concluded") return { ...data, way: wayOf(data) };
   if (data.kind === "prepare" && upgraded(data) === data && !data.way) return { ...data, fingerprint: undefined };
+  // Releases up to 0.8.0 give a read the position at which its turn began.
+  if (data.kind === "values") return { ...data, position: undefined };
   if (data.kind === "ends") return { ...data, horizon: undefined };
   if (data.kind === "outcome") return { ...data, tentative: undefined };
   if (data.kind === "undecided") return { ...data, obsolete: undefined };
