@@ -236,6 +236,11 @@ export class Actor {
     this.wasClockSet = true;
     this.skewMs += byMs;
     this.#stepMs += byMs * STEP_FACTOR;
+    this.resetAlarm();
+  }
+
+  /** To be called after the node's clock has jumped. */
+  resetAlarm(): void {
     this.#life?.clock.stepped();
   }
 

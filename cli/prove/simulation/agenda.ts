@@ -7,6 +7,8 @@ type ScheduledEvent = { at: Millis; work: () => void };
 
 export class Agenda {
   now: Millis = 0;
+  /** Time that has passed on all clocks without any event. It is no part of `now`, so it costs no steps. */
+  skippedMs: Millis = 0;
   /** The next one last. */
   readonly #entries: ScheduledEvent[] = [];
 

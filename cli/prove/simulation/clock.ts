@@ -11,7 +11,7 @@ const BEGINNING_MS = 1_000_000;
 
 /** The time on a clock that is so far ahead. */
 export function shownBy(agenda: Agenda, aheadMs: Millis): Millis {
-  return BEGINNING_MS + agenda.now + aheadMs;
+  return BEGINNING_MS + agenda.now + agenda.skippedMs + aheadMs;
 }
 
 export class SimulatedClock implements Clock {
@@ -49,7 +49,7 @@ export class SimulatedClock implements Clock {
   #arm(): void {
     const alarm = this.#alarm;
     if (!alarm) return;
-    this.#agenda.add(alarm.at - BEGINNING_MS - this.#skew() + LATE_MS, () => {
+    this.#agenda.add(alarm.at - BEGINNING_MS - this.#agenda.skippedMs - this.#skew() + LATE_MS, () => {
       // Replaced, or the clock was stepped back and it is too early.
       if (this.#alarm !== alarm || this.now() < alarm.at) return;
       this.#alarm = undefined;

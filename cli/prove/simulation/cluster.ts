@@ -55,9 +55,13 @@ export type Watcher = {
 /** Random numbers that are drawn during a run: for events, and for contents that are lost with the power. */
 type Chances = { world: Random; losses: Random };
 
-/** The rest of a crash: when the node is started again, and whether unflushed writes may be lost. */
-export type Afterlife = { downMs: Millis; power: boolean; stumbles: number };
+/**
+ * The rest of a crash: when the node is started again, and whether unflushed writes may be lost. `outageMs` passes on all clocks
+ * in the middle of `downMs`.
+ */
+export type Afterlife = { downMs: Millis; power: boolean; stumbles: number; outageMs?: Millis };
 
+export const HOUR_MS: Millis = 3_600_000;
 const BACKOFF_MS = 20;
 const RESTARTED: Afterlife = { downMs: BACKOFF_MS, power: false, stumbles: 0 };
 
@@ -302,7 +306,7 @@ export class SimulatedCluster {
 
   /** Restarts a node as the supervisor does. A power failure also loses what was only in the cache of its disk. */
   #restartLater(node: NodeId): void {
-    const { downMs, power, stumbles } = this.#afterlives.get(node) ?? RESTARTED;
+    const { downMs, power, stumbles, outageMs } = this.#afterlives.get(node) ?? RESTARTED;
     this.#afterlives.delete(node);
     const { disk, contents } = this.actor(node);
     if (power) {
@@ -312,6 +316,14 @@ export class SimulatedCluster {
     if (stumbles > 0) disk.fault = { after: 0, leaves: this.#random.chance(0.5) ? "all" : "some" };
     if (stumbles > 1) this.afterlife(node, { downMs, power, stumbles: stumbles - 1 });
     if (downMs !== Number.POSITIVE_INFINITY) this.agenda.after(downMs, () => this.start(node));
+    if (outageMs) this.agenda.after(downMs / 2, () => this.actor(node).isUp || this.#skip(outageMs));
+  }
+
+  /** Each alarm that falls into the skipped time rings once, so a node that waits does not repeat its question for hours. */
+  #skip(ms: Millis): void {
+    this.note(`${Math.round(ms / HOUR_MS)} hours pass`);
+    this.agenda.skippedMs += ms;
+    for (const node of this.nodes) this.actor(node).resetAlarm();
   }
 
   #tell(listener: NodeId, about: NodeId, up: boolean): void {

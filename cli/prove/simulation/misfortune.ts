@@ -4,7 +4,7 @@ import type { Address, Millis, NodeId, ProtocolName } from "../../../actors/tran
 import { CRASH_POINTS, type CrashPoint, type Moment } from "../../../runtime/api/cluster/crash-points.js";
 import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import type { FlushFault } from "../../../storage/memory-disk.js";
-import type { Afterlife } from "./cluster.js";
+import { type Afterlife, HOUR_MS } from "./cluster.js";
 import type { Errand } from "./operator/errands.js";
 import type { Mix } from "./plan.js";
 import type { Random } from "./random.js";
@@ -57,9 +57,25 @@ const MOMENTS: readonly Moment[] = ["before-commit", "before-release", "partial-
 const FAULTS_MOST = 20;
 const CASCADES = 0.6;
 const LONG_MS = 5000;
+/** The share of runs with long outages, and the share of their crashes that last so long. */
+const OUTAGES = { runs: 0.15, crashes: 0.5 };
+const OUTAGE_HOURS = [2, 9, 24, 72];
 
 export function drawFaults(random: Random, setting: Setting): Fault[] {
   return new Draw(random, setting).faults();
+}
+
+/** In some runs, crashed nodes stay down for hours or days. The other runs keep their faults as they are. */
+export function withOutages(random: Random, faults: Fault[]): Fault[] {
+  if (!random.chance(OUTAGES.runs)) return faults;
+  const prolonged = <Crash extends { afterlife: Afterlife }>(crash: Crash): Crash => {
+    if (!random.chance(OUTAGES.crashes)) return crash;
+    return { ...crash, afterlife: { ...crash.afterlife, outageMs: random.pick(OUTAGE_HOURS) * HOUR_MS } };
+  };
+  return faults.map((fault) => {
+    if (fault.kind === "total failure") return { ...fault, deaths: fault.deaths.map(prolonged) };
+    return "afterlife" in fault ? prolonged(fault) : fault;
+  });
 }
 
 /** One restored disk. Other faults often restart the node between the snapshot and the restore. */

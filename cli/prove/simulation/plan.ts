@@ -7,7 +7,7 @@ import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
 import { drawConnections } from "./connections.js";
 import { drawFiles } from "./files.js";
-import { drawFaults, drawRestore, type Fault } from "./misfortune.js";
+import { drawFaults, drawRestore, type Fault, withOutages } from "./misfortune.js";
 import type { Weather } from "./network.js";
 import { drawErrands } from "./operator/errands.js";
 import { Random } from "./random.js";
@@ -123,6 +123,7 @@ function usualPlanOf(
   const nodes = [...new Set([...coordinators, ...replicas])];
   const linked = register ? [...nodes, REGISTER] : nodes;
   const drawnFor = { protocol, coordinators, replicas, partition };
+  const faults = drawFaults(new Random(seed, "faults"), { ...drawnFor, nodes, linked, endMs });
   const plan: Plan = {
     seed,
     protocol,
@@ -137,7 +138,7 @@ function usualPlanOf(
     weather: drawWeather(random),
     deadlineMs: random.pick([200, 600]),
     clients,
-    faults: drawFaults(new Random(seed, "faults"), { ...drawnFor, nodes, linked, endMs }),
+    faults: withOutages(new Random(seed, "outages"), faults),
     faultyMs: FAULTY_MS,
   };
   const calm = new Random(seed, "calm");
