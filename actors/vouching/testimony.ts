@@ -7,6 +7,7 @@
  */
 
 import { isChangeId } from "../membership/view.js";
+import { isNeverForgotten, isTimeOrdered } from "../outcomes/forgotten-ids.js";
 import type { AnyParticipant } from "../participation.js";
 import type { World } from "../protocol.js";
 import { COPIED } from "../reads/positions.js";
@@ -93,15 +94,23 @@ export function lackedCommit(
 /** VOUCH3. The three-phase commit of this testimony that the node lacks, among those that other witnesses have in doubt. */
 export function lackedInDoubt(
   node: Recollection,
+  data: Pick<World, "read">,
   { threePhase = [] }: Testimony,
   inDoubt: readonly Attempt[],
 ): Commit | undefined {
-  // An in-sync replica that awaits a copy may have discarded the transaction (UP6).
-  if (node.positions.begin === COPIED) return undefined;
+  // An in-sync replica that awaits a copy may have discarded a transaction (UP6), but it then remembers that the id is used.
+  const isLacked = ({ txn, position }: Commit): boolean =>
+    node.positions.begin === COPIED ? hasNeverSeen(node, data, txn) : position > node.positions.clock;
   const open = openIn(node);
   const isAwaited = ({ txn, attempt }: Attempt): boolean =>
     inDoubt.some((other) => other.txn === txn && other.attempt === attempt);
-  return threePhase.find((one) => one.position > node.positions.clock && !open.has(one.txn) && isAwaited(one));
+  return threePhase.find((one) => isAwaited(one) && !open.has(one.txn) && isLacked(one));
+}
+
+/** Whether the node would rule this transaction out, if a process in doubt asked for it. */
+function hasNeverSeen(node: Recollection, data: Pick<World, "read">, txn: TxnId): boolean {
+  const { says } = node.evidenceOf(txn);
+  return says === "unseen" || (says === "forgotten" && !isTimeOrdered(txn) && isNeverForgotten(txn, data));
 }
 
 function concludedAbove({ ledgers }: Recollection, clock: Position): (Concluded & Commit)[] {

@@ -196,7 +196,7 @@ export class Vouching {
     const inDoubt = [...this.#testimonies.values()].flatMap((testimony) => testimony.inDoubt ?? []);
     for (const [witness, testimony] of this.#testimonies) {
       const lacked = clock === undefined ? undefined : lackedCommit(recollection, world, clock, testimony);
-      const commit = lacked ?? lackedInDoubt(recollection, testimony, inDoubt);
+      const commit = lacked ?? lackedInDoubt(recollection, world, testimony, inDoubt);
       if (commit) throw stale(this.#options.self, witness, commit);
     }
     if (clock !== undefined && !this.holds) this.#testimonies.clear();
