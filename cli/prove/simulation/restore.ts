@@ -5,7 +5,8 @@
  * that the old disk has done no harm.
  */
 
-import { isEnd, type LogRecord, partsIn } from "../../../actors/record.js";
+import { decodeView, isChange } from "../../../actors/membership/view.js";
+import { isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
@@ -55,6 +56,12 @@ export class Restore {
   #unseen: TxnId[] = [];
   /** Whether the restored node has served. Only an in-sync replica can act without serving. */
   #hasServed = false;
+  /** The outcomes that each other node had when it first ran together with the present run of the restored node. */
+  readonly #testimonies = new Map<NodeId, ReadonlyMap<TxnId, Outcome>>();
+  /** The nodes that the present run of the restored node takes for up. It has waited for the testimony of each (VOUCH1). */
+  readonly #heard = new Set<NodeId>();
+  /** The transactions that the restored node has logged or sent something about. */
+  readonly #touched = new Set<TxnId>();
 
   constructor(cluster: SimulatedCluster, faults: readonly Fault[], miss: (says: string) => void) {
     this.#cluster = cluster;
@@ -84,6 +91,7 @@ export class Restore {
   }
 
   started(node: NodeId): void {
+    if (this.#newer && !this.#hasServed) this.#meet(node);
     if (node !== this.#node || this.#phase !== "restored") return;
     const others = this.#cluster.nodes.filter((other) => other !== node && this.#cluster.actor(other).isUp);
     this.#witnesses = others.map((other) => {
@@ -91,10 +99,49 @@ export class Restore {
     });
   }
 
+  #meet(started: NodeId): void {
+    if (started === this.#node) {
+      this.#testimonies.clear();
+      this.#heard.clear();
+    }
+    for (const node of this.#cluster.nodes)
+      if (node !== this.#node && this.#cluster.actor(node).isUp && !this.#testimonies.has(node))
+        this.#testimonies.set(node, new Map(this.#outcomes.get(node)));
+  }
+
+  line(line: JournalLine): void {
+    if (line.node !== this.#node || !this.#newer) return;
+    if (this.#phase === "restored") this.#judgeFirstAct(line);
+    const { core } = this.#cluster.actor(line.node);
+    if (!this.#hasServed && this.#phase !== "refused" && core?.membership()) this.#judgeReturn(line);
+    this.#hasServed ||= core?.serves === true;
+  }
+
+  /**
+   * VOUCH5. An in-sync replica acts long before it serves, and meets more witnesses meanwhile. What one of them knows is not
+   * excused, unless the replica has already acted on that transaction.
+   */
+  #judgeReturn({ node, inputs, records, messages }: JournalLine): void {
+    for (const input of inputs) if (input.kind === "peer") this.#heard[input.up ? "add" : "delete"](input.node);
+    const testimonyOn = (txn: TxnId): Outcome[] =>
+      this.#touched.has(txn) ? [] : [...this.#heard].flatMap((other) => this.#testimonies.get(other)?.get(txn) ?? []);
+    this.#unseen = this.#unseen.filter((txn) => testimonyOn(txn).length === 0);
+    const isFounding = records.some(({ record }) => record.kind === "prepared" && founds(record));
+    const proof = isFounding ? this.#lostVotes.find((txn) => testimonyOn(txn).includes("committed")) : undefined;
+    if (proof !== undefined) {
+      this.#unseen = [];
+      this.#miss(`${node} resumes without a copy, although it has lost its vote on ${proof}`);
+    }
+    for (const subject of [...records.map(({ record }) => record), ...messages.map(({ body }) => body)])
+      if ("txn" in subject && subject.txn !== undefined) this.#touched.add(subject.txn);
+  }
+
+  get #lostVotes(): TxnId[] {
+    return this.#lost.flatMap((record) => this.#votesIn(record)).filter((txn) => !this.#kept.has(txn));
+  }
+
   /** Judges the first turn in which the restored node does more than answer a `committed` read. */
-  line({ node, records, messages, inputs }: JournalLine): void {
-    if (node === this.#node && this.#newer && this.#cluster.actor(node).core?.serves) this.#hasServed = true;
-    if (node !== this.#node || this.#phase !== "restored") return;
+  #judgeFirstAct({ node, records, messages, inputs }: JournalLine): void {
     const isRead = inputs.every(
       (input) => input.kind === "message" && input.body.kind === "read" && input.body.consistency === "committed",
     );
@@ -110,12 +157,11 @@ export class Restore {
     const reachable = this.#witnesses.filter(
       ({ node: other, epoch }) => !down.includes(other) && this.#cluster.actor(other).storage?.epoch === epoch,
     );
-    const votes = this.#lost.flatMap((record) => this.#votesIn(record)).filter((txn) => !this.#kept.has(txn));
     // VOUCH3. Only the outcome's record says who has led a commit. A witness that has forgotten it excuses nothing else.
     const canTell = (witness: NodeId, txn: TxnId): boolean =>
       this.#cluster.replicas.includes(node) ||
       this.#cluster.actor(witness).core?.recollection.evidenceOf(txn).says !== "forgotten";
-    const proof = votes.find((txn) =>
+    const proof = this.#lostVotes.find((txn) =>
       reachable.some((witness) => witness.outcomes.get(txn) === "committed" && canTell(witness.node, txn)),
     );
     // An in-sync replica may act in order to catch up.
@@ -203,4 +249,9 @@ export class Restore {
     setEpoch(disk, Math.max(new MemoryStorage(disk).epoch, actor.epoch));
     this.#cluster.note(`${node} gets ${name}`);
   }
+}
+
+/** UP3. Whether this is a vote for a view that admits no copy. The judge does not rely on the check's own test for that. */
+function founds({ writes }: Prepared): boolean {
+  return isChange(writes) && decodeView(writes[0]?.value ?? "").since === undefined;
 }

@@ -72,6 +72,17 @@ t.test("VOUCH5: an in-sync replica may be refused as late as when it would serve
   t.match(simulate(plan), { restore: "beyond a limit", violations: [] });
 });
 
+t.test("VOUCH3: a replica that is being copied does not rule out a commit whose vote it has lost", async (t) => {
+  const lines: string[] = [];
+  const run = simulate(planOf(789, "3pc", { membership: "up-set", restore: true }), (line) => lines.push(line));
+  t.match(
+    lines.join("\n"),
+    /n4 gets the snapshot[\s\S]* n4 < .*offer[\s\S]* n4 is broken/,
+    "this seed still has that copy",
+  );
+  t.match(run, { restore: "refused", violations: [] });
+});
+
 t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
   const plan = planOf(20, "2pc", { restore: true });
   t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a record unseen");
