@@ -3,9 +3,9 @@
 import { compareKeys, isWithin } from "../../../actors/data/key-order.js";
 import type { Message } from "../../../actors/message.js";
 import { Node, type NodeSnapshot } from "../../../actors/node.js";
-import type { Event, Outgoing, Output, TurnOutput } from "../../../actors/protocol.js";
+import type { Event, Outgoing, Output, TurnOutput, World } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Address, Entry, Key, KeyRange, NodeId, Stored, Write } from "../../../actors/transaction.js";
+import type { Address, Entry, Key, KeyRange, NodeId, Stored, TxnId, Write } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
 import type { Settings } from "../../../actors/waits/timeouts.js";
 import { misfit } from "../../../runtime/validation/json-schema.js";
@@ -46,8 +46,8 @@ export type Happening =
   | { kind: "alarm"; target: NodeId }
   | { kind: "flush"; target: NodeId };
 
-/** A turn, and the actor after it. `output` is what the core wanted, `sent` is what left. */
-export type Turn = { actor: Actor; inputs: Event[]; output: Output; sent: readonly Outgoing[] };
+/** A turn, and the actor after it. `output` is what the core wanted, `sent` is what left, and `flaw` is a rule that it breaks. */
+export type Turn = { actor: Actor; inputs: Event[]; output: Output; sent: readonly Outgoing[]; flaw?: string };
 
 export type Play = {
   nodes: readonly NodeId[];
@@ -66,6 +66,8 @@ const DURABLE = { lazy: [], taken: [], resting: [] };
 /** Time stands still: a deadline once set is always due, and an alarm may ring at any moment. */
 const SETTINGS: Settings = { resendAfterMs: 0, inquireAfterMs: 0, retainedOutcomes: Number.POSITIVE_INFINITY };
 const NOW = 0;
+const YEAR_MS = 365 * 86_400_000;
+const ALARM: Event = { kind: "alarm" };
 
 /** Starts a node over its disk, in a new incarnation. */
 export function start(node: NodeId, disk: Disk, play: Play): Actor {
@@ -84,8 +86,12 @@ export function crash({ node, disk, running }: Actor, kept: boolean): Actor {
 export function takeTurn(actor: Actor, running: Running, happening: Happening, play: Play): Turn {
   if (happening.kind === "flush") return flush(actor, running);
   const { node, disk } = actor;
-  const core = newNode(node, disk, play);
-  core.restore(running.core);
+  const restored = (): Node => {
+    const copy = newNode(node, disk, play);
+    copy.restore(running.core);
+    return copy;
+  };
+  const core = restored();
   const inputs = eventsOf(happening, core.deadline() !== undefined);
   const seen = append(disk, [], running.taken);
   const read = (key: Key) => seen.data.find((cell) => cell.key === key);
@@ -94,7 +100,21 @@ export function takeTurn(actor: Actor, running: Running, happening: Happening, p
   const room = () => Number.POSITIVE_INFINITY;
   const world = { now: NOW, read, scan, changes, room, spare: room, misfit, holds: () => false };
   const output = core.turn(inputs, world);
-  return { inputs, output, ...persist(actor, { ...running, core: core.snapshot() }, output) };
+  const turn = { inputs, output, ...persist(actor, { ...running, core: core.snapshot() }, output) };
+  const mayWait = happening.kind === "alarm" || output.records.some(({ record }) => record.kind === "prepared");
+  const txn = mayWait && core.inDoubt().length > 0 ? decidedByTime(restored(), inputs, world) : undefined;
+  return txn === undefined ? turn : { ...turn, flaw: `${node} would decide ${txn} only because a year has passed` };
+}
+
+/**
+ * CT4, 3PC7. Takes the turn on a copy of the node, and returns a transaction that an alarm in a year decides although an alarm at
+ * once does not. The copy is dropped, so this adds no state. Its clock does not begin at 0, which a node takes for "no deadline".
+ */
+function decidedByTime(copy: Node, inputs: readonly Event[], world: World): TxnId | undefined {
+  copy.turn([...inputs, ALARM], { ...world, now: NOW + 1 });
+  const open = copy.inDoubt().map(({ txn }) => txn);
+  const { records } = copy.turn([ALARM], { ...world, now: YEAR_MS });
+  return open.find((txn) => records.some(({ record }) => "outcome" in record && record.txn === txn));
 }
 
 function cellsIn({ data }: Disk, range: KeyRange, limit: number, reverse: boolean): Entry[] {

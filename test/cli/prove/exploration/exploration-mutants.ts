@@ -4,6 +4,7 @@ import type { Env, Event, Output, Role } from "../../../../actors/protocol.js";
 import type { TransactionRecord } from "../../../../actors/record.js";
 import type { Outcome, TxnId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
+import type { ParticipantState } from "../../../../actors/two-phase/participant-state.js";
 import { coordinator, participant } from "../../../../actors/two-phase/variants/ways.js";
 
 export type ExplorerMutant = { name: string; register?: true; roles: Partial<Roles>; violates: RegExp };
@@ -38,6 +39,16 @@ export const EXPLORER_MUTANTS: readonly ExplorerMutant[] = [
     name: "a time-out decides after a yes vote",
     roles: { coordinator, participant: impatient() },
     violates: /recovery/,
+  },
+  {
+    name: "a participant gives up five seconds after the deadline",
+    roles: { coordinator, participant: impatient(({ until }, { now }) => until > 0 && now > until + 5000) },
+    violates: /assertion/,
+  },
+  {
+    name: "a participant gives up a day after its restart",
+    roles: { coordinator, participant: impatient(({ until }, { now }) => until === 0 && now > 86_400_000) },
+    violates: /assertion/,
   },
   {
     name: "a vote counts for any attempt",
@@ -124,9 +135,10 @@ function wilful(): Roles["coordinator"] {
   return { ...coordinator, step };
 }
 
-function impatient(): Roles["participant"] {
+function impatient(isLate: (state: ParticipantState, env: Env) => boolean = () => true): Roles["participant"] {
   const step = (state: Parameters<typeof participant.step>[0], event: Event, env: Env) => {
-    if (event.kind !== "alarm" || state.phase !== "prepared") return participant.step(state, event, env);
+    if (event.kind !== "alarm" || state.phase !== "prepared" || !isLate(state, env))
+      return participant.step(state, event, env);
     const { txn, attempt, coordinator: source } = state;
     const body = { kind: "decide" as const, txn, attempt, outcome: "aborted" as const };
     return participant.step(state, { kind: "message", source, body }, env);
