@@ -2,6 +2,7 @@
  * The language of conversations: `> command` lines, each followed by what is heard.
  *
  * - `nodes c1 n1 n2`, `up-set n1 n2 n3`, `protocol 3pc`, `remember N`: the scene; `remember` limits the outcomes that are kept
+ * - `witnesses c1 n1 n2`: the same as `nodes`, with the check for restored disks
  * - `begin TXN put a 1, check b absent`: a client's transaction. Operations: `put del add write copy remove put-for expire demand
  *   undo`; `unchanged seat/*` requires what the client read last
  * - `join TXN t1 add a 1; t2 add a 1, put b 1`: several transactions as one, whose votes the client counts
@@ -136,6 +137,7 @@ class Player {
     const [first = ""] = rest;
     if (verb === "nodes") this.#stage = new Stage(rest, this.#protocol, {}, this.#roles);
     else if (verb === "register") this.#stage = new Stage(rest, this.#protocol, { register: true }, this.#roles);
+    else if (verb === "witnesses") this.#stage = new Stage(rest, this.#protocol, { witnesses: true }, this.#roles);
     else if (verb === "store") {
       this.#stage = new Stage(rest, this.#protocol, { store: true }, this.#roles);
       this.#phases = verb;

@@ -5,6 +5,7 @@ import { Node } from "../../actors/node.js";
 import type { Address, Key, Millis, NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
 import type { Roles } from "../../actors/transactions.js";
 import { REGISTER, standing } from "../../actors/two-phase/variants/register.js";
+import { Vouching } from "../../actors/vouching/vouching.js";
 import type { Settings } from "../../actors/waits/timeouts.js";
 import { answersTo, claimIn } from "../../cli/prove/deciding-store.js";
 import type { CrashPlan, CrashPoint } from "../../runtime/api/cluster/crash-points.js";
@@ -18,9 +19,8 @@ import { MemoryContents, MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
 import { StageClock } from "./clock.js";
 
-/** What belongs to the scene beside the nodes. */
-/** `store`: a database decides, in place of the register of the cluster. */
-type Scene = { founders?: readonly NodeId[]; register?: boolean; store?: boolean };
+/** `store`: a database decides, in place of the register of the cluster. `witnesses`: nodes vouch for each other after a restart. */
+type Scene = { founders?: readonly NodeId[]; register?: boolean; store?: boolean; witnesses?: boolean };
 
 /** One message on its way. */
 export type Flight = { source: Address; target: Address; epoch: number; body: Message };
@@ -53,6 +53,7 @@ export class Stage {
   #now: Millis = 0;
   readonly #exact: boolean;
   readonly #isStore: boolean;
+  readonly #hasWitnesses: boolean;
   /** The decisions at the register. */
   readonly #entries: Map<TxnId, Claim> | undefined;
   readonly #founders: readonly NodeId[] | undefined;
@@ -63,7 +64,7 @@ export class Stage {
   constructor(
     nodes: readonly NodeId[],
     protocol: ProtocolName,
-    { founders, register = false, store = false, ...settings }: Partial<Settings> & Scene = {},
+    { founders, register = false, store = false, witnesses = false, ...settings }: Partial<Settings> & Scene = {},
     roles: Partial<Roles> = {},
   ) {
     this.#roles = roles;
@@ -74,6 +75,7 @@ export class Stage {
     this.#founders = founders;
     this.#entries = register || store ? new Map() : undefined;
     this.#isStore = store;
+    this.#hasWitnesses = witnesses;
     this.#settings = { ...SETTINGS, ...settings };
     for (const node of nodes) this.start(node);
     this.#lines = [];
@@ -271,8 +273,10 @@ export class Stage {
       this.#lines.push(`${self} ${how}`);
       this.#die(self, this.#stealthy.delete(self));
     };
+    const own = { self, epoch: parts.storage.epoch, coordinators: this.coordinators, settings: this.#settings };
     return new Loop({
       ...parts,
+      ...(this.#hasWitnesses && { vouching: new Vouching(own, parts.core) }),
       self,
       nodes: this.nodes,
       journal,
@@ -319,8 +323,8 @@ export class Stage {
 
   #introduce(self: NodeId, loop: Loop): void {
     for (const [other, { loop: its, storage }] of this.#actors) {
-      its.peer(self, true, this.#epochs.get(self));
-      if (other !== self) loop.peer(other, true, storage.epoch);
+      its.peer(self, true, this.#epochs.get(self), "local");
+      if (other !== self) loop.peer(other, true, storage.epoch, "local");
     }
   }
 
