@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { promisify } from "node:util";
 import Database from "libsql";
@@ -170,13 +170,19 @@ t.test("a key that 0.8.0 has committed does not run again", async (t) => {
   for (const key of known) await commit(key);
   await before.close();
 
-  const { cluster, pay } = await served(t, options);
+  const { cluster, pay, close } = await served(t, options);
   for (const key of known) t.match(await pay(key, key), { status: 200, body: { txn: key } });
   for (const key of dropped) t.match(await pay(key, key), { status: 504, body: { error: { code: "expired" } } });
   const event = newId();
   await forgetOutcomes(cluster);
-  t.match(await pay(event, event), { status: 200 }, "a ULID from after the upgrade is opaque");
-  t.match(await cluster.read([...dropped, ...known, event]), Array(5).fill({ value: 10 }));
+  t.match(await pay(event, event), { status: 504 }, "a fast clock may have made this ULID before the upgrade");
+  await close();
+
+  const file = joinPath(options.data, "keys-since");
+  writeFileSync(file, String(Number(readFileSync(file, "utf8")) - 3_600_000));
+  const later = await served(t, options);
+  t.match(await later.pay(event, event), { status: 200 }, "a ULID from an hour after the upgrade is opaque");
+  t.match(await later.cluster.read([...dropped, ...known, event]), Array(5).fill({ value: 10 }));
 });
 
 t.test("a veto is final for its request, and the key is undecided while a retry waits for a lock", async (t) => {
