@@ -13,8 +13,6 @@ export type Lent = {
   readonly key: object;
   /** Releases the connection if it rejects. */
   isInTransaction(): boolean | Promise<boolean>;
-  /** If present, it ends the transaction when the pool has no other connection. Without it, the call is refused. */
-  rollBack?(): void;
   release(): void;
 };
 
@@ -23,8 +21,8 @@ export type Idle<Connection> = { connection: Connection; releaseSkipped(): void 
 
 /** How long the skipped connections are held while no other arrives. Not every pool shows its size. */
 const HOLD_MS = 5000;
-const FOUND = "a connection of the pool has an open transaction that Ayes did not begin";
-const END_IT = "end that transaction before you release its connection, or pass it to send() as `transaction`";
+export const FOUND = "a connection of the pool has an open transaction that Ayes did not begin";
+export const END_IT = "end that transaction before you release its connection, or pass it to send() as `transaction`";
 
 export class OpenTransactions {
   /** Receives each warning. The instance of Ayes that attaches the database replaces it with its log. */
@@ -48,16 +46,11 @@ export class OpenTransactions {
         const isShared = skipped.some((other) => other.key === key);
         skipped.push(connection);
         this.#heldCount += 1;
-        const isLast = isShared || (poolSize > 0 && this.#heldCount >= poolSize);
-        if (!isLast) this.#reportSkipped(key);
-        const next = isLast ? undefined : await takeUntil(take, until);
-        if (!next) {
-          this.#rollBackOrRefuse(connection, isLast);
-          skipped.pop();
-          this.#heldCount -= 1;
-          break;
-        }
-        connection = next;
+        if (isShared || (poolSize > 0 && this.#heldCount >= poolSize))
+          throw new AyesError("invalid", `${FOUND}, and the pool has no other. Nothing was written`, { next: END_IT });
+        if (!this.#reported.has(key)) this.warn(sentences(`${FOUND}, so Ayes does not use that connection`, END_IT));
+        this.#reported.add(key);
+        connection = await takeUntil(take, until);
       }
     } catch (error) {
       releaseSkipped();
@@ -67,35 +60,18 @@ export class OpenTransactions {
     return { connection, releaseSkipped };
   }
 
-  #reportSkipped(key: object): void {
-    if (!this.#reported.has(key)) this.warn(sentences(`${FOUND}, so Ayes does not use that connection`, END_IT));
-    this.#reported.add(key);
-  }
-
-  #rollBackOrRefuse(connection: Lent, isLast: boolean): void {
-    if (connection.rollBack) {
-      connection.rollBack();
-      this.reportRollback("the pool has no other connection");
-    } else if (isLast)
-      throw new AyesError("invalid", `${FOUND}, and the pool has no other. Nothing was written`, { next: END_IT });
-    else
-      throw new AyesError("unavailable", `${FOUND}, and no other became free within ${HOLD_MS} ms`, { next: END_IT });
-  }
-
   /** For a transaction that could not be left open. `why` continues the sentence. */
   reportRollback(why: string): void {
     this.warn(sentences(`${FOUND}. Ayes has rolled it back, because ${why}`, END_IT));
   }
 }
 
-async function takeUntil<Connection extends Lent>(
-  take: () => Promise<Connection>,
-  until: number,
-): Promise<Connection | undefined> {
-  if (performance.now() >= until) return undefined;
-  const taking = take();
-  const taken = await within(until - performance.now(), taking);
-  if (taken !== TIMED_OUT) return taken;
-  taking.then((late) => late.release()).catch(() => undefined);
-  return undefined;
+async function takeUntil<Connection extends Lent>(take: () => Promise<Connection>, until: number): Promise<Connection> {
+  if (performance.now() < until) {
+    const taking = take();
+    const taken = await within(until - performance.now(), taking);
+    if (taken !== TIMED_OUT) return taken;
+    taking.then((late) => late.release()).catch(() => undefined);
+  }
+  throw new AyesError("unavailable", `${FOUND}, and no other became free within ${HOLD_MS} ms`, { next: END_IT });
 }

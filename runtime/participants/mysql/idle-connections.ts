@@ -21,19 +21,12 @@ export class IdleConnections {
     const take = async (): Promise<Lent & Checked> => {
       const connection = await connect();
       const isIdle = ((connection.status() ?? 0) & (IN_TRANSACTION | AUTOCOMMIT)) === AUTOCOMMIT;
-      const lent: Lent & Checked = {
-        connection,
-        checked: Promise.resolve(false),
-        key: connection.key,
-        release: connection.release,
-        isInTransaction: () => {
-          if (!isIdle) lent.checked = inTime(this.#isLeftOpen(connection));
-          return lent.checked.catch(() => false);
-        },
-        rollBack() {
-          lent.checked = inTime(rollBack(connection));
-        },
+      const isInTransaction = (): Promise<boolean> => {
+        if (!isIdle) lent.checked = inTime(this.#isLeftOpen(connection));
+        return lent.checked.catch(() => false);
       };
+      const { key, release } = connection;
+      const lent: Lent & Checked = { connection, checked: Promise.resolve(false), key, release, isInTransaction };
       return lent;
     };
     const { connection: lent, releaseSkipped } = await this.#open.skip(take, this.#poolSize);
@@ -59,11 +52,7 @@ export class IdleConnections {
     if (status & AUTOCOMMIT) return true;
     if (!this.#hasReported) this.#open.reportRollback("the connection has no autocommit");
     this.#hasReported = true;
-    return rollBack(connection);
+    await connection.ask("rollback and no chain no release");
+    return false;
   }
-}
-
-async function rollBack(connection: DriverConnection): Promise<false> {
-  await connection.ask("rollback and no chain no release");
-  return false;
 }

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { type LogEntry, pglite } from "../../../runtime/client.js";
+import { type LogEntry, pglite, postgres } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
@@ -159,12 +159,15 @@ for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
       void t.test(row.name, async (t) => {
         const scene = await start(t, row, POOL_SIZE);
         await leave(t, scene);
-        await runWorker(t, scene, "others", 1);
-        await useAyes(t, scene);
-        await runWorker(t, scene, "mails", 3);
         // Together, these transactions meet each connection, wherever it lies in the pool.
         const hold = (tx: Untyped) => tx.join("db").then(() => sleep(100));
-        await Promise.all(Array.from({ length: 2 * POOL_SIZE }, () => scene.app.transaction(hold)));
+        const meetAll = () => Promise.all(Array.from({ length: 2 * POOL_SIZE }, () => scene.app.transaction(hold)));
+        // With postgres.js 3, a claim that has met the transaction keeps its job until a transaction of Ayes has rolled it back.
+        const mayWait = isTheirs && row.fate === "rolled back" && row.library.endsWith("postgres.js");
+        await Promise.all([runWorker(t, scene, "others", 1), mayWait && sleep(2000).then(meetAll)]);
+        await useAyes(t, scene);
+        await runWorker(t, scene, "mails", 3);
+        await meetAll();
         await scene.app.close();
         t.same(await scene.orders(), ["a", "b", "c"], "the lost row is not stored");
         const fate = isTheirs ? row.fate : "ended";
@@ -188,18 +191,16 @@ t.test(
   "a pool without another connection is refused until the transaction has ended",
   { skip, jobs: 12 },
   async (t) => {
-    for (const row of ROWS.filter(
-      ({ fate, library, server }) => server === "PostgreSQL" && (fate === "kept" || library.endsWith("postgres.js")),
-    )) {
+    for (const row of ROWS.filter(({ fate, library }) => fate === "kept" || library.endsWith("postgres.js"))) {
       void t.test(row.name, async (t) => {
         const scene = await start(t, row, 1);
         const { app, pool, warnings } = scene;
         // Version 4 of postgres.js would close a reserved connection with a transaction.
         const direct = row.library.endsWith("postgres.js") && ((text: string) => pool.run(pool.db, text));
         await (direct ? direct("begin").then(() => direct(insert("theirs"))) : leaveOpen(scene, "theirs"));
-        if (row.library === "Kysely") {
-          // This pool hides its size, so Ayes waits for another connection.
-          await t.rejects(app.get("other", { deadlineMs: 2000 }), { code: "store-away" });
+        if (row.library === "Kysely" || row.library.startsWith("mariadb")) {
+          // These pools hide their size, so Ayes waits for another connection.
+          await t.rejects(app.get("other", { deadlineMs: 2000 }), { code: /^(store-away|unavailable)$/ });
           await until("the warning is logged", () => warnings.length > 0);
         } else {
           const refusal = { code: "invalid", message: /open transaction that Ayes did not begin.*Nothing was written/ };
@@ -209,21 +210,6 @@ t.test(
         await (direct ? direct("commit") : pool.borrow((query) => query("commit")));
         await app.send("mails", "sent");
         t.same([await scene.orders(), (await app.queue("mails").list()).length], [["theirs"], 1]);
-      });
-    }
-  },
-);
-
-t.test(
-  "in MariaDB, the transaction on the only connection is rolled back with a warning",
-  { skip, jobs: 6 },
-  async (t) => {
-    for (const row of ROWS.filter(({ fate, server }) => server === "MariaDB" && fate === "kept")) {
-      void t.test(row.name, async (t) => {
-        const scene = await start(t, row, 1);
-        await leaveOpen(scene, "lost");
-        await useAyes(t, scene);
-        t.match(scene.warnings.join("\n"), /rolled it back, because the pool has no other connection/);
       });
     }
   },
@@ -287,6 +273,63 @@ t.test("a wrapper that begins each transaction with a query is no forgotten tran
   await useAyes(t, scene);
   const tenant = async (tx: Untyped) => (await tx.join("db")).query("select current_setting('shop.tenant') as name");
   t.same([await scene.app.transaction(tenant), scene.warnings], [[{ name: "ann" }], []]);
+});
+
+t.test(
+  "postgres.js 3 gets no BEGIN for a single statement, and a result from another transaction is discarded",
+  { skip },
+  async (t) => {
+    const row = ROWS.find(({ library }) => library === "postgres.js") as (typeof ROWS)[number];
+    const scene = await start(t, row, 2);
+    const { app, pool, orders } = scene;
+    const { keys } = (pool.adapter as Untyped).decider;
+    await app.close();
+    pool.db.begin = () => t.fail("a single statement has begun a transaction");
+    t.same(await keys.ask(["select 'tea' as item"]), [["tea"]]);
+    await pool.borrow((first) => leaveOpen(scene, "one").then(() => first("begin")));
+    await t.rejects(keys.ask([insert("ours")]), {
+      code: "unavailable",
+      message: /open transaction that Ayes did not begin/,
+    });
+    t.same(await orders(), []);
+  },
+);
+
+t.test("the application's wrappers of a library still apply to the transactions of Ayes", { skip }, async (t) => {
+  const TENANT = "set shop.tenant = 'ann'";
+  const wrappers: Record<string, (db: Untyped) => Untyped> = {
+    "Drizzle over pg"(db) {
+      const connect = db.$client.connect.bind(db.$client);
+      const withTenant = (client: Untyped) => client.query(TENANT).then(() => client);
+      db.$client.connect = (take: unknown) => (take ? connect(take) : connect().then(withTenant));
+      return db;
+    },
+    TypeORM(db) {
+      const prototype = Object.getPrototypeOf(db);
+      const { transaction } = prototype;
+      t.teardown(() => Object.assign(prototype, { transaction }));
+      prototype.transaction = function (...given: Untyped[]) {
+        const work = async (tx: Untyped) => tx.query(TENANT).then(() => given.at(-1)(tx));
+        return transaction.apply(this, given.with(-1, work));
+      };
+      return db;
+    },
+    Knex(db) {
+      const transaction = (work: Untyped) => db.transaction((tx: Untyped) => tx.raw(TENANT).then(() => work(tx)));
+      return new Proxy(db, { get: (_, name) => (name === "transaction" ? transaction : db[name]) });
+    },
+  };
+  for (const [library, wrap] of Object.entries(wrappers)) {
+    const row = latest(library);
+    const open: typeof row.open = async (...given) => {
+      const pool = await row.open(...given);
+      return { ...pool, adapter: postgres(wrap(pool.db)) as Untyped };
+    };
+    const { app, pool, orders } = await start(t, { ...row, open }, 1);
+    const order = "insert into orders values (current_setting('shop.tenant'), 'tea')";
+    await app.transaction(async (tx: Untyped) => void (await pool.run(await tx.join("db"), order)));
+    t.same(await orders(), ["ann"], library);
+  }
 });
 
 t.test("without autocommit, what the application has left is rolled back with one warning", { skip }, async (t) => {

@@ -142,9 +142,9 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
 
   #runAlone(statement: Statement): Promise<Answer> {
     const library = this.#library;
-    const run = (): Promise<Answer> =>
-      this.#send(library.describesFirst ? asOneText([statement]) : statement, library.runIdle);
-    if (library.canPin(false)) return run();
+    const run = (sent: Statement): Promise<Answer> =>
+      this.#send(library.describesFirst ? asOneText([sent]) : sent, library.runIdle);
+    if (library.canPin(false)) return run(statement);
     return this.#unpinned.run(statement, run, () => this.#beginSession({ deadlineMs: ANSWER_MS }));
   }
 

@@ -1,7 +1,7 @@
 /** Takes a client of `pg` that has no transaction, and returns it to its pool only without one. */
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import { call, propertyAt } from "../../database/library-objects.js";
+import { call, hasAll, propertyAt } from "../../database/library-objects.js";
 import type { OpenTransactions } from "../../database/open-transactions.js";
 import type { Watchdog } from "../../database/watchdog.js";
 import { ANSWER_MS, rowsIn } from "../connection.js";
@@ -13,7 +13,7 @@ export type Borrowed = { readonly client: object; release(isLost?: boolean): voi
 
 type Take = (error: unknown, client?: object) => void;
 
-/** How long to wait for a statement that the application has left running, before the next client is tried. */
+/** How long to wait for a statement that the application has left running in a transaction, before the next client is tried. */
 const BUSY_MS = 1000;
 
 /** Takes a client from a pool of `pg`. */
@@ -94,7 +94,12 @@ async function settled<Taken extends Borrowed>(borrow: () => Promise<Taken>): Pr
     };
     for (const event of ["drain", "error"]) call(client, "on", event, stop);
   });
-  if ((await within(BUSY_MS, settling)) !== TIMED_OUT) return taken;
+  // Outside of a transaction, the statement may be a hook of the pool, for which the next client would wait as well.
+  const maySkip = hasAll(client, ["getTransactionStatus"]) && call(client, "getTransactionStatus") === "T";
+  if ((await within(maySkip ? BUSY_MS : ANSWER_MS, settling)) !== TIMED_OUT || !maySkip) {
+    stop();
+    return taken;
+  }
   void within(ANSWER_MS, settling, { ref: false }).then(() => {
     stop();
     taken.release();

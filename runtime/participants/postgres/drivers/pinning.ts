@@ -5,7 +5,7 @@ import { deferred } from "../../../async/deferred.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import type { OpenTransactions } from "../../database/open-transactions.js";
 import { drizzleOver, poolOfDrizzle } from "./drizzle.js";
-import { type Borrowed, queryPool, releaseAfterFailure, takeFromPool, takeIdle } from "./pg-idle-client.js";
+import { type Borrowed, queryPool, releaseAfterFailure, takeIdle } from "./pg-idle-client.js";
 import { isPgPool } from "./pg-pool-errors.js";
 import { sparesOf } from "./spare-connections.js";
 import { confirmRollback, probeTransaction } from "./transaction-status.js";
@@ -22,23 +22,25 @@ export type PinRequest = {
   run(at: object, text: string): Promise<readonly object[]>;
 };
 
+const plainKnexes = new WeakMap<object, unknown>();
+
 /** Drizzle takes the client itself, so a wrapper that bypasses our pool does not occupy two clients. */
 export function pinDrizzle(request: PinRequest): Pin | undefined {
   const { db, open } = request;
   const pool = poolOfDrizzle(db);
   if (!isPgPool(pool)) return hasAll(pool, ["exec"]) ? pinSingle(request) : pinPostgresJs(request, pool);
+  // Like Drizzle, this passes no callback, because applications wrap only that form of `connect`.
+  const borrow = async (): Promise<Borrowed> => {
+    const client = (await call(pool, "connect")) as object;
+    const original = { release: propertyAt(client, "release") };
+    return { client, release: (isLost) => void call(Object.assign(client, original), "release", isLost) };
+  };
   return (use) => {
     let taken: Borrowed | undefined;
     const connect = async (): Promise<object> => {
-      const { client, release } = await takeFromPool(pool, open);
-      const original = { release: propertyAt(client, "release") };
-      const restoring = (isLost?: boolean): void => {
-        Object.assign(client, original);
-        release(isLost);
-      };
-      taken = { client, release: restoring };
+      taken = await takeIdle(borrow, open, sizeOf(pool));
       // Drizzle releases a client whose ROLLBACK has failed, and keeps a client whose BEGIN has failed.
-      return Object.assign(client, { release: () => undefined });
+      return Object.assign(taken.client, { release: () => undefined });
     };
     const query = (...given: unknown[]): Promise<unknown> => queryPool(pool, open, ...given);
     const own: object = Object.create(pool, { connect: { value: connect }, query: { value: query } });
@@ -56,8 +58,12 @@ function throwUnwrapped(error: unknown): never {
   throw cause instanceof AyesError && !(error instanceof AyesError) ? cause : error;
 }
 
-export function pinKnex(request: PinRequest): Pin {
-  const { db } = request;
+export function pinKnex(request: PinRequest): Pin | undefined {
+  const { db, isTransaction } = request;
+  // A copy has the library's own methods. A wrapper might not pass our connection on.
+  if (!plainKnexes.has(db)) plainKnexes.set(db, hasAll(db, ["withUserParams"]) && call(db, "withUserParams", {}));
+  if (isTransaction && propertyAt(plainKnexes.get(db), "transaction") !== Reflect.get(db, "transaction"))
+    return undefined;
   const owner = objectAt(db, "client");
   return pinClient(request, async () => {
     const client = (await call(owner, "acquireConnection")) as object;
@@ -69,6 +75,7 @@ export function pinKnex(request: PinRequest): Pin {
     const release = (isLost?: boolean): void => {
       // Knex would notice the end of the connection only after it had lent the client again.
       if (isLost) Reflect.set(client, "__knex__disposed", "its transaction has not ended");
+      Reflect.deleteProperty(client, "__knexTxId");
       call(owner, "releaseConnection", client);
     };
     return { client, at, release };
@@ -76,18 +83,24 @@ export function pinKnex(request: PinRequest): Pin {
 }
 
 export function pinTypeorm(request: PinRequest): Pin | undefined {
-  if (replacesTransaction(request)) return undefined;
+  if ([request.db, objectAt(request.db, "manager")].some((db) => replacesTransaction({ ...request, db })))
+    return undefined;
   return pinClient(request, async () => {
     const runner = call(request.db, "createQueryRunner") as object;
     const client = (await call(runner, "connect")) as object;
-    return { client, at: objectAt(runner, "manager"), release: () => void call(runner, "release") };
+    const manager = objectAt(runner, "manager");
+    const at: object = request.isTransaction ? Object.create(request.db, { manager: { value: manager } }) : manager;
+    return { client, at, release: () => void call(runner, "release") };
   });
 }
 
 /** Prisma lends no connection without a transaction, so single statements go to its pool. That pool ends with `$disconnect`. */
 export function pinPrisma({ pool, open, isTransaction }: PinRequest): Pin | undefined {
   if (isTransaction || !isPgPool(pool) || propertyAt(pool, "ending")) return undefined;
-  const $queryRawUnsafe = (text: string, ...values: string[]): unknown => queryPool(pool, open, text, values);
+  // Prisma ignores the type parsers of its pool too.
+  const types = { getTypeParser: () => String };
+  const $queryRawUnsafe = (text: string, ...values: string[]): unknown =>
+    queryPool(pool, open, { text, values, types });
   return (use) => use({ $queryRawUnsafe });
 }
 
@@ -134,11 +147,14 @@ export function pinKysely(request: PinRequest): Pin | undefined {
   };
 }
 
-/** Version 4 keeps no transaction in a pool of several connections. Version 3 does, and lends no connection that can run `begin`. */
+/**
+ * Version 4 keeps no transaction in a pool of several connections. Version 3 does, and a busy pool may never answer its `reserve`. Other
+ * drivers of this shape are taken as they are.
+ */
 export function pinPostgresJs(request: PinRequest, sql: object = request.db): Pin | undefined {
   const options = objectAt(sql, "options");
   if (propertyAt(options, "max") === 1) return pinSingle(request);
-  return "query_timeout" in options ? (use) => use(request.db) : undefined;
+  return "max_pipeline" in options && !("query_timeout" in options) ? undefined : (use) => use(request.db);
 }
 
 /** For a database with one connection, which is refused while it has a transaction that the library has not begun. */

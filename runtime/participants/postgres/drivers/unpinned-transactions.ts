@@ -3,20 +3,24 @@
  * library's BEGIN, which PostgreSQL ignores. The library then ends that transaction in any case, so Ayes has it rolled back.
  */
 
+import { AyesError } from "../../../api/errors.js";
 import type { Statement } from "../../database/fragment.js";
+import { END_IT, FOUND } from "../../database/open-transactions.js";
+import { failuresIn } from "../../error-causes.js";
 import type { Answer, Session } from "../connection.js";
-import { argumentsOf } from "../dialect.js";
+import { argumentsOf, asOneText } from "../dialect.js";
 import { FAILED_BEFORE, IN_TRANSACTION, stateOf } from "../errors.js";
 import type { Library } from "./callback-session.js";
 
 /** Fails after any query of the transaction, and takes no snapshot itself. */
 const REQUIRE_NEW = "set transaction not deferrable";
+const IS_ALONE = "select (now() = statement_timestamp())::text as alone";
 /** If so many transactions in a row have had a query, a wrapper of the application begins each with one, and the check proves nothing. */
 const MAX_IN_A_ROW = 25;
 /** PostgreSQL itself refuses these statements in a transaction. */
 const ENDS_PREPARED = /^(?:commit|rollback) prepared /;
 
-type Parts = Pick<Library<object>, "countOpenLoans" | "openTransactions">;
+type Parts = Pick<Library<object>, "countOpenLoans" | "describesFirst" | "openTransactions">;
 
 export class UnpinnedTransactions {
   readonly #library: Parts;
@@ -37,6 +41,8 @@ export class UnpinnedTransactions {
       if (count() !== before) await session.run(REQUIRE_NEW);
     } catch (error) {
       await session?.rollback();
+      // postgres.js 3 has lost track of our BEGIN, and runs the application's statements after it. A rollback would lose those.
+      if (failuresIn(error).some(({ code }) => code === "UNSAFE_TRANSACTION")) this.#canCheck = false;
       const state = stateOf(error);
       if (state !== IN_TRANSACTION && state !== FAILED_BEFORE) throw error;
       if (tries === MAX_IN_A_ROW) this.#canCheck = false;
@@ -49,14 +55,32 @@ export class UnpinnedTransactions {
   /** Runs a single statement in a transaction of its own, because only there can Ayes check whose transaction it is. */
   async run(
     statement: Statement,
-    runAlone: () => Promise<Answer>,
+    runAlone: (statement: Statement) => Promise<Answer>,
     begin: () => Promise<Session<unknown>>,
   ): Promise<Answer> {
-    if (!this.#canCheck || ENDS_PREPARED.test(argumentsOf(statement)[0])) return runAlone();
+    if (ENDS_PREPARED.test(argumentsOf(statement)[0])) return runAlone(statement);
+    if (this.#library.describesFirst) return runAndVerify(statement, runAlone);
+    if (!this.#canCheck) return runAlone(statement);
     const session = await begin();
     return session.commit([statement]).catch(async (error: unknown) => {
       await session.rollback();
       throw error;
     });
   }
+}
+
+/**
+ * When a pipeline of postgres.js 3 is full, it sends a BEGIN without reserving the connection, and the application's next statements would
+ * be lost with that transaction. So a single statement gets none. A query in the same message shows whether its result counts.
+ */
+async function runAndVerify(statement: Statement, run: (statement: Statement) => Promise<Answer>): Promise<Answer> {
+  const inOpen = (): AyesError =>
+    new AyesError("unavailable", `${FOUND}, and a statement of Ayes has met it`, { next: END_IT });
+  const { rows } = await run(asOneText([IS_ALONE, statement])).catch((error: unknown) => {
+    throw stateOf(error) === FAILED_BEFORE ? inOpen() : error;
+  });
+  // The library returns a list of results only if the statement has columns too.
+  const [[check] = [], ...results] = (Array.isArray(rows[0]) ? rows : [rows]) as Answer["rows"][];
+  if (check?.alone !== "true") throw inOpen();
+  return { rows: results.at(-1) ?? [] };
 }

@@ -11,9 +11,6 @@ import { t } from "../../../tap.js";
 
 const SCOPE = "0123456789abcdef";
 
-// Without a log, a transaction that a test leaves in the pool is reported as a warning of the process.
-process.removeAllListeners("warning");
-
 t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
   const server = await MariadbServer.start();
   const pool = createPool({ ...server.options, connectionLimit: 1 });
@@ -141,20 +138,25 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     }
   });
 
-  await t.test("a connection that was lost or left in a transaction is replaced", async (t) => {
-    await pool.query("select 1");
-    const [row] = await ask("select connection_id() as id", pool as never);
-    await outside.query(`kill ${row?.id}`);
-    await (await begin()).end("aborted");
-    const careless = await pool.getConnection();
-    await careless.query("begin");
-    await careless.query(change);
-    careless.release();
-    const branch = await begin();
-    await branch.handle.query(change);
-    t.equal(await branch.promise(), "promised");
-    await branch.end("aborted");
-  });
+  await t.test(
+    "a connection that was lost is replaced, and the only one is refused while it has a transaction",
+    async (t) => {
+      await pool.query("select 1");
+      const [row] = await ask("select connection_id() as id", pool as never);
+      await outside.query(`kill ${row?.id}`);
+      await (await begin()).end("aborted");
+      const careless = await pool.getConnection();
+      await careless.query("begin");
+      await careless.query(change);
+      careless.release();
+      await t.rejects(begin(), { code: "invalid", message: /open transaction that Ayes did not begin/ });
+      await pool.query("rollback");
+      const branch = await begin();
+      await branch.handle.query(change);
+      t.equal(await branch.promise(), "promised");
+      await branch.end("aborted");
+    },
+  );
 
   await t.test("a lost answer leaves no promise, and no doubt", async (t) => {
     const { database, socketPath, user } = server.options;
