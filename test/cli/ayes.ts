@@ -1,6 +1,6 @@
 /** The program in an environment that holds nothing but what a test says: runs it, or starts it as a server. */
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { programOf } from "../../runtime/support/entry-files.js";
 import { silentUrl } from "../contract/ports.js";
@@ -50,6 +50,12 @@ export async function runAyes(
   return ended;
 }
 
+/** A file that bails out at its first failure, as under a mutant, skips the teardowns that end these. */
+const servers = new Set<ChildProcess>();
+process.once("exit", () => {
+  for (const server of servers) server.kill("SIGKILL");
+});
+
 /** Starts a server. Resolves with its first line; `stop` and `kill` end it, and resolve with its exit code. */
 export async function startAyes(
   cwd: string,
@@ -58,6 +64,7 @@ export async function startAyes(
   within: Within = [],
 ) {
   const child = start(cwd, [...LATE_OPTIMIZATION, MAIN, ...words], extra, within);
+  servers.add(child.once("exit", () => servers.delete(child)));
   const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   let said = "";
   const ready = await new Promise<string>((resolve, reject) => {

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { commandsIn, isAsSaid, type Typed } from "../documents/console.js";
 import { textOf } from "../documents/pages.js";
-import { ROWS } from "../scenarios/table.js";
+import { ROWS } from "../scenarios/rows.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { Laboratory, NO_MACHINES } from "./laboratory.js";

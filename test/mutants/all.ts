@@ -18,9 +18,11 @@ import { POSITION_MUTANTS } from "./positions.js";
 import { READS } from "./reads.js";
 import { REGISTER_MUTANTS } from "./register.js";
 import { SAGA_MUTANTS } from "./sagas.js";
+import { SCENARIO_MUTANTS } from "./scenarios.js";
 import { STORES } from "./stores.js";
 import { THREE_PHASE } from "./three-phase.js";
 import { UPLOAD_MUTANTS } from "./uploads.js";
+import { WAITING_MUTANTS } from "./waiting.js";
 
 export const ALL: readonly Mutant[] = [
   ...MUTANTS,
@@ -44,4 +46,6 @@ export const ALL: readonly Mutant[] = [
   ...SAGA_MUTANTS,
   ...UPLOAD_MUTANTS,
   ...LEAK_MUTANTS,
+  ...WAITING_MUTANTS,
+  ...SCENARIO_MUTANTS,
 ];

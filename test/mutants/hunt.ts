@@ -3,6 +3,7 @@
 import { parseArgs } from "node:util";
 import { type Mix, type Plan, planOf } from "../../cli/prove/simulation/plan.js";
 import { simulate } from "../../cli/prove/simulation/run.js";
+import type { Membership } from "../../runtime/api/cluster/shape.js";
 
 /** What a hunt ends with, as one line of JSON. `skipped`: why its test does not run on this machine. */
 export type Hunt = { found: boolean; seeds: number; by: string; skipped?: string };
@@ -11,15 +12,17 @@ const { values } = parseArgs({
   options: {
     seeds: { type: "string", default: "1000" },
     protocol: { type: "string", default: "2pc" },
+    membership: { type: "string", default: "all" },
     faults: { type: "string" },
   },
 });
 process.stdout.write(`${JSON.stringify(hunt(Number(values.seeds), values.protocol as Mix))}\n`);
 
 function planWith(faults: string | undefined, seed: number, protocol: Mix): Plan {
+  const membership = values.membership as Membership;
   if (faults !== "repairs")
-    return planOf(seed, protocol, { restore: faults === "restore", operator: faults === "operator" });
-  const plan = planOf(seed, protocol, { operator: true });
+    return planOf(seed, protocol, { membership, restore: faults === "restore", operator: faults === "operator" });
+  const plan = planOf(seed, protocol, { membership, operator: true });
   const asRepair = (fault: Plan["faults"][number]): Plan["faults"] =>
     fault.kind === "errand"
       ? [{ ...fault, errand: { command: "repair", node: fault.errand.node, isRemote: false } }]

@@ -10,6 +10,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,6 +24,9 @@ import type { Mutant, Patch } from "./mutants.js";
 const DIST = fileURLToPath(new URL("../../", import.meta.url));
 const LAB = join(DIST, "..", "node_modules", ".cache", "ayes-mutants");
 const PARTS = ["actors", "storage", "runtime", "cli", "test"];
+/** The rest of a checkout. A script finds the program from its own real path, so it cannot be a link. */
+const COPIED = ["package.json", "cli/compat/process", "cli/compat/stopall"];
+const LINKED = ["docs", "test", "cli/commands", ".ci"];
 const WORKLOAD = { seeds: 12, seconds: 20 };
 
 /** Whether the mutant is found, by what, and after how many seeds. */
@@ -30,12 +34,34 @@ export async function examine(mutant: Mutant, seeds: number): Promise<Hunt> {
   const folder = join(LAB, mutant.name.replaceAll(/\W+/g, "-"));
   rmSync(folder, { recursive: true, force: true });
   try {
+    if (mutant.needsCheckout) return await inCheckout(mutant, folder);
     plant(mutant, folder);
     if (mutant.workload) return await byWorkload(folder, Math.min(seeds, WORKLOAD.seeds), mutant.workload);
-    return mutant.test ? await byTest(join(folder, mutant.test)) : await bySimulator(folder, seeds, mutant);
+    return mutant.test
+      ? await byTest(join(folder, mutant.test), mutant.only)
+      : await bySimulator(folder, seeds, mutant);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/** The run of each test in an unchanged copy. A test that fails there would find every mutant. */
+const controls = new Map<string | undefined, Promise<Hunt>>();
+
+async function inCheckout({ name, patches, test = "", only }: Mutant, folder: string): Promise<Hunt> {
+  const [root, dist] = [join(DIST, ".."), join(folder, "dist")];
+  for (const part of PARTS) linkCode(join(DIST, part), join(dist, part));
+  for (const path of COPIED) cpSync(join(root, path), join(folder, path));
+  for (const path of LINKED) symlinkSync(join(root, path), join(folder, path));
+  // The scripts of `cli/compat` start the bundle, which must not hide the patched modules.
+  mkdirSync(join(dist, "bundled"));
+  writeFileSync(join(dist, "bundled/cli-main.cjs"), 'import("../cli/main.js");');
+  const running = controls.get(only) ?? byTest(join(dist, test), only);
+  controls.set(only, running);
+  const control = await running;
+  if (control.found) return { found: false, seeds: 0, by: `${control.by} also fails without the bug` };
+  for (const patch of patches) apply(name, patch, join(dist, patch.file));
+  return byTest(join(dist, test), only);
 }
 
 function plant({ name, patches, test }: Mutant, folder: string): void {
@@ -86,13 +112,19 @@ export function checkFit({ name, patches }: Mutant): void {
   }
 }
 
-async function bySimulator(folder: string, seeds: number, { protocol = "2pc", faults }: Mutant): Promise<Hunt> {
+async function bySimulator(
+  folder: string,
+  seeds: number,
+  { protocol = "2pc", membership = "all", faults }: Mutant,
+): Promise<Hunt> {
   const { output, code } = await run([
     join(folder, "test/mutants/hunt.js"),
     "--seeds",
     String(seeds),
     "--protocol",
     protocol,
+    "--membership",
+    membership,
     ...(faults ? ["--faults", faults] : []),
   ]);
   if (code !== 0) throw new Error(`the hunt failed: ${output}`);
@@ -118,12 +150,13 @@ async function byWorkload(
   return { found: false, seeds, by: "" };
 }
 
-async function byTest(file: string): Promise<Hunt> {
+async function byTest(file: string, only?: string): Promise<Hunt> {
   // A file that bails out skips its teardowns. Database servers run as other users, who must reach their folders.
   const temporary = mkdtempSync(join(tmpdir(), "ayes-"));
   chmodSync(temporary, 0o755);
-  const removeTemporary = () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 });
-  const { output, code } = await run([file], { TMPDIR: temporary }).finally(removeTemporary);
+  const removeTemporary = () => rmSync(temporary, { recursive: true, force: true, maxRetries: 10 });
+  const selection = only && { TAP_GREP: `/^${only.replaceAll(/\W/g, ".")}/` };
+  const { output, code } = await run([file], { TMPDIR: temporary, ...selection }).finally(removeTemporary);
   if (/^ *not ok \d+ - timeout!/m.test(output))
     return { found: false, seeds: 0, by: `${basename(file)} has exceeded its time limit` };
   // The file ends at its first failure, so the last test that has begun is the one that failed.
@@ -131,7 +164,7 @@ async function byTest(file: string): Promise<Hunt> {
   // A subtest that runs concurrently with others prints only why it has bailed out.
   const failed = (/^ *not ok \d/m.test(output) ? begun : /^Bail out! (.+)/m.exec(output)?.[1]) ?? "";
   if (code !== 0 && failed === "") throw new Error(`${file} did not run: ${output}`);
-  const skipped = /^ok \d+ - .* # SKIP (.+)$/m.exec(output)?.[1];
+  const skipped = /^ok \d+ - .* # SKIP (?!filter)(.+)$/m.exec(output)?.[1];
   return { found: code !== 0, seeds: 0, by: `${basename(file)}: ${failed}`, ...(code === 0 && skipped && { skipped }) };
 }
 

@@ -1,6 +1,7 @@
 /** Planted bugs: each one rule switched off by a patch of the compiled code, and what must find it. */
 
 import type { Mix } from "../../cli/prove/simulation/plan.js";
+import type { Membership } from "../../runtime/api/cluster/shape.js";
 import type { Choice } from "../workload/driver/plan.js";
 
 /** A place in a compiled file, and what stands there instead. The place must be there exactly once. */
@@ -12,8 +13,13 @@ export type Mutant = {
   patches: Patch[];
   /** A test file that must fail, instead of the simulator. */
   test?: string;
+  /** The beginning of the name of the one test in that file which must fail. */
+  only?: string;
+  /** The test reads the manual or runs commands in a checkout, so the mutant's copy gets that layout. */
+  needsCheckout?: boolean;
   /** What the simulator runs, if not two-phase commits. */
   protocol?: Mix;
+  membership?: Membership;
   /** The faults that the simulator adds to its usual ones. `repairs`: an operator who only repairs. */
   faults?: "restore" | "operator" | "repairs";
   /** Runs the job workload instead of the simulator. Only a violation of one of the `rules` counts. */

@@ -21,6 +21,12 @@ function restored(name: string, file: string, find: string, put: string): Mutant
   return { name: `restored disk: ${name}`, faults: "restore", patches: [{ file, find, put }] };
 }
 
+/** The judge of restores must fail in each mode of the simulator if no node is ever refused. */
+function unchecked(where: string, mode: Pick<Mutant, "protocol" | "membership">): Mutant {
+  const refusal = "throw stale(this.#options.self, witness, commit);";
+  return { ...restored(`VOUCH2, testimony is ignored${where}`, VOUCHING, refusal, ";"), ...mode };
+}
+
 function changed(name: string, file: string, find: string, put: string, faults: Mutant["faults"] = "operator"): Mutant {
   return { name: `operator: ${name}`, faults, patches: [{ file, find, put }] };
 }
@@ -32,7 +38,10 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   forgotten("UP6, the old view stays", REAL, MISSED, "= isChange(state.writes)", "= false"),
   restored("VOUCH1, no node is checked", VOUCHING, "options.epoch === 1 ? 0 : NEVER", "0"),
   restored("VOUCH1, a node acts while it waits", VOUCHING, "return this.#awaited.length > 0;", "return false;"),
-  restored("VOUCH2, testimony is ignored", VOUCHING, "throw stale(this.#options.self, witness, commit);", ";"),
+  unchecked("", {}),
+  unchecked(" in three-phase commit", { protocol: "3pc" }),
+  unchecked(" with both protocols", { protocol: "mixed" }),
+  unchecked(" by in-sync replicas", { protocol: "3pc", membership: "up-set" }),
   changed(
     "VOTE2, a no vote is an abort without a record",
     "runtime/engines/cluster/commit/vote-counter.js",

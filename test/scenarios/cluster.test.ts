@@ -3,9 +3,13 @@
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { poll, until } from "../../cli/terminal/polling.js";
+import { PATIENCE_MS, poll, until } from "../../cli/terminal/polling.js";
+import { runAyes } from "../cli/ayes.js";
 import { Shell } from "../cli/shell.js";
+import { ROOT } from "../documents/pages.js";
 import { answeredStatus, settled } from "../fixture.js";
+import { afflict, compileFaultyDisk } from "../runtime/nodes/faulty-disk.js";
+import { FaultProxy } from "../servers/fault-proxy.js";
 import { killProcesses } from "../servers/kill-processes.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
@@ -14,10 +18,15 @@ import { requirement } from "./table.js";
 
 const COMMITTED = { outcome: "committed" };
 const folder = temporaryFolder(t);
-const start = (...words: string[]) => served(t, folder, ["up", "--port", "0", "--chaos", ...words]);
-const startProcesses = () => start("--data", "processes", "--hosts", "processes", "--log-level", "info");
-const [threads, first] = await Promise.all([start("--data", "threads"), startProcesses()]);
+const disk = compileFaultyDisk(folder);
+const UP = ["up", "--port", "0", "--chaos", "--data"];
+const PRELOAD = typeof disk === "string" ? {} : { LD_PRELOAD: disk.library };
+const startProcesses = () =>
+  served(t, folder, [...UP, "processes", "--hosts", "processes", "--log-level", "info"], PRELOAD);
+const [threads, first] = await Promise.all([served(t, folder, [...UP, "threads"]), startProcesses()]);
 let processes = first;
+// A node opens a link with its first message, and a crash right after that message would lose it.
+await Promise.all([threads, first].map(({ cluster }) => cluster.put("first", 1, { protocol: "2pc" })));
 
 async function nodeOf({ cluster }: Served, id: string) {
   return (await cluster.status()).nodes.find((node) => node.id === id);
@@ -33,14 +42,17 @@ async function restarted<T>(on: Served, id: string, action: () => Promise<T>): P
   return result;
 }
 
+async function untilPrepared({ cluster }: Served, count: number): Promise<void> {
+  const prepared = async () => (await cluster.log("n1")).filter((record) => (record as Answer).kind === "prepared");
+  await until(`n1 has prepared ${count}`, async () => (await prepared()).length === count);
+}
+
 /** Pauses n3 until n1 has prepared so many transactions, which are then all undecided at once. */
-async function heldUntil<T>({ cluster }: Served, prepared: number, action: () => Promise<T>): Promise<T> {
-  await settled(cluster);
-  await cluster.pause("n3");
+async function heldUntil<T>(on: Served, prepared: number, action: () => Promise<T>): Promise<T> {
+  await settled(on.cluster);
+  await on.cluster.pause("n3");
   const running = action();
-  const isReached = async () =>
-    (await cluster.log("n1")).filter((record) => (record as Answer).kind === "prepared").length === prepared;
-  await until(`n1 has prepared ${prepared}`, isReached).finally(() => cluster.resume("n3"));
+  await untilPrepared(on, prepared).finally(() => on.cluster.resume("n3"));
   return running;
 }
 
@@ -51,8 +63,11 @@ requirement("Each node runs", async (t, next) => {
   t.match(inProcesses?.nodes, Array(4).fill({ host: "process", state: "up" }));
   const pids = inProcesses?.nodes.map(({ pid }: Answer) => pid);
   t.equal(new Set([...pids, processes.server.pid]).size, 5);
-  const result = await heldUntil(processes, 1, () => processes.cluster.put("mail", 1));
-  t.match(result, COMMITTED, "the other nodes run while one is paused, and its message waits for it");
+  const put = (key: string) => processes.cluster.put(key, 1, { protocol: "2pc", retry: false });
+  // The second request waits for the first one, so that they reach n3 in two envelopes.
+  const second = () => untilPrepared(processes, 1).then(() => put("parcel"));
+  const results = await heldUntil(processes, 2, () => Promise.all([put("letter"), second()]));
+  t.match(results, [COMMITTED, COMMITTED], "the other nodes run while one is paused, and both messages wait for it");
 });
 
 requirement("A node's data", async (t, next) => {
@@ -103,8 +118,15 @@ requirement("The cluster runs in one process", async (t, next) => {
 requirement("`put`, `get` and `del`", async (t, next) => {
   const { nodes } = await answeredStatus(processes.cluster);
   t.match(await processes.type(next()), [COMMITTED, COMMITTED, COMMITTED]);
+  // The system completes the writes of a killed process, so only a flush that does not end shows who waits for it.
+  await t.test("no commit is reported during its flush", { skip: typeof disk === "string" && disk }, async (t) => {
+    afflict(join(folder, "processes"), "c1", PATIENCE_MS);
+    const { outcome } = await processes.cluster.put("unflushed", 1, { protocol: "2pc", deadlineMs: 500 });
+    t.not(outcome, "committed");
+  });
   t.equal(next(), "kill -9");
   await killProcesses([...nodes.map(({ pid }) => Number(pid)), processes.server.pid]);
+  afflict(join(folder, "processes"), "c1", "none");
   processes = await startProcesses();
   t.match(await processes.type(next()), [{ value: 1 }, { found: false }]);
 });
@@ -125,10 +147,15 @@ requirement("Every write reaches", async (t, next) => {
     return wanted.every((message) => messages.includes(message));
   });
   t.notMatch((await traced()).join(), /precommit/);
+  t.not((await threads.type(next())).at(-1)?.outcome, "committed", "two of three votes do not suffice");
+  await settled(threads.cluster);
+  await threads.type(next());
+  t.same(await threads.copies("c"), [1, 1, 1]);
 });
 
 requirement("A replica that is chosen", async (t, next) => {
   const command = next();
+  await threads.cluster.put("c", 1);
   t.match(answersIn((await threads.shell(command)).out), [{ value: 1, replica: /^n[123]$/ }]);
   for (const on of [threads, processes]) {
     const read = (await on.type("get c;".repeat(150))).map(({ replica }) => replica);
@@ -150,7 +177,15 @@ requirement("Writes to different keys", async (t, next) => {
 requirement("Several clients", async (t, next) => {
   // The delay makes the statements last much longer than the pauses between them.
   await threads.cluster.delay("c1", "n3", 100);
-  const lines = answersIn((await threads.shell(`${next()} --json`)).out);
+  const proxy = await FaultProxy.to(Number(new URL(threads.url).port));
+  t.teardown(() => proxy.close());
+  let connections = 0;
+  proxy.rule = () => {
+    connections += 1;
+    return {};
+  };
+  const lines = answersIn((await runAyes(ROOT, [...wordsOf(next()), "--json"], { AYES_URL: proxy.url })).out);
+  t.equal(connections, 2);
   await threads.cluster.delay("c1", "n3", 0);
   const { summary } = lines.pop() ?? {};
   t.match(summary, { clients: 2, statements: 13, of: 13, unknown: {}, errors: {} });
@@ -168,15 +203,15 @@ requirement("The coordinator or a replica", async (t, next) => {
     t.match(answers.at(-1), { outcome: id === "c1" ? /^(committed|unknown)$/ : "committed" });
     t.same(await processes.copies(key), [1, 1, 1], `${id} has crashed while the replicas were uncertain`);
   }
-  for (const [id, at] of [
-    ["c1", "before-decision"],
-    ["n1", "before-vote"],
-  ] as const) {
-    await threads.cluster.crash(id, { at });
-    const result = await restarted(threads, id, () => threads.cluster.put(at, 1, { protocol: "2pc", retry: false }));
-    t.match(result, { outcome: "aborted" }, at);
-    t.same(await threads.copies(at), [undefined, undefined, undefined]);
-    t.match(await threads.cluster.put(at, 2), COMMITTED);
+  // The restarted coordinator has no record of this id, so only their own questions bring the participants its abort.
+  const forgotten = await restarted(threads, "c1", () => threads.type(next()));
+  t.match(forgotten.at(-1), { outcome: /^(aborted|unknown)$/ });
+  await threads.cluster.crash("n1", { at: "before-vote" });
+  const unvoted = await restarted(threads, "n1", () => threads.cluster.put("k", 1, { protocol: "2pc", retry: false }));
+  t.match(unvoted, { outcome: "aborted" });
+  for (const key of ["i", "k"]) {
+    t.same(await threads.copies(key), [undefined, undefined, undefined]);
+    t.match(await threads.cluster.put(key, 2), COMMITTED);
   }
 });
 

@@ -28,8 +28,8 @@ export function answersIn(text: string): Answer[] {
 }
 
 /** The server and the client end with the test. */
-export async function served(t: Test, cwd: string, words: readonly string[]) {
-  const server = await startAyes(cwd, words);
+export async function served(t: Test, cwd: string, words: readonly string[], env: Record<string, string> = {}) {
+  const server = await startAyes(cwd, words, env);
   t.teardown(() => server.kill());
   const url = /http:\S+/.exec(server.ready)?.[0] ?? "";
   const cluster = (await connect(url)) as Cluster;

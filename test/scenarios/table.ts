@@ -1,21 +1,12 @@
-/** Reads the table of requirements in the manual, and runs a row's own commands under the row's own words. */
+/** Runs the commands of a row in the table of requirements, under the row's own words. */
 
-import { textOf } from "../documents/pages.js";
 import { type Test, t } from "../tap.js";
+import { PAGE, ROWS } from "./rows.js";
 
-export const PAGE = "docs/start/scenarios.md";
-
-type Row = { words: string; commands: string[]; rules: { rule: string; path: string }[] };
-
-export const ROWS: readonly Row[] = [...textOf(PAGE).matchAll(/^\|[^|]*\| (.+\.) \| (.+) \| (\[.+\)) \|$/gm)].map(
-  ([, words = "", commands = "", rules = ""]) => ({
-    words,
-    commands: [...commands.matchAll(/`(.+?)`/g)].map(([, command = ""]) => command),
-    rules: [...rules.matchAll(/\[(.+?)\]\(\.\.\/\.\.\/(.+?)\)/g)].map(([, rule = "", path = ""]) => ({ rule, path })),
-  }),
-);
-
-/** Tests the row that begins with these words. `next` returns the row's commands in order, and the test must take them all. */
+/**
+ * Tests the row that begins with these words. `next` returns the row's commands in order, and the test must take them all. The test
+ * must also pass alone, because its mutants run without the other rows.
+ */
 export function requirement(
   beginning: string,
   check: (t: Test, next: () => string) => Promise<void>,

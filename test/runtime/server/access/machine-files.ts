@@ -15,10 +15,11 @@ type Wanted = {
   fromDay?: number;
   days?: number;
   keyOf?: Chain;
+  address?: string;
 };
 
 export async function issue(name: string, wanted: Wanted = {}): Promise<Chain> {
-  const { by, isAuthority = !by, fromDay = -10, days = 365, keyOf } = wanted;
+  const { by, isAuthority = !by, fromDay = -10, days = 365, keyOf, address = "127.0.0.1" } = wanted;
   const keyPair = keyOf && {
     privateKey: keyOf.key,
     publicKey: String(createPublicKey(keyOf.key).export({ type: "spki", format: "pem" })),
@@ -32,7 +33,7 @@ export async function issue(name: string, wanted: Wanted = {}): Promise<Chain> {
     ...(keyPair && { keyPair }),
     extensions: [
       { name: "basicConstraints", cA: isAuthority, critical: true },
-      { name: "subjectAltName", altNames: [{ type: 7, ip: "127.0.0.1" }] },
+      { name: "subjectAltName", altNames: [{ type: 7, ip: address }] },
     ],
   });
   return { ca: by?.ca ?? cert, cert: by && by.cert !== by.ca ? `${cert}\n${by.cert}` : cert, key };
