@@ -13,6 +13,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -154,7 +155,8 @@ async function byTest(file: string, only?: string): Promise<Hunt> {
   // A file that bails out skips its teardowns. Database servers run as other users, who must reach their folders.
   const temporary = mkdtempSync(join(tmpdir(), "ayes-"));
   chmodSync(temporary, 0o755);
-  const removeTemporary = () => rmSync(temporary, { recursive: true, force: true, maxRetries: 10 });
+  // The nodes of a killed server may still create files, and only this `rm` lists a folder again when it retries.
+  const removeTemporary = () => rm(temporary, { recursive: true, force: true, maxRetries: 10 });
   const selection = only && { TAP_GREP: `/^${only.replaceAll(/\W/g, ".")}/` };
   const { output, code } = await run([file], { TMPDIR: temporary, ...selection }).finally(removeTemporary);
   if (/^ *not ok \d+ - timeout!/m.test(output))

@@ -24,6 +24,8 @@ const QUICK = [
   "a late extension brings back a key that was found expired",
   "files: metadata before content",
   "files: what is promised is collected",
+  "gives up: CT4, in an outage of the simulator",
+  "restored disk: VOUCH2, testimony is ignored by in-sync replicas",
 ];
 
 for (const name of sample(QUICK, { stride: 5 })) {

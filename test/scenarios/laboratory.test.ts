@@ -3,7 +3,9 @@
  * `machines/page.long.test.ts` repeats the rows on separate machines, which needs root.
  */
 
+import { once } from "node:events";
 import { readdirSync } from "node:fs";
+import { createConnection } from "node:net";
 import { join } from "node:path";
 import { poll, until } from "../../cli/terminal/polling.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
@@ -52,8 +54,11 @@ async function setUp(participant = "ayes participant", leader = "ayes coordinato
     install(join(folder, "certs", name), await issue(name, { by, address: String(hosts[index]) }));
   participants = await Promise.all(linesAfter(SET_UP, participant).map((words) => startAyes(folder, words)));
   for (const { kill } of participants) top.teardown(kill);
-  const urls = participants.map(({ ready }) => ready);
-  if (urls.some((ready, index) => ready !== `ready ${urlOf(index)}\n`)) throw new Error(`wrong addresses: ${urls}`);
+  // The coordinator would wait for ever for a participant that is not at its address.
+  for (const index of [1, 2]) {
+    const socket = createConnection(Number(ports[index]), hosts[index]);
+    await once(socket, "connect").finally(() => socket.destroy());
+  }
   coordinator = await served(top, folder, linesAfter(SET_UP, leader)[0] ?? []);
   await settled(coordinator.cluster);
 }

@@ -46,8 +46,8 @@ export type Happening =
   | { kind: "alarm"; target: NodeId }
   | { kind: "flush"; target: NodeId };
 
-/** A turn, and the actor after it. `output` is what the core wanted, `sent` is what left, and `flaw` is a rule that it breaks. */
-export type Turn = { actor: Actor; inputs: Event[]; output: Output; sent: readonly Outgoing[]; flaw?: string };
+/** A turn, and the actor after it. `output` is what the core wanted, `sent` is what left, and `violation` is a rule that it breaks. */
+export type Turn = { actor: Actor; inputs: Event[]; output: Output; sent: readonly Outgoing[]; violation?: string };
 
 export type Play = {
   nodes: readonly NodeId[];
@@ -103,7 +103,9 @@ export function takeTurn(actor: Actor, running: Running, happening: Happening, p
   const turn = { inputs, output, ...persist(actor, { ...running, core: core.snapshot() }, output) };
   const mayWait = happening.kind === "alarm" || output.records.some(({ record }) => record.kind === "prepared");
   const txn = mayWait && core.inDoubt().length > 0 ? decidedByTime(restored(), inputs, world) : undefined;
-  return txn === undefined ? turn : { ...turn, flaw: `${node} would decide ${txn} only because a year has passed` };
+  return txn === undefined
+    ? turn
+    : { ...turn, violation: `${node} would decide ${txn} only because a year has passed` };
 }
 
 /**

@@ -148,7 +148,7 @@ export class Cast {
       const letters = lettersOf(turn.actor, turn.sent, this.play);
       const sent = letters.filter(isUnderway).map((letter) => this.happeningNumber(letter));
       const told = letters.reduce((bits, { body }) => bits | this.#told(body), 0);
-      return { actor: this.actorNumber(turn.actor), sent, told, ...(turn.flaw && { flaw: turn.flaw }) };
+      return { actor: this.actorNumber(turn.actor), sent, told, ...(turn.violation && { flaw: turn.violation }) };
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
       return { actor: number, sent: [], told: 0, flaw: `${actor.node}: ${error.message}` };

@@ -164,12 +164,12 @@ function txnOf(body: Message): string {
   return "txn" in body ? body.txn : "";
 }
 
-export function heardOf({ actor, inputs, output, flaw }: Turn): Pick<Act, "heard" | "line"> {
+export function heardOf({ actor, inputs, output, violation }: Turn): Pick<Act, "heard" | "line"> {
   const { records, writes, messages } = output;
   const eventful = records.length + messages.length > 0 || inputs.some(({ kind }) => kind === "message");
-  const flaws = flaw === undefined ? [] : [flaw];
-  if (!eventful) return { heard: flaws };
+  const violations = violation === undefined ? [] : [violation];
+  if (!eventful) return { heard: violations };
   const happened = { node: actor.node, epoch: actor.disk.epoch, turn: 0, at: 0, inputs, records, flushed: false };
   const line = { ...happened, keys: writes.map(({ key }) => key), messages: released(messages) };
-  return { heard: [journalText(line), ...flaws], line };
+  return { heard: [journalText(line), ...violations], line };
 }

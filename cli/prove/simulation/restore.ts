@@ -60,6 +60,8 @@ export class Restore {
   readonly #testimonies = new Map<NodeId, ReadonlyMap<TxnId, Outcome>>();
   /** The nodes that the present run of the restored node takes for up. It has waited for the testimony of each (VOUCH1). */
   readonly #heard = new Set<NodeId>();
+  /** The transactions that have left `#unseen` in the present run of the restored node. */
+  readonly #named: TxnId[] = [];
   /** The transactions that the restored node has logged or sent something about. */
   readonly #touched = new Set<TxnId>();
 
@@ -103,6 +105,8 @@ export class Restore {
     if (started === this.#node) {
       this.#testimonies.clear();
       this.#heard.clear();
+      // The check logs nothing, so a restart loses the testimony, and its witness may be down by then.
+      this.#unseen.push(...this.#named.splice(0).filter((txn) => !this.#touched.has(txn)));
     }
     for (const node of this.#cluster.nodes)
       if (node !== this.#node && this.#cluster.actor(node).isUp && !this.#testimonies.has(node))
@@ -125,6 +129,7 @@ export class Restore {
     for (const input of inputs) if (input.kind === "peer") this.#heard[input.up ? "add" : "delete"](input.node);
     const testimonyOn = (txn: TxnId): Outcome[] =>
       this.#touched.has(txn) ? [] : [...this.#heard].flatMap((other) => this.#testimonies.get(other)?.get(txn) ?? []);
+    this.#named.push(...this.#unseen.filter((txn) => testimonyOn(txn).length > 0));
     this.#unseen = this.#unseen.filter((txn) => testimonyOn(txn).length === 0);
     const isFounding = records.some(({ record }) => record.kind === "prepared" && founds(record));
     const proof = isFounding ? this.#lostVotes.find((txn) => testimonyOn(txn).includes("committed")) : undefined;

@@ -83,6 +83,11 @@ t.test("VOUCH3: a replica that is being copied does not rule out a commit whose 
   t.match(run, { restore: "refused", violations: [] });
 });
 
+t.test("VOUCH5: a witness that is down cannot repeat what it has told an earlier run of the replica", async (t) => {
+  const plan = planOf(1747, "3pc", { membership: "up-set", restore: true });
+  t.match(simulate(plan), { restore: "beyond a limit", violations: [] });
+});
+
 t.test("a lost record excuses no wrong outcome of another transaction", async (t) => {
   const plan = planOf(20, "2pc", { restore: true });
   t.match(simulate(plan), { restore: "beyond a limit", violations: [] }, "this seed still loses a record unseen");
