@@ -14,6 +14,19 @@ const AT_ONCE = 100;
 const RULES: [name: string, rule: Tried][] = [];
 const rule = (name: string, tried: Tried) => void RULES.push([name, tried]);
 
+// This rule comes first, because it holds only while no other transaction is undecided.
+rule("a watch from the position of a read begins after the last write that the read has seen", async (t, [shop]) => {
+  for (let round = 0; round < 5; round += 1) {
+    const prefix = `seen/${round}/`;
+    await shop.put(`${prefix}a`, 1);
+    const { position } = await (round % 2 ? shop.get(`${prefix}a`) : shop.scan({ prefix }));
+    const { txn } = await shop.put(`${prefix}b`, 2);
+    const watch = shop.watch({ prefix, since: position });
+    t.equal((await watch.next()).value?.txn, txn);
+    await watch.return();
+  }
+});
+
 rule("waits that are ended", (t, [shop]) => cancelledCalls(t, shop));
 rule("calls on many keys", (t, [, other]) => storeCalls(t, other, AT_ONCE));
 
@@ -138,18 +151,6 @@ rule("a watch sees each transaction once, in order, also after a pause", async (
   await again.next();
   t.same(await sumsIn(again), all);
   await again.return();
-});
-
-rule("a watch from the position of a read begins after the last write that the read has seen", async (t, [shop]) => {
-  for (let round = 0; round < 5; round += 1) {
-    const prefix = `seen/${round}/`;
-    await shop.put(`${prefix}a`, 1);
-    const { position } = await (round % 2 ? shop.get(`${prefix}a`) : shop.scan({ prefix }));
-    const { txn } = await shop.put(`${prefix}b`, 2);
-    const watch = shop.watch({ prefix, since: position });
-    t.equal((await watch.next()).value?.txn, txn);
-    await watch.return();
-  }
 });
 
 rule("a repeated request runs once", async (t, [shop, other]) => {
