@@ -1,28 +1,22 @@
-/**
- * Ayes keeps out of the transactions that are left open in a pool, with each library and after each cause. A connection outside of the
- * pool judges what is stored.
- */
+/** Ayes keeps out of the transactions that are left open in a pool, with each library and after each cause. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { type LogEntry, pglite, postgres } from "../../../runtime/client.js";
+import { pglite, postgres } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
 import { skipUnlessChosen } from "../../requirements.js";
 import { sample } from "../../sample.js";
-import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { newPglite } from "../../servers/pglite-folder.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
-import { createDatabase } from "../provisioning.js";
-import { Servers } from "../servers.js";
+import { ignore, insert, runWorker, type Scene, servers, start, useAyes, usePool } from "./shared-pool-scene.js";
 import { NO_LIMIT_MS, ROWS, type Untyped } from "./shared-pools.js";
 
 const TIMEOUT_MS = 300;
 const POOL_SIZE = 5;
 const skip = NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB;
-const servers = new Servers();
 t.teardown(async () => {
   await servers.stop();
   // The engine of Prisma 5 leaves the timer of each transaction running.
@@ -31,32 +25,6 @@ t.teardown(async () => {
 
 // A refused notification is reported as a warning of the process.
 process.removeAllListeners("warning");
-
-const insert = (id: string) => `insert into orders values ('${id}', 'tea')`;
-const ignore = () => undefined;
-
-async function start(t: Test, row: (typeof ROWS)[number], max: number) {
-  const owner = await createDatabase(servers, { side: "first", database: row.server, role: "prepares" });
-  const { host, port = 5432, socketPath, user, database } = owner.address;
-  const proxy = await BreakpointProxy.to(socketPath ?? `${host}/.s.PGSQL.${port}`);
-  const limit = { ms: NO_LIMIT_MS };
-  const pool = await row.open({ ...proxy.options, user, database }, max, limit);
-  const warnings: string[] = [];
-  const log = ({ event, says }: LogEntry) => void (event === "store-open-transaction" && warnings.push(says));
-  const app: Untyped = await join({ db: pool.adapter }, { aborts: "throw", log });
-  t.teardown(async () => {
-    await app.close();
-    await Promise.race([pool.close(), sleep(1000)]).catch(ignore);
-    proxy.close();
-    await owner.close();
-  });
-  await Promise.all([app.send("others", 0), app.put("other", 0), owner.query(insert("locked"))]);
-  const orders = async () =>
-    (await owner.query("select id from orders where id <> 'locked' order by id")).map(({ id }) => id);
-  return { app, pool, owner, proxy, limit, warnings, orders, row };
-}
-
-type Scene = Awaited<ReturnType<typeof start>>;
 
 /** Each cause leaves the row "lost" in a transaction that nobody has committed. */
 const CAUSES: Record<string, (t: Test, scene: Scene) => Promise<unknown>> = {
@@ -112,45 +80,6 @@ const CAUSES: Record<string, (t: Test, scene: Scene) => Promise<unknown>> = {
     await until("the rollback is held", () => isHeld);
   },
 };
-
-/** Sends, puts and joins. */
-async function useAyes(t: Test, { app, pool, owner, orders }: Scene): Promise<void> {
-  const ids = ["a", "b", "c"];
-  const states = async () =>
-    (await owner.query("select state from ayes_jobs where queue = 'mails'")).map(({ state }) => state);
-  for (const id of ids) {
-    await app.send("mails", id);
-    await app.put(id, id);
-    await app.transaction(async (tx: Untyped) => void (await pool.run(await tx.join("db"), insert(id))));
-    t.equal((await app.get(id)).value, id);
-  }
-  t.same(await orders(), ids);
-  t.equal((await owner.query("select 1 from ayes_keys where name in ('a', 'b', 'c')")).length, 3);
-  t.equal((await states()).length, 3, "the jobs are stored");
-}
-
-async function runWorker(t: Test, { app, owner }: Scene, queue: string, count: number): Promise<void> {
-  const [ran, completed]: unknown[][] = [[], []];
-  const worker = app.work(queue, (job: Untyped) => void ran?.push(job.data), { concurrency: 1 });
-  worker.on("completed", (job: Untyped) => completed?.push(job.data));
-  await until("the worker has completed the jobs", () => completed?.length === count);
-  const done = await owner.query(`select 1 from ayes_jobs where queue = '${queue}' and state = 'done'`);
-  t.same([done.length, ran], [count, completed], "each completed job has run once, and is stored as done");
-  await worker.close();
-}
-
-/** Takes several connections at once. With `ending`, the application first ends the transaction that it finds on each. */
-async function usePool(t: Test, { pool, orders }: Scene, count: number, ending: string | undefined): Promise<void> {
-  const ids = Array.from({ length: count }, (_, index) => `z${index}`);
-  const nested = ([id, ...rest]: readonly string[]): Promise<unknown> =>
-    pool.borrow(async (query) => {
-      if (ending) await query(ending);
-      await query(insert(String(id)));
-      if (rest.length > 0) await nested(rest);
-    });
-  await nested(ids);
-  t.same((await orders()).slice(-count), ids, "the pool still serves the application");
-}
 
 for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
   const isTheirs = cause.endsWith("transaction");
@@ -274,6 +203,28 @@ t.test("a wrapper that begins each transaction with a query is no forgotten tran
   const tenant = async (tx: Untyped) => (await tx.join("db")).query("select current_setting('shop.tenant') as name");
   t.same([await scene.app.transaction(tenant), scene.warnings], [[{ name: "ann" }], []]);
 });
+
+t.test(
+  "with a hidden pool, such a wrapper ends the check instead of failing every transaction",
+  { skip },
+  async (t) => {
+    const row = latest("Prisma with a hidden pool");
+    const open: typeof row.open = async (...given) => {
+      const pool = await row.open(...given);
+      const withTenant = (work: Untyped) => (tx: Untyped) =>
+        tx.$queryRawUnsafe("select set_config('shop.tenant', 'ann', true)").then(() => work(tx));
+      function $transaction(this: Untyped, work: Untyped, options: object) {
+        return pool.db.$transaction.call(this, withTenant(work), options);
+      }
+      return { ...pool, adapter: postgres(pool.db.$extends({ client: { $transaction } })) as Untyped };
+    };
+    const scene = await start(t, { ...row, open }, POOL_SIZE);
+    await useAyes(t, scene);
+    const tenant = async (tx: Untyped) =>
+      (await tx.join("db")).$queryRawUnsafe("select current_setting('shop.tenant') as name");
+    t.same([await scene.app.transaction(tenant), scene.warnings], [[{ name: "ann" }], []]);
+  },
+);
 
 t.test(
   "postgres.js 3 gets no BEGIN for a single statement, and a result from another transaction is discarded",

@@ -39,8 +39,12 @@ export function countOpenLoans(pool: unknown): number {
   if (!isPgPool(pool) || !hasAll(pool, ["on"])) return Number.NaN;
   if (!openLoans.has(pool)) {
     openLoans.set(pool, 0);
+    // A new client has no status yet when the pool lends it.
+    const unused = new WeakSet<object>();
+    call(pool, "on", "connect", (client: object) => unused.add(client));
     call(pool, "on", "acquire", (client: object) => {
-      if (statusOf(client) !== "I") openLoans.set(pool, countOpenLoans(pool) + 1);
+      const isNew = unused.delete(client);
+      if (statusOf(client) !== "I" && !isNew) openLoans.set(pool, countOpenLoans(pool) + 1);
     });
   }
   return Number(openLoans.get(pool));
