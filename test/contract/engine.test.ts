@@ -27,12 +27,13 @@ const OF_SQL: Kind["has"] = [
   "jobStore",
   "lockTurn",
   "maxLockedKeys",
+  "forgetsAborts",
   "participants",
 ];
 
 const KINDS: Record<string, Kind> = {
   "an embedded cluster": {
-    has: [...OF_CLUSTERS, "folders"],
+    has: [...OF_CLUSTERS, "folders", "recordsKeysSince"],
     open: () => openCluster({ temporary: true, replicas: 2 }),
   },
   "a remote cluster": {

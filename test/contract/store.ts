@@ -25,6 +25,7 @@ rule("a watch from the position of a read begins after the last write that the r
     t.equal((await watch.next()).value?.txn, txn);
     await watch.return();
   }
+  await shop.clear({ prefix: "seen/" });
 });
 
 rule("waits that are ended", (t, [shop]) => cancelledCalls(t, shop));
