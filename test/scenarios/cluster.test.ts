@@ -121,7 +121,7 @@ requirement("`put`, `get` and `del`", async (t, next) => {
   // The system completes the writes of a killed process, so only a flush that does not end shows who waits for it.
   await t.test("no commit is reported during its flush", { skip: typeof disk === "string" && disk }, async (t) => {
     afflict(join(folder, "processes"), "c1", PATIENCE_MS);
-    const { outcome } = await processes.cluster.put("unflushed", 1, { protocol: "2pc", deadlineMs: 500 });
+    const { outcome } = await processes.cluster.put("unflushed", 1, { protocol: "2pc", deadlineMs: 2500 });
     t.not(outcome, "committed");
   });
   t.equal(next(), "kill -9");
