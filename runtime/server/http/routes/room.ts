@@ -78,7 +78,8 @@ export const roomRoutes: readonly Route<Served>[] = [
       requireOwnFiles(rights);
       const { since = "0" } = queryOf(request, ["since"]);
       const seen = numberOf(since);
-      if (typeof seen !== "number") throw new AyesError("invalid", "since must be a line number");
+      if (typeof seen !== "number" || !Number.isInteger(seen))
+        throw new AyesError("invalid", "since must be a line number");
       return eventsOf(request, room, seen);
     },
   },
