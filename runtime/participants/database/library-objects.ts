@@ -1,5 +1,7 @@
 /** Uses the objects of database libraries by their shape, because Ayes imports none of these libraries. */
 
+/** Prisma 5 and 6 have this property, and later versions have `PRISMA_SCOPE`. */
+export const PRISMA_ID: symbol = Symbol.for("prisma.client.transaction.id");
 export const PRISMA_SCOPE: symbol = Symbol.for("prisma.client.transaction.scope_context");
 
 export function call(on: object, name: string, ...given: unknown[]): unknown {

@@ -124,7 +124,7 @@ function afterFailure({ failure }: Pick<Gate, "failure">): Error {
   );
 }
 
-function refusal(code: string, message: string): Error {
+export function refusal(code: string, message: string): Error {
   return Object.assign(new Error(message), { code, severity: "ERROR" });
 }
 

@@ -1,9 +1,10 @@
 /** Transactions of Prisma, which sends by itself what an operation needs: each operation passes the gate. */
 
 import type { BranchOptions } from "../../../api/participants.js";
-import { call, objectAt, propertyAt } from "../../database/library-objects.js";
+import { call, objectAt, PRISMA_ID, propertyAt, runPrisma } from "../../database/library-objects.js";
 import { type Gate, passPieces } from "../../database/statement-gate.js";
 import { LONGEST_MS } from "../connection.js";
+import { FAILED_BEFORE, refusal } from "../errors.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { extendLast } from "./prisma-extensions.js";
 
@@ -41,7 +42,18 @@ export function beginPrisma(
   // Prisma would end a transaction by itself after 5 s. Our deadline ends it instead, and does not count the transfers of files.
   const limits = { timeout: LONGEST_MS, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
   const client = extendLast(db, async ({ args, query }) => gate.note(query(passed(args, gate))));
-  return call(client, "$transaction", work, limits);
+  return call(client, "$transaction", (tx: object) => (hasBegun(tx) ? work(tx) : refuseUnbegun(db)), limits);
+}
+
+/** Prisma 5 overlooks a failed BEGIN. It calls the function without a transaction, so that each statement would commit by itself. */
+function hasBegun(tx: object): boolean {
+  return !(PRISMA_ID in tx) || Reflect.get(tx, PRISMA_ID) !== undefined;
+}
+
+/** BEGIN fails in a failed transaction. Prisma has returned that connection to its pool, which lends it next unless it is busy. */
+async function refuseUnbegun(db: object): Promise<never> {
+  await runPrisma(db, "rollback");
+  throw refusal(FAILED_BEFORE, "Prisma could not begin a transaction");
 }
 
 /** Prisma sends the savepoints of a nested `$transaction` without an operation. */

@@ -6,15 +6,21 @@
 import { notOpen } from "../../database/application-transaction.js";
 import type { EndListener, TransactionEnd } from "../../database/connections.js";
 import { executeQueryOf } from "../../database/kysely-transaction.js";
-import { call, hasAll, objectAt, PRISMA_SCOPE, prismaScopesOf, propertyAt } from "../../database/library-objects.js";
+import {
+  call,
+  hasAll,
+  objectAt,
+  PRISMA_ID,
+  PRISMA_SCOPE,
+  prismaScopesOf,
+  propertyAt,
+} from "../../database/library-objects.js";
 
 /** The listeners for the end of one transaction. */
 export type EndListeners = Set<EndListener>;
 
 /** How the statements begin that end a transaction. */
 const ENDING = /^\s*(?:(commit|end)|(prepare transaction)|(?:rollback|abort)(?!.*\bto\b))\b/is;
-/** Prisma 5 and 6 have this property, and later versions have `PRISMA_SCOPE`. */
-const PRISMA_ID = Symbol.for("prisma.client.transaction.id");
 /** More transactions than a pool has connections. */
 const MAX_OPEN = 2000;
 
