@@ -2,7 +2,7 @@
 FROM node:24-slim AS build
 WORKDIR /build
 COPY . .
-RUN npm ci && npm prune --omit=dev --ignore-scripts
+RUN npm ci && npm ci --workspaces=false --ignore-scripts
 
 FROM node:24-slim
 ENV NODE_ENV=production AYES_DATA=/var/lib/ayes AYES_HOSTS=processes

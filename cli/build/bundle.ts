@@ -91,7 +91,9 @@ if (!isCurrent(COMPILED) || !existsSync(BUNDLED_LOCK) || readFileSync(BUNDLED_LO
 async function bundleAll(): Promise<void> {
   const [made, place] = [`${FOLDER}bundled-${process.pid}`, fileURLToPath(bundlesOf(COMPILED))];
   const digest = digestOf(COMPILED);
-  await Promise.all([...PROGRAMS.map((entries) => bundle(entries, made, PROGRAM)), bundle([CLIENT], made, LIBRARY)]);
+  // One after the other, the bundles take two thirds of the memory.
+  for (const entries of PROGRAMS) await bundle(entries, made, PROGRAM);
+  await bundle([CLIENT], made, LIBRARY);
   writeCommonjsEntry(made);
   // In a checkout, npx makes the command executable only on its first use, and each build replaces the file.
   chmodSync(join(made, bundleName(SHELL)), 0o755);
