@@ -24,9 +24,10 @@ const ABOUT = [
   "A copy to this computer reads a consistent snapshot. All files are downloaded and verified against their " +
     "digests before the first one is moved into place.",
   "File permissions and modification times are preserved, except that a local file keeps its own permissions when " +
-    "it is replaced. Empty folders and folder permissions are not preserved. " +
+    "it is replaced. A time before 1970 becomes 1 January 1970. Empty folders and folder permissions are not preserved. " +
     "The .ayes folder inside an attached folder is never copied or deleted.",
-  "In a folder, symbolic links, pipes, sockets and devices are skipped and reported.",
+  "In a folder, symbolic links, pipes, sockets and devices are skipped and reported. With --delete, a skipped " +
+    "path keeps its counterpart and everything below it.",
 ].join("\n\n");
 
 export function addCp(program: Command): void {

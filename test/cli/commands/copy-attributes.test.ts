@@ -157,6 +157,24 @@ t.test("a folder that cannot be written is told before anything changes", withMo
   for (const path of ["closed", "same"]) chmodSync(join(target, path), 0o755);
 });
 
+t.test("a mirror keeps the counterpart of an unreadable path", withModes, async (t) => {
+  if ((await runAsOther("--version")).status !== 0)
+    return t.pass("", { skip: "another user may not run this checkout" });
+  chmodSync(folder, 0o755);
+  const source = make(join(folder, "unreadable"), { "folder/a": "new", file: "was a folder" });
+  const old = { "folder/b": "old", "file/c": "old" };
+  await uploadFolder(cluster, make(join(folder, "readable"), old), "unreadable/", how());
+  const mirror = () => runAsOther("cp", "-r", "--delete", "--in-parts", source, "ayes:unreadable/");
+  for (const name of ["folder", "file"]) {
+    chmodSync(join(source, name), 0);
+    t.match(await mirror(), { status: 2, said: new RegExp(`${name}": permission denied`) });
+    t.same(await contentsIn(cluster, "unreadable/"), old);
+    chmodSync(join(source, name), 0o755);
+  }
+  t.match(await mirror(), { status: 0 });
+  t.same(await contentsIn(cluster, "unreadable/"), contentsOf(source));
+});
+
 t.test("what fails in the middle of it says how far it came", async (t) => {
   const here = make(join(folder, "middle"), {});
   const landing = await Landing.begin(here);

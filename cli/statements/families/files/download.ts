@@ -34,7 +34,7 @@ export async function downloadFolder(
   root: string,
   { mirror = false, transfer }: DownloadOptions,
 ): Promise<Copied> {
-  const landing = await Landing.begin(root);
+  const landing = await Landing.begin(root, mirror);
   const inbox = new Inbox(cluster, prefix, landing, transfer);
   try {
     const { there, skipped } = await inbox.fetch();

@@ -1,7 +1,7 @@
 /** Lists a folder of this computer with all its subfolders. */
 
 import { readdir } from "node:fs/promises";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { isOwnName } from "../../../../runtime/participants/folder/layout.js";
 import { onDisk } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
@@ -18,6 +18,8 @@ export type FolderContent = {
   skipped: Skipped[];
   /** Names that are not UTF-8, as nearly as they can be shown. */
   unreadable: string[];
+  /** Ayes's own folders, which a copy omits without a report. */
+  internal: string[];
 };
 
 /** Folders of copies that are not complete yet. */
@@ -27,14 +29,15 @@ export const PARTIAL = /^\.ayes-copy-/;
 export async function walk(root: string): Promise<FolderContent> {
   await requireForeign(root);
   await requireFolder(root);
-  const found: FolderContent = { files: [], skipped: [], unreadable: [] };
+  const found: FolderContent = { files: [], skipped: [], unreadable: [], internal: [] };
   const folders = [""];
   for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
-    for (const { name, isFolder } of await entriesOf(join(root, folder))) {
-      const path = folder === "" ? name.text : `${folder}/${name.text}`;
+    for (const { name, isFolder, isInternal } of await entriesOf(join(root, folder))) {
+      const path = posix.join(folder, name.text);
       if (!name.isText) found.unreadable.push(path);
-      else if (!isFolder) await take(found, root, path);
-      else if (!PARTIAL.test(name.text)) folders.push(path);
+      else if (isInternal) found.internal.push(path);
+      else if (isFolder) folders.push(path);
+      else await take(found, root, path);
     }
   }
   found.files.sort((left, right) => (left.path < right.path ? -1 : 1));
@@ -50,16 +53,16 @@ async function take(found: FolderContent, root: string, path: string): Promise<v
   else found.skipped.push({ path, why: kind });
 }
 
-type DirectoryEntry = { name: { text: string; isText: boolean }; isFolder: boolean };
+type DirectoryEntry = { name: { text: string; isText: boolean }; isFolder: boolean; isInternal: boolean };
 
 /** Reads names as bytes: they need not be UTF-8. */
 async function entriesOf(place: string): Promise<DirectoryEntry[]> {
   const entries = await onDisk(place, readdir(place, { withFileTypes: true, encoding: "buffer" }));
-  const found = entries.map((entry) => {
+  return entries.map((entry) => {
     const text = entry.name.toString();
-    return { name: { text, isText: Buffer.from(text).equals(entry.name) }, isFolder: entry.isDirectory() };
+    const isInternal = isOwnName(text) || (entry.isDirectory() && PARTIAL.test(text));
+    return { name: { text, isText: Buffer.from(text).equals(entry.name) }, isFolder: entry.isDirectory(), isInternal };
   });
-  return found.filter(({ name }) => !isOwnName(name.text));
 }
 
 /** Takes a link to a folder only with a slash behind it, as other programs do. */

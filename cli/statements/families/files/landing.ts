@@ -18,8 +18,8 @@ import { Spellings } from "../../../../runtime/participants/folder/spellings.js"
 import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { requireNoLiveData } from "./data-folders.js";
-import { PARTIAL } from "./folder.js";
-import { lookAt, requireForeign } from "./ordinary.js";
+import { PARTIAL, walk } from "./folder.js";
+import { type EntryKind, lookAt, requireForeign } from "./ordinary.js";
 
 /** Files that a killed copy has left are deleted after a day. */
 const ABANDONED_MS = 24 * 60 * 60_000;
@@ -36,9 +36,13 @@ export class Landing {
   /** The root folder was made by this copy. */
   readonly #isNew: boolean;
   readonly #spellings: Spellings;
+  readonly #isMirror: boolean;
+  /** The places where a mirror replaces a file with a folder, or a folder with a file. */
+  readonly #replaced = new Set<string>();
   #count = 0;
 
-  private constructor(root: string, folder: string, isNew: boolean) {
+  private constructor(root: string, folder: string, isNew: boolean, isMirror: boolean) {
+    this.#isMirror = isMirror;
     this.#root = root;
     this.#folder = folder;
     this.#isNew = isNew;
@@ -46,12 +50,12 @@ export class Landing {
   }
 
   /** Makes the folder if it is missing. Files wait in a private folder within it, which is on the same disk. */
-  static async begin(root: string): Promise<Landing> {
+  static async begin(root: string, isMirror = false): Promise<Landing> {
     await requireForeign(root);
     try {
       const made = await mkdir(root, { recursive: true });
       await clear(root);
-      return new Landing(root, await mkdtemp(join(root, ".ayes-copy-")), made !== undefined);
+      return new Landing(root, await mkdtemp(join(root, ".ayes-copy-")), made !== undefined, isMirror);
     } catch (error) {
       throw localProblem(root, error);
     }
@@ -67,7 +71,11 @@ export class Landing {
     const refusal = systemRefusal(path);
     if (refusal !== undefined) return `${JSON.stringify(path)}: ${refusal}`;
     try {
-      return await obstacleTo(this.#root, await this.#spellings.placeOf(path));
+      return await obstacleTo(
+        this.#root,
+        await this.#spellings.placeOf(path),
+        this.#isMirror ? this.#replaced : undefined,
+      );
     } catch (error) {
       if (error instanceof AyesError) return error.message;
       throw localProblem(this.#root, error);
@@ -122,9 +130,15 @@ export class Landing {
     const paths = [...arrivals.map(({ path }) => path), ...extra, ...aliases.map(({ place }) => place)];
     await requireNoLiveData(this.#root, paths);
     await this.requireRights(paths);
+    // An earlier attempt may have listed other files, so only the checks of these arrivals say what is replaced.
+    this.#replaced.clear();
     for (const arrival of arrivals) await this.#prepare(arrival);
     let done = 0;
     try {
+      for (const place of this.#replaced) {
+        await onDisk(place, rm(place, { recursive: true, force: true }));
+        done += 1;
+      }
       for (const arrival of arrivals) {
         await this.#put(arrival);
         done += 1;
@@ -139,7 +153,7 @@ export class Landing {
         done += 1;
       }
     } catch (error) {
-      throw partly(error, done, arrivals.length + extra.length + aliases.length);
+      throw partly(error, done, this.#replaced.size + arrivals.length + extra.length + aliases.length);
     }
   }
 
@@ -170,7 +184,7 @@ export class Landing {
   async #lastFolder(path: string): Promise<string> {
     for (const parent of parentsOf(await this.#spellings.placeOf(path)).reverse()) {
       const folder = join(this.#root, parent);
-      if (await lookAt(folder)) return folder;
+      if ((await lookAt(folder))?.kind === "folder") return folder;
     }
     return this.#root;
   }
@@ -181,7 +195,7 @@ export class Landing {
     const obstacle = await this.obstacleTo(path);
     if (obstacle !== undefined) throw new Problem(obstacle);
     const old = await lstat(target).catch(() => undefined);
-    if (old) await takeOver(waiting, old);
+    if (old?.isFile()) await takeOver(waiting, old);
   }
 
   async #put({ waiting, path }: Arrival): Promise<void> {
@@ -193,7 +207,8 @@ export class Landing {
   /** Removes a file, and the folders that it leaves empty. */
   async #remove(path: string): Promise<void> {
     const target = join(this.#root, path);
-    await onDisk(target, rm(target, { force: true }));
+    // The file may already have made way for a new file or folder.
+    if ((await lookAt(target))?.kind === "file") await onDisk(target, rm(target, { force: true }));
     for (let folder = dirname(path); folder !== "."; folder = dirname(folder)) {
       const isGone = await rmdir(join(this.#root, folder)).then(
         () => true,
@@ -204,19 +219,29 @@ export class Landing {
   }
 }
 
-async function obstacleTo(root: string, path: string): Promise<string | undefined> {
+/** A mirror passes `replaced`, which receives an obstacle that holds only ordinary files and folders. */
+async function obstacleTo(root: string, path: string, replaced?: Set<string>): Promise<string | undefined> {
   const parts = path.split("/");
   for (const [index, part] of parts.entries()) {
     if (Buffer.byteLength(part) > NAME_BYTES)
       return `${JSON.stringify(path)}: the name is longer than the limit of ${NAME_BYTES} bytes`;
     const place = join(root, ...parts.slice(0, index + 1));
     const found = await lookAt(place);
-    if (!found) continue;
     const needed = index === parts.length - 1 ? "file" : "folder";
-    if (found.kind !== needed)
-      return `${JSON.stringify(place)} is a ${found.kind}, but the copy needs a ${needed} there`;
+    if (!found || found.kind === needed) continue;
+    const obstacle = `${JSON.stringify(place)} is a ${found.kind}, but the copy needs a ${needed} there`;
+    if (!replaced || !["file", "folder"].includes(found.kind)) return obstacle;
+    const kept = await keptIn(place, found.kind);
+    if (kept !== undefined) return `${obstacle}. It contains ${JSON.stringify(kept)}, which --delete never deletes`;
+    replaced.add(place);
   }
   return undefined;
+}
+
+async function keptIn(place: string, kind: EntryKind): Promise<string | undefined> {
+  if (kind !== "folder") return undefined;
+  const { skipped, unreadable, internal } = await walk(place);
+  return skipped[0]?.path ?? unreadable[0] ?? internal[0];
 }
 
 async function clear(root: string): Promise<void> {

@@ -9,7 +9,7 @@ import { partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, type Files, filesBelow, listFiles, requireCommitted, TooMuch } from "./change.js";
 import { type LocalFile, type Skipped, walk } from "./folder.js";
-import { lookAt } from "./ordinary.js";
+import { lookAt, readSteadily } from "./ordinary.js";
 import { Outbox, type Outgoing } from "./outbox.js";
 import type { Copied, Transfer } from "./transfer.js";
 
@@ -33,9 +33,11 @@ export async function uploadFolder(
   prefix: string,
   options: UploadOptions,
 ): Promise<Copied> {
-  const { files, skipped, unreadable } = await walk(root);
+  const { files, skipped, unreadable, internal } = await walk(root);
   const outgoing = named(files, prefix, unreadable);
-  const copied = await (options.filesInPart ? uploadInParts : upload)(cluster, outgoing, prefix, options);
+  const omitted = [...skipped.map(({ path }) => path), ...internal].map((path) => (prefix + path).normalize("NFC"));
+  const target = { prefix, omitted: new Set(omitted) };
+  const copied = await (options.filesInPart ? uploadInParts : upload)(cluster, outgoing, target, options);
   return { ...copied, skipped: [...skipped, ...copied.skipped] };
 }
 
@@ -51,14 +53,17 @@ export async function uploadFile(
   return upload(cluster, [{ path: checkPath(path), place, ...about }], undefined, options);
 }
 
+/** A folder of the cluster. A mirror keeps the `omitted` paths and everything below them, because it has not read their source. */
+type Target = { prefix: string; omitted: ReadonlySet<string> };
+
 /** The files that the parts of a copy compare with, and the paths that one part deletes. */
 type Part = { there: Files; deleted: readonly string[] };
 
-/** Without a prefix it does not list the cluster's files. */
+/** Without a target it does not list the cluster's files. */
 async function upload(
   cluster: Cluster,
   files: readonly Outgoing[],
-  prefix: string | undefined,
+  target: Target | undefined,
   { mirror = false, type, transfer }: UploadOptions,
   part?: Part,
 ): Promise<Copied> {
@@ -67,8 +72,8 @@ async function upload(
   let operations: FileOperation[] = [];
   let skipped: readonly Skipped[] = [];
   try {
-    const ending = await changeFiles(cluster, prefix === undefined ? [] : [prefix], async (there) => {
-      const extra = extraIn(there, mirror ? prefix : undefined, files);
+    const ending = await changeFiles(cluster, target ? [target.prefix] : [], async (there) => {
+      const extra = extraIn(there, mirror ? target : undefined, files);
       const deletions = (part?.deleted ?? extra.paths).map((path): FileOperation => ({ op: "deleteFile", path }));
       skipped = extra.skipped;
       operations = [...(await outbox.operations(typed, part?.there ?? there)), ...deletions];
@@ -88,12 +93,13 @@ async function upload(
   }
 }
 
-/** The files below a prefix that a mirror deletes. Without a prefix, there are none. */
-function extraIn(there: Files, prefix: string | undefined, files: readonly Outgoing[]): Extra {
-  if (prefix === undefined) return { paths: [], skipped: [] };
-  const { files: below, skipped } = filesBelow(prefix, there);
+/** The files of a target that a mirror deletes. Without a target, there are none. */
+function extraIn(there: Files, target: Target | undefined, files: readonly Outgoing[]): Extra {
+  if (!target) return { paths: [], skipped: [] };
+  const { files: below, skipped } = filesBelow(target.prefix, there);
   const kept = new Set(files.map(({ path }) => path));
-  return { paths: [...below.keys()].filter((path) => !kept.has(path)), skipped };
+  const isOmitted = (path: string): boolean => [path, ...parentsOf(path)].some((one) => target.omitted.has(one));
+  return { paths: [...below.keys()].filter((path) => !kept.has(path) && !isOmitted(path)), skipped };
 }
 
 type Extra = { paths: readonly string[]; skipped: readonly Skipped[] };
@@ -105,14 +111,17 @@ type Extra = { paths: readonly string[]; skipped: readonly Skipped[] };
 async function uploadInParts(
   cluster: Cluster,
   files: readonly Outgoing[],
-  prefix: string,
+  target: Target,
   { mirror = false, filesInPart = files.length, ...options }: UploadOptions,
 ): Promise<Copied> {
   const { transfer } = options;
-  const there = await listFiles(cluster, prefix);
-  const { paths, skipped } = extraIn(there, mirror ? prefix : undefined, files);
-  const isInTheWay = obstaclesTo(files);
+  const there = await listFiles(cluster, target.prefix);
+  const { paths, skipped } = extraIn(there, mirror ? target : undefined, files);
+  const isInTheWay = obstaclesTo(files.map(({ path }) => path));
   const [first, last] = [paths.filter(isInTheWay), paths.filter((path) => !isInTheWay(path))];
+  // An unreadable file keeps its counterpart, so each file is opened before the paths in its way are deleted.
+  const replaces = obstaclesTo(first);
+  for (const { path, place } of files) if (replaces(path)) await readSteadily(place, async () => undefined);
   let sum: Copied = { written: 0, same: 0, deleted: 0, bytes: 0, skipped };
   const add = async (part: readonly Outgoing[], deleted: readonly string[]): Promise<void> => {
     const copied = await upload(cluster, part, undefined, options, { there, deleted });
@@ -131,8 +140,8 @@ async function uploadInParts(
 }
 
 /** No path can be both a file and a folder. So a mirror deletes these paths before it writes, and all others afterwards. */
-function obstaclesTo(files: readonly Outgoing[]): (path: string) => boolean {
-  const paths = new Set(files.map(({ path }) => path));
+function obstaclesTo(files: readonly string[]): (path: string) => boolean {
+  const paths = new Set(files);
   const folders = new Set([...paths].flatMap(parentsOf));
   return (path) => folders.has(path) || parentsOf(path).some((parent) => paths.has(parent));
 }
