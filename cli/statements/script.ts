@@ -37,12 +37,14 @@ export async function runLines(
       ? runner.refuse(problem, typed(text))
       : await runner.runAll(statements, keepGoing, place);
     worst = Math.max(worst, code);
-    if (quit) return worst;
+    if (quit) break;
     if (code === EXIT.done || keepGoing) continue;
     if (!printer.view.json && (hasSequel || (await hasMore(input)))) printer.say(SKIPPED);
     return worst;
   }
   if (runner.session.pending === undefined) return worst;
+  // With --continue, the next file must neither commit this transaction nor run the rest of it as single writes.
+  runner.session.skip(false);
   const message = "the input ended inside an open transaction, which was rolled back. End it with `commit`";
   printer.fail(new Problem(message), typed(""));
   return Math.max(worst, EXIT.usage);
