@@ -10,7 +10,7 @@ type RunFlags = ScriptFlags & { clients?: number; summary?: boolean };
 
 const ABOUT = [
   "Runs the files in order. A line can also be write(FILE, some text), read(FILE) or delete(FILE), or the same " +
-    "with the names writeFile, readFile and deleteFile. Lines that start with #, -- or // are comments.",
+    "with the names writeFile, readFile and deleteFile. A #, -- or // before or after a statement begins a comment.",
   "With --clients, several clients run concurrently. Each client has its own connection and runs one statement at " +
     "a time. Files are assigned round-robin: with fewer clients than files, a client runs several files in order, " +
     "and with more clients than files, the files are reused. All files are parsed before anything runs. Each result " +

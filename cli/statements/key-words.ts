@@ -10,7 +10,7 @@ export function keyText({ terminal, prefix }: Pick<View, "terminal" | "prefix">,
   const json = jsonLine(key);
   const isText = typeof key === "string";
   if (!terminal) return isText && !isMisread(key) && !/[\t\n\r\0]/.test(key) ? key : json;
-  if (isText && /^[\w./:@-]+$/.test(key) && !isMisread(key)) return key;
+  if (isText && /^[\w./:@-]+$/.test(key) && key !== "//" && !isMisread(key)) return key;
   if (prefix === "") return json;
   // A shell removes double quotes, and expands some characters between them. So it turns ["7"] into the key [7].
   if (!isText) return key.every(isHarmlessPart) ? json : shellQuoted(json);

@@ -11,6 +11,7 @@ import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
 import { jsonLine } from "./json.js";
 import { jsonLines, type Reply, textsOf } from "./reply.js";
+import type { Ambiguous } from "./statement.js";
 
 const LINE_END = 0x0a;
 
@@ -73,9 +74,9 @@ export class Printer {
   }
 
   /** Warns even with --quiet, because the statement may delete data by mistake. */
-  warnIfAmbiguous({ ambiguity }: { ambiguity?: string }, place: string | undefined): void {
+  warnIfAmbiguous({ ambiguity, runsAs = "one statement" }: Ambiguous, place: string | undefined): void {
     if (ambiguity === undefined) return;
-    const warning = `this runs as one statement, but ${ambiguity}`;
+    const warning = `this runs as ${runsAs}, but ${ambiguity}`;
     const where = place === undefined ? "" : `${place}: `;
     this.#remark(this.view.json ? jsonLine({ warning, place }) : harmless(`${where}warning: ${warning}`));
   }

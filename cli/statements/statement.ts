@@ -19,8 +19,11 @@ import { type KeyStep, WRITES, type WriteStatement } from "./families/writes.js"
 import type { Request } from "./session.js";
 import type { Command, Handlers } from "./statement-family.js";
 
-/** A parsed statement: plain data. `ambiguity` explains a text that is valid, but probably lacks a separator or quotes. */
-export type Statement = AnyStatement & { ambiguity?: string };
+/** A parsed statement: plain data. */
+export type Statement = AnyStatement & Ambiguous;
+
+/** `ambiguity` explains a valid text that probably lacks a separator or quotes. `runsAs` is its reading, by default one statement. */
+export type Ambiguous = { ambiguity?: string; runsAs?: string };
 
 type AnyStatement =
   | WriteStatement

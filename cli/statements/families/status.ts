@@ -31,6 +31,7 @@ export const STATUS = {
       usage: "status [NODE]",
       says: "show the nodes and any in-doubt transactions",
       examples: ["status", "status n1", "watch 1 status"],
+      names: "node",
       promptOnly: true,
       parse: (input) => ({ kind: "status", ...(input.hasMore && { node: input.text("the node") }) }),
     },

@@ -275,7 +275,7 @@ function nameOf({ text }: Token): string {
   return text.replace(/=.*/s, "").toLowerCase();
 }
 
-function isOption(token: Token): boolean {
+export function isOption(token: Token): boolean {
   return token.kind === "word" && token.bare && !token.behindOptions && OPTION.test(token.text);
 }
 

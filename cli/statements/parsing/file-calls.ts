@@ -5,6 +5,8 @@ import type { Statement } from "../statement.js";
 
 const CALL = /^(\s*)(write|read|delete)(?:File)?(\s*\()/i;
 const USAGE = { write: "write(FILE, TEXT)", read: "read(FILE)", delete: "delete(FILE)" };
+/** Matches a text that begins with `#`, `--` or `//` as a whole word. */
+export const COMMENT_MARK = /^(#|--|\/\/)(?![^ \t\r\n\u00a0;])/;
 
 /**
  * The statement about a file for such a line; undefined for any other one. Nothing in it is quoted or escaped: the path
@@ -30,7 +32,7 @@ export function parseCall(text: string): Statement | undefined {
 }
 
 /** Cuts a line after each leading call. `unseparated` is the first word that follows a call without a semicolon. */
-export function splitCalls(line: string): { parts: string[]; unseparated: string | undefined } {
+export function splitCalls(line: string): { parts: string[]; unseparated: string | undefined; comment?: string } {
   const parts: string[] = [];
   let unseparated: string | undefined;
   let rest = line;
@@ -38,6 +40,7 @@ export function splitCalls(line: string): { parts: string[]; unseparated: string
     parts.push(rest.slice(0, end));
     const [gap = ""] = /^[ \t;]*/.exec(rest.slice(end)) ?? [];
     rest = rest.slice(end + gap.length);
+    if (gap !== "" && COMMENT_MARK.test(rest)) return { parts, unseparated, comment: rest };
     if (!gap.includes(";")) unseparated ??= /^[^\s(]+/.exec(rest)?.[0];
   }
   return { parts: rest === "" ? parts : [...parts, rest], unseparated };

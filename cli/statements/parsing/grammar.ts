@@ -125,7 +125,7 @@ function overview(): string {
       ["help all", "describe every command in one line"],
     ]),
     "",
-    "Separate statements on one line with semicolons.",
+    "Separate statements with semicolons, and the operations of a tx with commas.",
     "A statement continues on the next line while a quote or bracket is open.",
   ].join("\n");
 }

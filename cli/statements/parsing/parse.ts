@@ -18,14 +18,17 @@ import {
   topicNamed,
 } from "./grammar.js";
 import { habitIn, hintFor, possibleSqlIn, refuseSqlDelete } from "./habits.js";
-import { ambiguityIn, bothReadings, missingSeparator } from "./separators.js";
+import { ambiguityIn, bothReadings, markSplitTransactions, missingSeparator } from "./separators.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */
 export function parse(text: string): Statement[] {
-  const { parts, unseparated } = splitCalls(text);
-  const several = parts.length > 1 ? tryOr([], () => parts.flatMap(parsePart)) : [];
-  if (several.length < 2) return parsePart(text);
+  const { parts, unseparated, comment } = splitCalls(text);
+  if (comment !== undefined) return parseCommentedCalls(text, comment);
+  const calls = parts.slice(0, -1);
+  const several = parts[0] === text ? [] : tryOr([], () => parts.flatMap((part) => parsePart(part, calls)));
+  // The text of a single call extends to the last parenthesis of the line.
+  if (several.length < (text.trimEnd().endsWith(")") ? 2 : 1)) return parsePart(text);
   if (unseparated === undefined) return several;
   const separated = parts.join("; ");
   const call = tryOr(undefined, () => parseCall(text));
@@ -34,9 +37,41 @@ export function parse(text: string): Statement[] {
   return [{ ...call, ambiguity: bothReadings(unseparated, separated, quotedCall(text)) }];
 }
 
-function parsePart(text: string): Statement[] {
+/** A last parenthesis that the comment has not opened may close the call, as in `write(note, Thanks :) -- Ann)`. */
+function parseCommentedCalls(text: string, comment: string): Statement[] {
+  const call = comment.split(")").length > comment.split("(").length && tryOr(undefined, () => parseCall(text));
+  if (!call) return parse(text.slice(0, -comment.length));
+  const ambiguity = `${quote(comment)} may be a comment. Remove the comment, or use quotes:\n  ${quotedCall(text)}`;
+  return [{ ...call, ambiguity }];
+}
+
+/** `calls` precede the text on its line. */
+function parsePart(text: string, calls: readonly string[] = []): Statement[] {
   const call = parseCall(text);
-  return call ? [call] : tokenize(text).map((tokens) => parseWhole(tokens));
+  if (call) return [call];
+  const parsed = tokenize(text, allowsComment).map((tokens) => ({
+    tokens: [...withoutPrompt(tokens)],
+    statement: parseWhole(tokens),
+  }));
+  markSplitTransactions(parsed, text, calls);
+  return parsed.map(({ statement }) => statement);
+}
+
+const MARK: Token = { kind: "word", text: "#", bare: true, start: 0, end: 0 };
+
+/** A comment can follow a complete statement or a comma of a `tx`, unless its mark could be the first argument. */
+function allowsComment(typed: readonly Token[]): boolean {
+  const tokens = withoutPrompt(typed);
+  if (tokens.at(-1)?.kind === "comma") return takesOperations(typed[0]?.text ?? "");
+  if (!isValid(tokens)) return false;
+  if (!isValid([...tokens, MARK])) return true;
+  // `put sign = #` takes one more word and no second one, unlike a list of keys that ends with "=".
+  if (tokens.at(-1)?.text === "=" && !isValid([...tokens, MARK, MARK])) return false;
+  const isRepeated = parseTokens(tokens).kind === "watch";
+  const [command = MARK, ...rest] = tokens.slice(isRepeated ? 2 : 0);
+  const { options = {}, names } = describe(commandNamed(command.text) ?? "help");
+  // A mark is never the name of a node. An option that `Arguments` does not know belongs to an argument, such as a constraint.
+  return names === "node" || tryOr(true, () => new Arguments(command, rest, "", options).hasMore);
 }
 
 /** Parses one statement that a shell has cut into words. `options` are those of the shell command around it. */

@@ -1,7 +1,9 @@
 /** Explains a line that lacks a comma or a semicolon, and shows the corrected line. */
 
 import { Problem } from "../../terminal/problem.js";
-import { quote } from "./arguments.js";
+import type { Statement } from "../statement.js";
+import { isOption, quote } from "./arguments.js";
+import { COMMENT_MARK } from "./file-calls.js";
 import { type CommandName, commandNamed, describe } from "./grammar.js";
 import { type Token, takesOperations } from "./tokens.js";
 
@@ -61,6 +63,45 @@ export function bothReadings(word: string, separated: string, quoted: string): s
   return `a semicolon may be missing before ${quote(word)}:\n  ${separated}\nIf you mean one statement, use quotes:\n  ${quoted}`;
 }
 
+type Parsed = { tokens: Token[]; statement: Statement };
+
+/** Marks the first `tx` or `race` of one operation that a write follows on its line, as in `tx add ann 100; add bob -100`. */
+export function markSplitTransactions(parsed: readonly Parsed[], text: string, calls: readonly string[]): void {
+  const corrected: Token[][] = [];
+  let open: Parsed | undefined;
+  let first: Statement | undefined;
+  let end: number | undefined;
+  for (const one of parsed) {
+    const { tokens, statement } = one;
+    const isSeparate = text.slice(end, tokens[0]?.start).includes("\n") || /^(tx|race|begin)$/.test(statement.kind);
+    if (isSeparate) open = undefined;
+    end = tokens.at(-1)?.end;
+    if (open && addOperations(one, open.tokens)) {
+      if (commandOf(tokens[0]) !== "check") first ??= open.statement;
+      continue;
+    }
+    corrected.push(tokens);
+    if (hasOneOperation(one)) open = one;
+  }
+  if (!first) return;
+  const line = [...calls, lineOf(corrected, false)].join("; ");
+  first.ambiguity = `a semicolon ends the \`${first.kind}\` after one operation. To include the others, use commas:\n  ${line}\nTo run them one after the other, put them on separate lines`;
+  first.runsAs = "separate transactions";
+}
+
+function hasOneOperation({ tokens, statement }: Parsed): boolean {
+  return "steps" in statement && statement.steps.length === 1 && commandOf(tokens[0]) !== "start";
+}
+
+/** Appends a statement to a `tx`, and returns whether it can be part of one. An ambiguous statement has its own error. */
+function addOperations({ tokens, statement: { kind, ambiguity } }: Parsed, list: Token[]): boolean {
+  if (ambiguity !== undefined || (kind !== "step" && kind !== "steps")) return false;
+  const [command = TX, ...names] = tokens;
+  if (kind === "step") list.push(COMMA, ...tokens);
+  else for (const name of names.filter((one) => !isOption(one))) list.push(COMMA, command, name);
+  return true;
+}
+
 /** Inserts a separator before each command name that follows a complete statement or operation. */
 function separate(tokens: readonly Token[], isValid: IsValid): { statements: Token[][]; gap: Gap | undefined } {
   let current: Token[] = [];
@@ -115,15 +156,22 @@ function quotingAdvice({ token, before }: Gap): string[] {
 
 /** The statements as the user can type them, at the prompt or in a shell. */
 function lineOf(statements: readonly (readonly Token[])[], inShell: boolean): string {
-  const line = statements.map((tokens) => tokens.map(typed).join("").trimStart()).join("; ");
+  const line = statements
+    .map((tokens) =>
+      tokens
+        .map((token) => typed(token, inShell))
+        .join("")
+        .trimStart(),
+    )
+    .join("; ");
   if (!inShell) return line;
   return /^[\w ,./:@=+-]*$/.test(line) ? `ayes ${line}` : `ayes exec '${line.replaceAll("'", "'\\''")}'`;
 }
 
 /** A token with the space before it, quoted if the prompt would otherwise read it differently. */
-function typed({ kind, text, bare, call }: Token): string {
+function typed({ kind, text, bare, call }: Token, inShell: boolean): string {
   if (kind === "comma") return ",";
   if (call) return ` ${text}`;
-  const isLiteral = bare && /^([{[].*|".*"|[^\s;'"\\]+)$/s.test(text);
+  const isLiteral = bare && !(inShell && COMMENT_MARK.test(text)) && /^([{[].*|".*"|[^\s;'"\\]+)$/s.test(text);
   return ` ${isLiteral ? text : JSON.stringify(text)}`;
 }

@@ -4,7 +4,7 @@ import { afterString } from "../../../runtime/encoding/text/json.js";
 import { LINE_END } from "../../../runtime/encoding/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Statement } from "../statement.js";
-import { callAt } from "./file-calls.js";
+import { COMMENT_MARK, callAt } from "./file-calls.js";
 
 /** A word of a statement. Positions count characters of the whole text. */
 export type Token = {
@@ -31,9 +31,12 @@ export function takesOperations(command: string): boolean {
   return /^(tx|start|race)$/i.test(command);
 }
 
+/** Whether a `#`, `--` or `//` that stands alone after these words of a statement begins a comment. */
+type AllowsComment = (tokens: readonly Token[]) => boolean;
+
 /** Cuts a text into statements that are not empty. Throws an unfinished `Problem` when a quote or bracket is open. */
-export function tokenize(text: string): Token[][] {
-  return new Scanner(text).statements();
+export function tokenize(text: string, allowsComment: AllowsComment = () => false): Token[][] {
+  return new Scanner(text, allowsComment).statements();
 }
 
 /** Takes words that a shell has cut as one statement. The first `--` ends the options. */
@@ -52,9 +55,14 @@ const CURLY: Readonly<Record<string, string>> = { "“": "”", "„": "“”",
 const ESCAPES: Record<string, string> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
 /** Between double quotes, JSON, a POSIX shell or JavaScript reads a backslash before one of these characters as that character. */
 const SELF_ESCAPED = "\"\\/$`'";
+/** Each mark costs a parse of its statement. A list such as `del` ends by its second mark, so the limit never makes a comment a key. */
+const MAX_MARKS = 100;
 
 class Scanner {
   readonly #text: string;
+  readonly #allowsComment: AllowsComment;
+  /** The number of comment marks that were words of the current statement. */
+  #marks = 0;
   #at = 0;
   /** Between the brackets of a call, commas and the closing bracket end words. */
   #isInCall = false;
@@ -63,8 +71,9 @@ class Scanner {
   /** The first invalid escape. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
   #badEscape: Problem | undefined;
 
-  constructor(text: string) {
+  constructor(text: string, allowsComment: AllowsComment) {
     this.#text = text;
+    this.#allowsComment = allowsComment;
   }
 
   statements(): Token[][] {
@@ -84,6 +93,7 @@ class Scanner {
   #endStatement(): void {
     if (this.#current.length > 0) this.#statements.push(this.#current);
     this.#current = [];
+    this.#marks = 0;
   }
 
   /** Skips blanks, and line ends that do not end the statement. Returns the next character. */
@@ -108,13 +118,19 @@ class Scanner {
   }
 
   #atComment(char: string): boolean {
-    if (this.#current.length > 0) return false;
-    return char === "#" || ["--", "//"].some((mark) => this.#text.startsWith(mark, this.#at));
+    if (this.#current.length === 0)
+      return char === "#" || ["--", "//"].some((mark) => this.#text.startsWith(mark, this.#at));
+    if (!COMMENT_MARK.test(this.#text.slice(this.#at, this.#at + 3))) return false;
+    if ((this.#expectsMore() || this.#marks < MAX_MARKS) && this.#allowsComment(this.#current)) return true;
+    this.#marks += 1;
+    return false;
   }
 
   #skipLine(): void {
     const end = this.#text.slice(this.#at).search(LINE_END);
     this.#at = end < 0 ? this.#text.length : this.#at + end;
+    // A lone carriage return ends a comment but no statement, so the words after it would become arguments.
+    if (!this.#expectsMore()) this.#endStatement();
   }
 
   /** Whether a command, or an operation of a `tx`, begins here. */

@@ -122,6 +122,33 @@ t.test("a statement that swallows the next one keeps its meaning, and shows both
   t.equal(parseWords(["del", "--", "a", "status"]).ambiguity, undefined);
 });
 
+t.test("a `tx` or `race` of one operation before a write is shown with commas", async (t) => {
+  const corrections = {
+    "tx add ann 100; add bob -100": "tx add ann 100, add bob -100",
+    "race put seat Ann; put seat Bob; get seat # it's a race": "race put seat Ann, put seat Bob; get seat",
+    "TX --id t check a exists; check b absent; put b 'x y' --ttl 5s;":
+      'TX --id t check a exists, check b absent, put b "x y" --ttl 5s',
+    "get a; tx put a 1; get b; del b c --yes; rm d": "get a; tx put a 1, del b, del c, rm d; get b",
+    "tx put a 1; put b 1; tx put c 1; write(f, x)": "tx put a 1, put b 1; tx put c 1, write(f, x)",
+    "delete(f); tx put(a, 1); put(b, 2)": "delete(f); tx put a 1, put b 2",
+    "ayes> tx put a 1; put b 2": "tx put a 1, put b 2",
+  };
+  const ambiguities = (text: string) => parse(text).flatMap(({ ambiguity }) => ambiguity ?? []);
+  for (const [typed, corrected] of Object.entries(corrections)) {
+    t.same(
+      ambiguities(typed).map((text) => text.split("\n")[1]?.trim()),
+      [corrected],
+    );
+    t.same(ambiguities(corrected), [], corrected);
+  }
+  const clear = [
+    ...["tx put a 1\nput b 2", "tx put a 1; # one\nput b 2", "tx put a 1, put b 2; put c 3", "put a 1; tx put b 2"],
+    ...["tx put a 1; get a; check a exists", "tx put a 1; tx put b 2", "tx put a 1; begin; put b 2; commit"],
+    "start T 2pc SET a 1; SET b 2",
+  ];
+  t.same(clear.flatMap(ambiguities), []);
+});
+
 t.test("a person's ambiguous line is refused as a whole, and a script's runs with a warning", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
@@ -135,6 +162,10 @@ t.test("a person's ambiguous line is refused as a whole, and a script's runs wit
   await run("put a 1; put b 1", true);
   t.match(await run("put c 1; del a put b 2", true), { code: 2, err: /^error: nothing was run/, keys: /^a,b$/ });
   t.match(await run("put c 1; del a put b 2", false), { code: 0, err: /^warning: .*semicolon/, keys: /^c$/ });
+  const split = "tx put d 1; del c";
+  t.match(await run(split, true), { code: 2, err: /^error: nothing was run.*\n +tx put d 1, del c\n/, keys: "c" });
+  t.match(await run(split, false), { code: 0, err: /^warning: this runs as separate transactions/, keys: "d" });
+  t.match(await run("tx put e 1, del d", true), { code: 0, err: "", keys: "e" });
 });
 
 t.test("put accepts the equals sign that traces show", async (t) => {

@@ -93,7 +93,7 @@ t.test("on a terminal with colours", { skip }, async (t) => {
   const screens = stdout.split("@@ ").slice(1);
   t.equal(screens.length, COMMANDS.length);
   for (const screen of screens.slice(0, 2)) t.ok(screen.includes("\u001b[32mcommitted"), "the terminal has colours");
-  t.match(screens[0], /leave the prompt|Separate statements on one line/, "the script has reached its end");
+  t.match(screens[0], /leave the prompt|Separate statements with/, "the script has reached its end");
   const shown = stripVTControlCharacters(stdout).split("\n");
   t.same(
     shown.filter((line) => /\\(u001b|x1b|033)|\^\[|\[\d{1,2}m/i.test(line)),

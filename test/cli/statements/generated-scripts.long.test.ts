@@ -1,0 +1,105 @@
+/** Comments, blank lines, last semicolons and Windows line ends change no script, and a clean script means what it meant in the last release. */
+
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { pathToFileURL } from "node:url";
+import { isDeepStrictEqual } from "node:util";
+import { Random } from "../../../cli/prove/simulation/random.js";
+import { pieces } from "../../../cli/statements/parsing/pieces.js";
+import { LAST_RELEASE } from "../../releases/corrections.js";
+import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
+import { rounds, seeds } from "../../sample.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
+import { MAIN } from "../ayes.js";
+import { generateScript } from "./script-generator.js";
+
+const folder = temporaryFolder(t);
+/** Transaction ids, times, and fields that depend on them. */
+const VARYING = /\b[0-9A-Z]{26}\b|\b\d{13}\b|(?<="(position|version)":")[^"]*|(?<="waited":)\w+/g;
+
+/** The statements of a script without their warnings. Throws its first error. */
+async function meaningOf(text: string, cut: typeof pieces = pieces): Promise<object[]> {
+  const found: object[] = [];
+  for await (const piece of cut(Readable.from([text]))) {
+    if (piece.problem) throw new Error(`${piece.problem.message} in ${JSON.stringify(piece.text)}`);
+    found.push(...piece.statements.map(({ ambiguity: _, runsAs: __, ...meaning }) => meaning));
+  }
+  return found;
+}
+
+/** Runs scripts on a new cluster. The results omit what differs between runs. */
+async function run(main: string, name: string, ...scripts: string[]): Promise<{ code: unknown; results: string[] }> {
+  const files = scripts.flatMap((text, index) => {
+    writeFileSync(join(folder, `${name}${index}.txt`), text);
+    return ["-f", `${name}${index}.txt`];
+  });
+  const words = [main, "--data", name, "--replicas", "1", "--json", "--continue", ...files];
+  const options = { cwd: folder, env: { HOME: folder }, maxBuffer: 2 ** 28 };
+  return new Promise((resolve) => {
+    execFile(process.execPath, words, options, (error, out) => {
+      const results = out.replace(VARYING, "0").trimEnd();
+      resolve({ code: error?.code ?? 0, results: results.split("\n") });
+    });
+  });
+}
+
+t.test(
+  "noise changes no statement, and the last release parses the clean scripts alike",
+  { skip: NO_HISTORY },
+  async (t) => {
+    const module = join(await releasedPackage(LAST_RELEASE), "dist/cli/statements/parsing/pieces.js");
+    const old = (await import(pathToFileURL(module).href)) as { pieces: typeof pieces };
+    const differing: object[] = [];
+    let statements = 0;
+    for (const seed of seeds(rounds(2000, 50_000))) {
+      const { clean, noisy } = generateScript(new Random(seed), false);
+      const meaning = await meaningOf(clean);
+      statements += meaning.length;
+      const others = [await meaningOf(noisy), await meaningOf(clean, old.pieces)];
+      if (!others.every((other) => isDeepStrictEqual(other, meaning))) differing.push({ seed, clean, noisy });
+    }
+    t.same(differing.slice(0, 3), []);
+    t.ok(statements > 10_000, `${statements} statements`);
+  },
+);
+
+t.test(
+  "the noisy scripts and the last release give the results of the clean scripts",
+  { skip: NO_HISTORY },
+  async (t) => {
+    const scripts = seeds(rounds(60, 1000)).map((seed) => generateScript(new Random(seed), true));
+    const all = (form: "clean" | "noisy"): string => scripts.map((script) => `${script[form]}scan\nls\n`).join("");
+    const expected = await run(MAIN, "clean", all("clean"));
+    t.ok(expected.results.filter((line) => line.includes('"committed"')).length > scripts.length);
+    t.same(await run(MAIN, "noisy", all("noisy")), expected);
+    t.same(
+      await run(join(await releasedPackage(LAST_RELEASE), "dist/bundled/cli-main.cjs"), "old", all("clean")),
+      expected,
+    );
+  },
+);
+
+t.test(
+  "a script that quits inside a transaction reports the rollback, and the next file cannot commit it",
+  async (t) => {
+    const quit = await run(
+      MAIN,
+      "quit",
+      "put a 1; quit\nput a 2\n",
+      "begin\nput a 3\nquit\ncommit\n",
+      "put b 1\ncommit\nscan\n",
+    );
+    t.equal(quit.code, 2);
+    t.same(
+      quit.results
+        .filter((line) => line.includes('"value"') && !line.includes('"outcome"'))
+        .map((line) => JSON.parse(line).value),
+      [1],
+    );
+    t.equal((await run(MAIN, "done", "begin; put a 1; commit; quit\n")).code, 0);
+    t.equal((await run(MAIN, "open", "begin; put a 1; quit\n")).code, 2);
+  },
+);
