@@ -80,6 +80,7 @@ function optionsIn(usage: string): Offered[] {
 
 // Each script finds the place in the same way: the known words so far.
 
+/** Without an offer, bash completes file names itself, and quotes them correctly. */
 function bash(places: readonly CompletionPoint[]): string {
   const offers = places.map(({ after, words, options }) => {
     return `    "${after}") words="${namesOf(words)}" options="${namesOf(options)}" ;;`;
@@ -92,16 +93,15 @@ function bash(places: readonly CompletionPoint[]): string {
     esac
   done
   case "$place $previous" in
-${valued(places, (values) => `COMPREPLY=($(compgen ${values === "" ? "-f" : `-W "${values}"`} -- "$current")); return`)}
+${valued(places, (values) => `COMPREPLY=($(compgen -W "${values}" -- "$current")); return`)}
   esac
   case "$place" in
 ${offers.join("\n")}
   esac
   if [[ "$current" == -* ]]; then words="$options"; fi
-  if [[ -z "$words" ]]; then COMPREPLY=($(compgen -f -- "$current")); return; fi
   COMPREPLY=($(compgen -W "$words" -- "$current"))
 }
-complete -F _ayes ayes
+complete -o default -F _ayes ayes
 `;
 }
 

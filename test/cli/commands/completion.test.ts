@@ -74,3 +74,16 @@ for (const [shell, ask] of Object.entries(ASK)) {
     }
   });
 }
+
+t.test("bash completes file names itself, so that it can quote a name with a space", async (t) => {
+  writeFileSync(join(folder, "my backup.ayes"), "");
+  const script = join(folder, "files.bash");
+  writeFileSync(script, completionScript(program, "bash"));
+  for (const typed of ["ayes restore my", "ayes up --config my"]) {
+    const { stdout } = spawnSync("bash", ["-c", `${ASK.bash?.(script, typed)}; complete -p ayes`], {
+      encoding: "utf8",
+      cwd: folder,
+    });
+    t.equal(stdout.trim(), "complete -o default -F _ayes ayes", typed);
+  }
+});
