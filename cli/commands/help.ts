@@ -1,21 +1,19 @@
 /** `ayes help` and `ayes --help`: an overview on one screen, the full list with `--all`, or the help of one command. */
 
-import { Help } from "commander";
+import { Help, type Option } from "commander";
 import { helpText, rowsText, topicNamed } from "../statements/parsing/grammar.js";
 import { type Command, helpColumns } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { wrapped } from "../terminal/width.js";
 import { promptOnlyText, promptStatement, refuseUnknown } from "./unknown-command.js";
 
-/** The commands that a new user needs first. With their headings, they fit a terminal of 80 by 24. */
-const COMMON: Readonly<Record<string, string>> = {
-  "Run a cluster:": "up repl status backup",
-  "Work with keys, files and jobs:": "put get scan del tx cp jobs",
-  "See the commit protocols at work:": "tour trace crash restart",
-};
+/** The commands that a new user needs first. With the options, they fit a terminal of 80 by 24. */
+const COMMON: readonly string[] = "up repl status backup put get scan tx cp jobs tour crash".split(" ");
+/** These options say how the cluster runs, so they come first. */
+const FIRST_OPTIONS: readonly string[] = ["--hosts", "--replicas", "--data"];
 
-const ALONE = "Without a command, `ayes` opens ./ayes-data with a prompt and the dashboard.";
-const MORE = "`ayes help --all` lists all commands, and `ayes help COMMAND` explains one.";
+const ALONE = "Without a command, `ayes` opens a cluster with a prompt and the dashboard:";
+const MORE = "See `ayes help --all` for all commands and options, or `ayes help COMMAND`.";
 
 const WITHOUT_COMMAND =
   "Without a command, `ayes` opens the cluster in ./ayes-data, or creates it, and starts a prompt and the dashboard. " +
@@ -55,20 +53,26 @@ function showCommand(program: Command, words: readonly string[]): void {
 }
 
 function overview(program: Command): string {
-  const groups = Object.entries(COMMON).map(([heading, names]) => {
-    const commands = names.split(" ").flatMap((name) => program.commands.filter((one) => one.name() === name));
-    return groupText(heading, commands, "restart".length);
-  });
-  return page([`${head(program)}\n${ALONE}`, groups.join("\n"), MORE]);
+  const options = optionsOf(program);
+  const first = rowsText(options.splice(0, FIRST_OPTIONS.length).map(({ flags, description }) => [flags, description]));
+  const others = `  ${options.map(({ long }) => long).join(" ")}`;
+  const commands = COMMON.flatMap((name) => program.commands.filter((one) => one.name() === name));
+  return page([head(program), [ALONE, first, others, groupText("Common commands:", commands), MORE].join("\n")]);
+}
+
+function optionsOf(program: Command): Option[] {
+  const all = new Help().visibleOptions(program);
+  const first = FIRST_OPTIONS.flatMap((flag) => all.filter(({ long }) => long === flag));
+  return [...first, ...all.filter((option) => !first.includes(option))];
 }
 
 function fullHelp(program: Command): string {
   const help = new Help();
   const width = Math.max(...program.commands.map((command) => command.name().length));
   const groups = groupsOf(program).map((group) => groupText(...group, width));
-  const options = help.visibleOptions(program).map((one) => [one.flags, help.optionDescription(one)] as const);
+  const options = optionsOf(program).map((one) => [one.flags, help.optionDescription(one)] as const);
   const more = "Run `ayes help COMMAND` for the options and examples of one command.";
-  return page([head(program), ...groups, WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rowsText(options)}`, more]);
+  return page([head(program), WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rowsText(options)}`, ...groups, more]);
 }
 
 function groupText(heading: string, commands: readonly Command[], width = 0): string {

@@ -100,7 +100,7 @@ class Screen {
 
 /** One line less than the screen has, so that it never scrolls. */
 function rowsOf(): number {
-  return Math.max(5, (process.stdout.rows ?? 1000) - 1);
+  return Math.max(5, (process.stdout.rows || 1000) - 1);
 }
 
 const NODE_HEADER = [

@@ -40,6 +40,7 @@ export class Command extends PlainCommand {
   override createHelp(): Help {
     const help = super.createHelp();
     help.boxWrap = wrapped;
+    help.helpWidth = helpColumns();
     help.commandDescription = (command) => {
       const summary = command.summary().replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
       return [summary, command.description()].filter(Boolean).join("\n\n");
@@ -85,7 +86,7 @@ export class Command extends PlainCommand {
   }
 }
 
-/** The width of help texts: that of the terminal, or 80 in a pipe. */
+/** The width of help texts: that of the terminal, or 80 in a pipe and on a terminal that reports no size. */
 export function helpColumns(): number {
   return (process.stdout.isTTY && process.stdout.columns) || 80;
 }

@@ -28,10 +28,7 @@ export function clusterOptions(command: Command): Command {
     )
     .option("--replicas <n>", "number of replicas (default: 3)", count)
     .option("--coordinators <n>", "number of coordinators (default: 1)", count)
-    .choice("--hosts <kind>", "run each node in a thread or in its own process (default: threads)", [
-      "threads",
-      "processes",
-    ])
+    .choice("--hosts <kind>", "run the nodes as threads or as processes (default: threads)", ["threads", "processes"])
     .addOption(
       protocol(
         "commit protocol for transactions that do not specify one (default: 2pc, or 3pc with --membership up-set)",

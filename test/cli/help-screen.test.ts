@@ -14,12 +14,12 @@ function tooWide(text: string): string[] {
   return text.split("\n").filter((line) => line.length > 80);
 }
 
-function helpOf(command: Command): string {
+function helpOf(command: Command, width = 80): string {
   let text = "";
   const writeOut = (part: string) => {
     text += part;
   };
-  command.configureOutput({ writeOut, getOutHelpWidth: () => 80 }).outputHelp();
+  command.configureOutput({ writeOut, getOutHelpWidth: () => width }).outputHelp();
   return text;
 }
 
@@ -32,15 +32,21 @@ t.test("the overview fits a terminal of 80 by 24, with a line for each common co
   t.equal(code, 0);
   t.ok(out.trimEnd().split("\n").length <= 24);
   t.same(tooWide(out), []);
-  t.match(out, /^Ayes commits .*\n\nRun a cluster:\n {2}up .*\n\n`ayes help --all` /s);
-  const rows = out.split("\n").filter((line) => line.startsWith("  "));
+  t.match(out, /^Ayes commits .*\nCommon commands:\n {2}up .*\nSee `ayes help --all` /s);
+  const flags: string[] = out.split("Common commands")[0]?.match(/--[a-z-]+/g) ?? [];
+  t.same(flags.slice(0, 3), ["--hosts", "--replicas", "--data"]);
+  t.same(
+    program.options.filter(({ long = "" }) => !flags.includes(long)),
+    [],
+  );
+  const rows = out.split("\n").filter((line) => /^ {2}[a-z]/.test(line));
   const lines = program.commands.map((command) => `${command.name()} ${command.summary()}`);
-  t.equal(rows.length, 15);
+  t.equal(rows.length, 12);
   t.same(
     rows.filter((row) => !lines.includes(row.trim().replace(/ +/, " "))),
     [],
   );
-  t.notMatch(out, /Others|up-set|register|\blab\b/);
+  t.notMatch(out, /Others|up-set|(?<!--)register|\blab\b/);
   t.equal((await runAyes(folder, ["help"])).out, out);
 });
 
@@ -81,6 +87,10 @@ t.test("the help of each command fits 80 columns and explains up-set and registe
     helps.filter(([, text]) => term.test(text) && !text.replace(/\s+/g, " ").includes(meaning)).map(([path]) => path);
   t.same(unexplained(/up-set/, "in-sync replicas"), []);
   t.same(unexplained(/\bregister\b/, "external decision log"), []);
+});
+
+t.test("a terminal that reports no width gets the help of 80 columns", async (t) => {
+  for (const command of program.commands.slice(0, 3)) t.equal(helpOf(command, 0), helpOf(command), command.name());
 });
 
 t.test("the help of a command says what it does, and what its arguments are", async (t) => {

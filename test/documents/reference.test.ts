@@ -1,4 +1,4 @@
-/** The documents list what there is, no more and no less. `npm run docs` writes the tables of commands and error codes anew. */
+/** The documents list what there is, no more and no less. `npm run docs` writes the generated tables anew. */
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import * as entry from "../../runtime/client.js";
 import { t } from "../tap.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";
-import { codeTable, commandTable, servedPaths, withTable } from "./reference.js";
+import { codeTable, commandTable, flagTable, servedPaths, statementTable, withTable } from "./reference.js";
 
 const ANEW = "`npm run docs` writes it anew";
 
@@ -114,6 +114,12 @@ t.test("each property and each code of an error", async (t) => {
 t.test("the commands of the shell", async (t) => {
   const page = textOf("docs/reference/cli.md");
   t.equal(withTable(page, "commands", commandTable()), page, ANEW);
+  t.equal(withTable(page, "flags", flagTable()), page, ANEW);
+});
+
+t.test("the statements of the prompt", async (t) => {
+  const page = textOf("docs/reference/prompt.md");
+  t.equal(withTable(page, "statements", statementTable()), page, ANEW);
 });
 
 t.test("each path in the reference for HTTP is served", async (t) => {

@@ -1,7 +1,9 @@
-/** The parts of the documents that are made from the program: tables of commands, routes and error codes. */
+/** The parts of the documents that are made from the program: tables of commands, flags, statements, routes and error codes. */
 
+import { Help } from "commander";
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
+import { COMMAND_NAMES, describe } from "../../cli/statements/parsing/grammar.js";
 import { open } from "../../cli/terminal/engine.js";
 import { ERRORS } from "../../runtime/api/error-codes.js";
 
@@ -14,6 +16,31 @@ export function commandTable(): string {
   }
   const rows = [...groups].map(([group, names]) => `| ${group} | ${names.join(", ")} |`);
   return ["| Purpose | Commands |", "|---|---|", ...rows].join("\n");
+}
+
+/** The flags of `ayes up`, as its help describes them. */
+export function flagTable(): string {
+  const up = createProgram(() => undefined).commands.find((command) => command.name() === "up");
+  const flags = up?.options.filter(({ hidden }) => !hidden) ?? [];
+  return table(
+    "Flag",
+    flags.map((flag) => [flag.flags, new Help().optionDescription(flag)]),
+  );
+}
+
+/** Every statement, as `help` describes it. */
+export function statementTable(): string {
+  return table(
+    "Statement",
+    COMMAND_NAMES.map(describe).map(({ usage, says }) => [usage, says]),
+  );
+}
+
+function table(head: string, rows: readonly (readonly [code: string, says: string])[]): string {
+  const lines = rows.map(
+    ([code, says]) => `| ${[`\`${code}\``, says].map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`,
+  );
+  return [`| ${head} | Effect |`, "|---|---|", ...lines].join("\n");
 }
 
 /** The codes that an application on `join` does not get. */

@@ -18,7 +18,7 @@ export function showScreen(board: Board, seed: number, stream: WriteStream): () 
   const timer = setInterval(() => {
     const lines = linesOf(board, seed, rates.of(board.tally));
     wipe();
-    stream.write(lines.map((line) => `${line.slice(0, Math.max(20, stream.columns - 1))}\n`).join(""));
+    stream.write(lines.map((line) => `${line.slice(0, Math.max(20, (stream.columns || 80) - 1))}\n`).join(""));
     drawn = lines.length;
   }, EVERY_MS);
   return () => {
