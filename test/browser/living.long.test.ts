@@ -32,7 +32,7 @@ function seeLog(visit: Visit, node: string): Promise<void> {
 async function writeTravels(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.see(card("n1"), /replica.*process \d+.*mailbox 0.*unlocked.*write-ahead log/);
   await stage.run("put stock 8");
-  await visit.see(`${showing("present")} .caption`, "The last write was put stock = 8");
+  await visit.see(`${showing("present")} .caption`, "Last transaction: put stock = 8");
   for (const words of [/sends PREPARE/, /vote.? YES/, /sends COMMIT/]) await stepTo(visit, words);
   await visit.see(`${showing("frame")} [data-member=n1] .stored`, /^stock\s*$/);
   await visit.press("Now", ".living");
@@ -60,7 +60,7 @@ function stepTo(visit: Visit, words: RegExp): Promise<void> {
 async function applicationWriteIsStepped(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await seeLog(visit, "n1");
   await stage.tell("v1/transactions", { operations: [{ op: "put", key: "counted", value: 1 }], ...GENEROUS });
-  await visit.see(`${showing("present")} .caption`, "The last write was put counted = 1");
+  await visit.see(`${showing("present")} .caption`, "Last transaction: put counted = 1");
   await stepTo(visit, /PREPARE/);
   await visit.see(".living .subject", "put counted = 1. Two-phase commit in which the client counts the votes.");
   await stepTo(visit, /This is the commit point\. Every replica/);
@@ -70,7 +70,7 @@ async function applicationWriteIsStepped(t: Test, visit: Visit, stage: Stage): P
   await visit.press("One step back", ".living");
   await visit.miss(".living .caption :text('sends COMMIT')");
   await visit.press("Play", ".living");
-  await visit.see(`${showing("present")} .caption`, "The last write was put counted = 1");
+  await visit.see(`${showing("present")} .caption`, "Last transaction: put counted = 1");
   t.same(await visit.page.evaluate(CUT_OFF), []);
 }
 
@@ -140,7 +140,7 @@ async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<
 async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await seeLog(visit, "n2");
   await stage.run("put stock 8");
-  await visit.see(`${showing("present")} .caption`, "The last write");
+  await visit.see(`${showing("present")} .caption`, "Last transaction");
   const other = await Stage.begin(t, ["--replicas", "1"]);
   await visit.page.route("**/v1/status?*", async (route) => route.fulfill({ json: await other.ask("v1/status") }));
   await visit.miss(card("n2"));
@@ -158,14 +158,14 @@ async function loadShowsRates(_t: Test, visit: Visit, stage: Stage): Promise<voi
   isLoaded = false;
   await load;
   await stage.run("put last 1");
-  await visit.see(`${showing("present")} .caption`, "The last write was put last = 1");
+  await visit.see(`${showing("present")} .caption`, "Last transaction: put last = 1");
 }
 
 async function nineReplicasFit(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.page.emulateMedia({ reducedMotion: "reduce" });
   await seeLog(visit, "n9");
   await stage.block();
-  await visit.see(`${showing("present")} .caption`, /^Blocked.*The write was/);
+  await visit.see(`${showing("present")} .caption`, /^Blocked.*Transaction: /);
   await visit.page.setViewportSize(LAPTOP);
   await visit.see("[data-tone=blocked]");
   await fitsLaptop(t, visit);

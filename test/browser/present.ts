@@ -90,7 +90,7 @@ export async function readmeIsTyped(t: Test, visit: Visit, stage: Stage): Promis
   await visit.see(`${PRESENT} .caption`, /^n2 restarted and replayed its log/);
   await visit.miss(".living button:text('Pause replay')");
   await stage.run("put tea 1");
-  await visit.see(`${PRESENT} .caption`, /^Committed.*The last write was put tea = 1/);
+  await visit.see(`${PRESENT} .caption`, /^Committed.*Last transaction: put tea = 1/);
 }
 
 async function seeStock(visit: Visit, value: number): Promise<void> {
@@ -164,7 +164,7 @@ export async function hiddenTabCatchesUp(t: Test, browser: Browser, stage: Stage
   await stage.run("put unseen 1");
   await page.evaluate("const now = Date.now; Date.now = () => now() + 3600000; undefined");
   await page.unrouteAll({ behavior: "wait" });
-  await visit.see(`${PRESENT} .caption`, "The last write was put unseen = 1");
+  await visit.see(`${PRESENT} .caption`, "Last transaction: put unseen = 1");
   t.same(visit.wrongs, []);
   await page.close();
 }

@@ -25,14 +25,14 @@ if (browser) {
   const caption = `${present} .caption`;
 
   t.test("a page that is opened later knows the last write, and tells of no earlier run", async () => {
-    await visit.see(caption, /^Committed.*The last write was put tea = 5/);
+    await visit.see(caption, /^Committed.*Last transaction: put tea = 5/);
     // The status lists the ends of the killed nodes only after the page has read a trace.
     for (let polls = 0; polls < 3; polls += 1) await visit.page.waitForResponse(/v1\/status/);
-    await visit.see(caption, /^Committed.*The last write was put tea = 5/);
+    await visit.see(caption, /^Committed.*Last transaction: put tea = 5/);
     await visit.see("[data-member=n1] .stored", "tea 5");
     await visit.see(".living button[aria-disabled=false]", "Replay slowly");
     await stage.run("del tea");
-    await visit.see(caption, /^Committed.*The last write was delete tea/);
+    await visit.see(caption, /^Committed.*Last transaction: delete tea/);
     await visit.see("[data-member=n1] .stored", "tea not set");
   });
 

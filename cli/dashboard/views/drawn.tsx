@@ -158,12 +158,6 @@ type CostProps = { costs: Costs; isCut: boolean };
 
 function Cost({ costs, isCut }: CostProps) {
   const { messages, forcedWrites, rounds, formula, disturbed, spans } = costs;
-  const without = disturbed ? "undisturbed" : "theory";
-  const beside = (count: number, theory: number | undefined, says: string | undefined) => (
-    <>
-      <b>{count}</b> {theory !== undefined && <span class="faint">{`${without}: ${says} = ${theory}`}</span>}
-    </>
-  );
   return (
     <div class="card">
       <h2>{variantText(costs)}</h2>
@@ -171,10 +165,12 @@ function Cost({ costs, isCut }: CostProps) {
         <dt>Messages</dt>
         <dd>
           {isCut && "over "}
-          {beside(messages, formula?.messages, formula?.says.messages)}
+          <b>{messages}</b>
         </dd>
         <dt>Flushed writes</dt>
-        <dd>{beside(forcedWrites, formula?.forcedWrites, formula?.says.forcedWrites)}</dd>
+        <dd>
+          <b>{forcedWrites}</b>
+        </dd>
         <dt>Message delays</dt>
         <dd>
           {rounds.toAnswer > 0 && (
@@ -191,6 +187,12 @@ function Cost({ costs, isCut }: CostProps) {
           </>
         ))}
       </dl>
+      {formula && (
+        <p class="faint">
+          {`${disturbed ? "Without a crash" : "In theory"}, n participants need ${formula.says.messages} = ${formula.messages} messages `}
+          {`and ${formula.says.forcedWrites} = ${formula.forcedWrites} flushed writes.`}
+        </p>
+      )}
     </div>
   );
 }

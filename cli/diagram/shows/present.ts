@@ -49,10 +49,10 @@ export function presentCaption(status: Status, latest: Replay | undefined): Pres
       forcedIn(one).length > 0 ? [heuristicsIn(one).says, ...waitsIn(one, status)] : [],
     );
     const ending = sentences(...forced) || (isOutdated(latest, status) ? "The write is under way." : latest.ending);
-    return { says: sentences(...absent.map(stateText), ending), means: `The last write was ${latest.title}.` };
+    return { says: sentences(...absent.map(stateText), ending), means: `Last transaction: ${latest.title}.` };
   }
   const story = crashCaption(interrupting, diagram, status, absent.map(stateText));
-  return { ...story, means: `${story.means} The write was ${latest.title}.` };
+  return { ...story, means: `${story.means} Transaction: ${latest.title}.` };
 }
 
 /** Whether a participant that had finished its part has passed the outcome on after its restart. */
