@@ -1,6 +1,5 @@
 /** The parts of the documents that are made from the program: tables of commands, flags, statements, routes and error codes. */
 
-import { Help } from "commander";
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
 import { COMMAND_NAMES, describe } from "../../cli/statements/parsing/grammar.js";
@@ -20,11 +19,13 @@ export function commandTable(): string {
 
 /** The flags of `ayes up`, as its help describes them. */
 export function flagTable(): string {
-  const up = createProgram(() => undefined).commands.find((command) => command.name() === "up");
-  const flags = up?.options.filter(({ hidden }) => !hidden) ?? [];
+  const program = createProgram(() => undefined);
+  const help = program.createHelp();
+  const flags =
+    program.commands.find((command) => command.name() === "up")?.options.filter(({ hidden }) => !hidden) ?? [];
   return table(
     "Flag",
-    flags.map((flag) => [flag.flags, new Help().optionDescription(flag)]),
+    flags.map((flag) => [flag.flags, help.optionDescription(flag)]),
   );
 }
 

@@ -73,12 +73,13 @@ t.test("the request language of the course", async (t) => {
   t.same(parse("delete( A )"), [{ kind: "step", step: { kind: "rm", path: "A" } }]);
   t.same(parse("read(a, b)"), [{ kind: "readFile", path: "a, b", options: {} }]);
   t.same(parse("// put a 1"), []);
+  t.same(parse("read(A) # why"), parse("read(A)"));
   const bad: [string, RegExp][] = [
     ["write(A)", /the text is missing \(usage: write\(FILE, TEXT\)\)/],
     ["write(, x)", /the file is missing/],
     ["read()", /the file is missing/],
     ["write(A, x", /must end with \)/],
-    ["read(A) # why", /must end with \)/],
+    ["read(A) why", /must end with \)/],
     ["append(A, x)", /unknown command/],
   ];
   for (const [text, message] of bad) t.throws(() => parse(text), { message });

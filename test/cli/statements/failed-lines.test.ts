@@ -80,3 +80,18 @@ t.test("statements that are skipped on a line fail their transaction", async (t)
     t.same((await enter("paste", [line, "put b 1", "commit", ...NEXT])).keys, ["next"], line);
   }
 });
+
+t.test(
+  "a script that quits inside a transaction reports the rollback, and the next file cannot commit it",
+  async (t) => {
+    const output = new PassThrough();
+    const printer = new Printer(viewOf({}, {}, ""), output, output);
+    const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer);
+    const run = (text: string) => runLines(Readable.from([text]), runner, printer, { keepGoing: true });
+    t.equal(await run(`${BEGIN}; put quit/a 1; commit; quit\nput quit/b 1`), 0);
+    t.equal(await run(`${BEGIN}\nput quit/c 1\nquit\ncommit`), 2);
+    t.match(bufferedText(output), /inside an open transaction, which was rolled back/);
+    await run("put quit/d 1\ncommit");
+    t.same(await cluster.keys("quit/"), ["quit/a"]);
+  },
+);

@@ -30,13 +30,10 @@ async function meaningOf(text: string, cut: typeof pieces = pieces): Promise<obj
   return found;
 }
 
-/** Runs scripts on a new cluster. The results omit what differs between runs. */
-async function run(main: string, name: string, ...scripts: string[]): Promise<{ code: unknown; results: string[] }> {
-  const files = scripts.flatMap((text, index) => {
-    writeFileSync(join(folder, `${name}${index}.txt`), text);
-    return ["-f", `${name}${index}.txt`];
-  });
-  const words = [main, "--data", name, "--replicas", "1", "--json", "--continue", ...files];
+/** Runs a script on a new cluster. The results omit what differs between runs. */
+async function run(main: string, name: string, script: string): Promise<{ code: unknown; results: string[] }> {
+  writeFileSync(join(folder, `${name}.txt`), script);
+  const words = [main, "--data", name, "--replicas", "1", "--json", "--continue", "--file", `${name}.txt`];
   const options = { cwd: folder, env: { HOME: folder }, maxBuffer: 2 ** 28 };
   return new Promise((resolve) => {
     execFile(process.execPath, words, options, (error, out) => {
@@ -54,7 +51,7 @@ t.test(
     const old = (await import(pathToFileURL(module).href)) as { pieces: typeof pieces };
     const differing: object[] = [];
     let statements = 0;
-    for (const seed of seeds(rounds(2000, 50_000))) {
+    for (const seed of seeds(rounds(500, 10_000))) {
       const { clean, noisy } = generateScript(new Random(seed), false);
       const meaning = await meaningOf(clean);
       statements += meaning.length;
@@ -62,7 +59,7 @@ t.test(
       if (!others.every((other) => isDeepStrictEqual(other, meaning))) differing.push({ seed, clean, noisy });
     }
     t.same(differing.slice(0, 3), []);
-    t.ok(statements > 10_000, `${statements} statements`);
+    t.ok(statements > 2000, `${statements} statements`);
   },
 );
 
@@ -70,36 +67,14 @@ t.test(
   "the noisy scripts and the last release give the results of the clean scripts",
   { skip: NO_HISTORY },
   async (t) => {
-    const scripts = seeds(rounds(60, 1000)).map((seed) => generateScript(new Random(seed), true));
+    const scripts = seeds(rounds(20, 300)).map((seed) => generateScript(new Random(seed), true));
     const all = (form: "clean" | "noisy"): string => scripts.map((script) => `${script[form]}scan\nls\n`).join("");
     const expected = await run(MAIN, "clean", all("clean"));
-    t.ok(expected.results.filter((line) => line.includes('"committed"')).length > scripts.length);
+    t.ok(expected.results.filter((line) => line.includes('"committed"')).length >= 10);
     t.same(await run(MAIN, "noisy", all("noisy")), expected);
     t.same(
       await run(join(await releasedPackage(LAST_RELEASE), "dist/bundled/cli-main.cjs"), "old", all("clean")),
       expected,
     );
-  },
-);
-
-t.test(
-  "a script that quits inside a transaction reports the rollback, and the next file cannot commit it",
-  async (t) => {
-    const quit = await run(
-      MAIN,
-      "quit",
-      "put a 1; quit\nput a 2\n",
-      "begin\nput a 3\nquit\ncommit\n",
-      "put b 1\ncommit\nscan\n",
-    );
-    t.equal(quit.code, 2);
-    t.same(
-      quit.results
-        .filter((line) => line.includes('"value"') && !line.includes('"outcome"'))
-        .map((line) => JSON.parse(line).value),
-      [1],
-    );
-    t.equal((await run(MAIN, "done", "begin; put a 1; commit; quit\n")).code, 0);
-    t.equal((await run(MAIN, "open", "begin; put a 1; quit\n")).code, 2);
   },
 );

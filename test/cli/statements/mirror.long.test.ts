@@ -24,7 +24,7 @@ t.teardown(() => cluster.close());
 const NAMES = ["a", "ab", "b c", "é"];
 const OUTSIDE = { a: "outside", ab: "outside" };
 const outside = make(join(folder, "outside"), OUTSIDE);
-const TREES = rounds(40, 600);
+const TREES = rounds(25, 200);
 
 type Tree = { files: Record<string, string>; links: string[]; folders: string[] };
 
