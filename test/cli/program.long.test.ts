@@ -120,7 +120,7 @@ t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t
 t.test("help and version", async (t) => {
   t.match(await ayes(["--version"]), { code: 0, out: /^\d+\.\d+\.\d+\n$/ });
   const run = repeater(t, folder);
-  t.match(await run(["--help"]), { code: 0, out: /Run a cluster:\n +up / });
+  t.match(await run(["--help"]), { code: 0, out: /Common commands:\n +up / });
   for (const command of ["up", "repl", "exec", "run", "status", "bench", "put", "tx", "crash", "completion"]) {
     t.match(await run(["help", command]), { code: 0, out: /Examples\n {2}\$ / }, command);
   }

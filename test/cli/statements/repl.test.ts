@@ -295,7 +295,7 @@ t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { sk
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const person = new Terminal(t, folder, ["--replicas", "2"]);
   await person.see(/ayes> /);
-  person.type("validator n2 person; tx --id lunch --deadline 600000 put lunch pizza; put after 1\r");
+  person.type("validator n2 person; tx --id lunch --deadline 600000 put lunch pizza; tx put after 1\r");
   await person.see(/still waiting: a person must vote for n2, at another prompt: vote n2 lunch commit\. Ctrl-C/);
   person.type("\u0003");
   await person.see(/unknown {2}lunch {2}cancelled.*Ctrl-C ended the wait.*run: outcome lunch.*skipped.*ayes> /s);
