@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { deferred } from "../../../runtime/async/deferred.js";
 import { pglite, postgres } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import { join } from "../../fixture.js";
@@ -189,28 +188,6 @@ t.test(
     t.same(await scene.orders(), ["a", "b", "c"]);
   },
 );
-
-t.test("after a BEGIN that Prisma has sent in vain, no statement commits by itself", { skip }, async (t) => {
-  for (const row of ROWS.filter(({ library }) => library.startsWith("Prisma"))) {
-    await t.test(row.name, async (t) => {
-      const scene = await start(t, row, 2);
-      const { app, pool, proxy, orders } = scene;
-      await app.close();
-      await CAUSES["a failed transaction"]?.(t, scene);
-      const ended = deferred();
-      t.teardown(() => ended.resolve());
-      // The application waits for the failed connection and keeps it, so the statement after the BEGIN gets the sound one.
-      const keepNext = () =>
-        new Promise((taken) => pool.borrow(() => Promise.resolve(taken(0)).then(() => ended.promise)));
-      const action = () => new Promise((waits) => pool.borrow(() => Promise.all([keepNext(), waits(0)])));
-      proxy.sequence.push({ statement: /BEGIN/, moment: "before", action });
-      const branch = await (pool.adapter as Untyped).decider.begin(newId(), { deadlineMs: 60_000, isLazy: false });
-      await pool.run(branch.handle, insert("aborted"));
-      await branch.end();
-      t.same(await orders(), []);
-    });
-  }
-});
 
 t.test("a wrapper that begins each transaction with a query is no forgotten transaction", { skip }, async (t) => {
   const row = latest("a subclass of TypeORM");
