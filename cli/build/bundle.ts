@@ -109,6 +109,8 @@ async function bundleAll(): Promise<void> {
 }
 
 async function bundle(entries: readonly string[], dir: string, { output, placeOf }: Form): Promise<void> {
+  // Otherwise the bundler's allocator keeps 50 MB that it has freed.
+  process.env.MIMALLOC_PURGE_DELAY = "0";
   const { rolldown } = await import("rolldown");
   // Only the library runs in the application's thread, where a test can install fake timers.
   const hasRealTimers = entries.includes(CLIENT);

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 const { devDependencies } = JSON.parse(readFileSync("package.json", "utf8"));
 if (Object.keys(devDependencies).some((name) => !existsSync(`node_modules/${name}/package.json`))) {
   console.error("Installing the packages of the tests. This happens once after `npm ci`.");
-  // `npm pack --json` owns the standard output, and `npm publish --dry-run` would pass its flag on.
-  const command = "npm install --include=dev --no-save --no-dry-run --ignore-scripts --no-audit --no-fund";
+  // The standard output is for the results of the tests.
+  const command = "npm install --include=dev --no-save --ignore-scripts --no-audit --no-fund";
   process.exitCode = spawnSync(command, { shell: true, stdio: ["ignore", 2, 2] }).status ?? 1;
 }
