@@ -21,6 +21,7 @@ import { Retries } from "../retries.js";
 import { readAnswer, writeArguments } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
+import { withWindows } from "./transfer-window.js";
 
 /** How long to wait for a cluster that is being opened. */
 const OPENING_MS = 15_000;
@@ -91,7 +92,7 @@ function partsOver(calls: LinkCalls): Parts {
       await ask(calls, "foresee", [crossing, how]);
     },
   };
-  return { ...parts, cluster, decisions };
+  return { ...parts, cluster, decisions, traffic: withWindows(parts.traffic) };
 }
 
 function onlyEmbedded(method: string, route: string): never {
