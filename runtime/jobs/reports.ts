@@ -3,6 +3,7 @@
 import type { Log } from "../api/log.js";
 import { Outages } from "../diagnostics/outages.js";
 import { printable, warn } from "../diagnostics/warnings.js";
+import { Bounded } from "../support/bounded-map.js";
 import { compact } from "../support/defined-properties.js";
 import type { ClaimedJob, Ending, JobRecord } from "./job-store.js";
 import type { AttemptMeter, AttemptOutcome } from "./observability/attempt-meter.js";
@@ -15,7 +16,7 @@ export class JobReports {
   readonly meter: AttemptMeter;
   readonly #log: Log | undefined;
   /** By queue, when a job that waits for a commit was last reported. */
-  readonly #pendingAt = new Map<string, number>();
+  readonly #pendingAt = new Bounded<number>(10_000);
 
   constructor(log: Log | undefined, meter: AttemptMeter) {
     this.meter = meter;

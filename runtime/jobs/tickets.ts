@@ -21,6 +21,7 @@ import { type Jobs, jobsIn } from "./jobs.js";
 import { outcomeOf } from "./observability/attempt-meter.js";
 import { attemptsFor, crashOf, DAY_MS, DEFAULT_POLICY, deadLetterOf, failureOf } from "./policy.js";
 import { checkProgress, writeProgress } from "./progress.js";
+import { QueueMap } from "./queue-map.js";
 import { undoingOf } from "./sagas/inspection.js";
 import { mayBeRefused } from "./sagas/sagas.js";
 import { ScheduleTimer } from "./schedule-timer.js";
@@ -84,15 +85,14 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
 }
 
 /** By queue and `onFailure`. The requests of a burst share these runs. */
-const maintenance = new WeakMap<Jobs, Map<string, SharedRuns<number>>>();
+const maintenance = new WeakMap<Jobs, QueueMap<SharedRuns<number>>>();
 
 /** Does the work of a worker's other loops, because the queue may have no other worker. Resolves with when that is due again. */
 function maintain(jobs: Jobs, { queue, onFailure }: Request): Promise<number> {
   const name = `${queue}${SEPARATOR}${onFailure ?? ""}`;
-  const all = maintenance.get(jobs) ?? new Map<string, SharedRuns<number>>();
-  const runs = all.get(name) ?? new SharedRuns(() => rescueAndFire(jobs, queue, onFailure));
-  maintenance.set(jobs, all.set(name, runs));
-  return runs.run();
+  const all = maintenance.get(jobs) ?? new QueueMap<SharedRuns<number>>();
+  maintenance.set(jobs, all);
+  return all.of(name, () => new SharedRuns(() => rescueAndFire(jobs, queue, onFailure))).run();
 }
 
 async function rescueAndFire({ store, sagas, keys, meter }: Jobs, queue: string, onFailure?: string): Promise<number> {

@@ -37,6 +37,7 @@ import { FirstUse } from "./first-use.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, mayShare, type Question, readsFiles } from "./reads.js";
+import { UnknownWrites } from "./unknown-writes.js";
 import { type KeyPart, KeyWriter } from "./writes.js";
 
 const WAITING_JOBS = hiddenKey(["waiting"]);
@@ -68,10 +69,7 @@ export class SqlKeys {
   #found: Home | undefined;
   /** The transactions in progress, by the ids that their callers know. */
   readonly #running = new Set<string>();
-  /** The attempts whose outcome is unknown, by the same ids. */
-  readonly #unknown = new Map<string, string[]>();
-  /** The fingerprints of those that had no `id`, until they are known to have aborted. */
-  readonly #unnamed = new Map<string, string>();
+  readonly #unknown = new UnknownWrites();
 
   constructor(coordinator: Coordinator, homes: KeyHomes, jobs: JobCommits) {
     this.#jobs = jobs;
@@ -192,13 +190,14 @@ export class SqlKeys {
 
   /** A write without an `id` leaves no idempotency record. So if it ended as unknown, a repetition under its id asks for the outcome. */
   async #earlierUnnamed(txn: string, request: Request): Promise<Result | undefined> {
-    if (!this.#unnamed.has(txn)) return undefined;
+    const write = this.#unknown.get(txn);
+    if (write?.fingerprint === undefined && !this.#unknown.mayHaveDropped(txn)) return undefined;
     const { outcome } = await this.outcome(txn);
     if (outcome === "expired") return { outcome: "unknown", txn, why: { code: "expired" } };
     // After an abort, the id belongs to the first request that commits its record.
-    if (outcome === "aborted") this.#unnamed.delete(txn);
-    if (outcome !== "committed" || !this.#unnamed.has(txn)) return undefined;
-    if (this.#unnamed.get(txn) !== sqlRecord.encode(request)) throw idReused(txn);
+    if (write && outcome === "aborted") write.fingerprint = undefined;
+    if (outcome !== "committed" || (write && write.fingerprint === undefined)) return undefined;
+    if (write && write.fingerprint !== sqlRecord.encode(request)) throw idReused(txn);
     return { outcome, txn };
   }
 
@@ -256,7 +255,7 @@ export class SqlKeys {
     const query = tables.dialect.onPrimary(`select 1 as one from ${table} where txn = ${said} limit 1`);
     const isThere = values[0] ?? (await tables.ask(query))[0];
     if (isThere) return { outcome: "committed", txn };
-    const attempts = this.#unknown.get(txn);
+    const attempts = this.#unknown.get(txn)?.attempts;
     if (!attempts) return { outcome: "expired", txn };
     // The deciding database may differ from the one that holds the keys.
     const { asDecider } = this.#coordinator.defaultDecider ?? member;
@@ -301,8 +300,8 @@ export class SqlKeys {
     this.#running.add(id);
     try {
       const result = withPosition(await commitDecidedByDatabase(branches, keys), keys);
-      if (result.outcome === "unknown") this.#unknown.set(id, [...(this.#unknown.get(id) ?? []), txn]);
-      if (result.outcome === "unknown" && request && id === txn) this.#unnamed.set(txn, sqlRecord.encode(request));
+      if (result.outcome === "unknown")
+        this.#unknown.add(id, txn, request && id === txn ? sqlRecord.encode(request) : undefined);
       return result;
     } finally {
       this.#running.delete(id);

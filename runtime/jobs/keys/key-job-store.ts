@@ -26,6 +26,7 @@ import type {
 } from "../job-store.js";
 import { commit, entriesOf, scannerOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
+import { QueueMap } from "../queue-map.js";
 import type { BulkChange } from "../selection/summary.js";
 import { changeMany } from "./bulk-changes.js";
 import type { ClaimOrder } from "./claiming.js";
@@ -78,7 +79,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   readonly #heartbeats: Heartbeats;
   readonly #lost: LostClaims;
   readonly #polls = new Semaphore(POLL_CONCURRENCY);
-  readonly #queues = new Map<string, QueueState>();
+  readonly #queues = new QueueMap<QueueState>(({ monitor, subscribers }) => subscribers.size > 0 || monitor.hasLeases);
 
   constructor(keys: KeyAccess, outages: Outages, dispatcher: Dispatcher = new LocalDispatcher(keys, outages)) {
     this.dispatcher = dispatcher;
@@ -225,12 +226,10 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   }
 
   #stateOf(queue: string): QueueState {
-    let state = this.#queues.get(queue);
-    if (!state) {
-      state = { monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue), subscribers: new Map() };
-      this.#queues.set(queue, state);
-    }
-    return state;
+    return this.#queues.of(queue, () => ({
+      monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue),
+      subscribers: new Map(),
+    }));
   }
 }
 

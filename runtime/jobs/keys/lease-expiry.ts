@@ -35,6 +35,11 @@ export class LeaseMonitor {
     this.#queue = queue;
   }
 
+  /** Whether the last poll has found leases. They can expire only if the next poll compares them with that one. */
+  get hasLeases(): boolean {
+    return this.#observations.size > 0;
+  }
+
   /** Notes that some process may have claimed a job. Returns whether the caller of `expired` must be notified. */
   noteClaim(): boolean {
     this.#hasClaims = true;

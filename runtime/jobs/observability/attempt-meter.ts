@@ -4,6 +4,7 @@ import { Buckets } from "../../diagnostics/histogram.js";
 import type { Metric } from "../../diagnostics/prometheus.js";
 import { format } from "../../diagnostics/scrape.js";
 import type { ClaimedJob, Ending, NewJob } from "../job-store.js";
+import { QueueMap } from "../queue-map.js";
 
 /** From a millisecond to an hour. */
 const BOUNDS_MS = [
@@ -30,6 +31,8 @@ export class QueueMeter {
   lostLeases = 0;
   expiredLeases = 0;
   duplicates = 0;
+  /** The workers of this process that report to this meter. */
+  readonly workers: Set<object> = new Set();
 
   noteClaim({ sentAt, dueAt, startedAt }: ClaimedJob): void {
     this.waits.add(Math.max(0, startedAt - Math.max(sentAt, dueAt)));
@@ -93,15 +96,10 @@ function counter(name: string, field: "lostLeases" | "expiredLeases" | "duplicat
 }
 
 export class AttemptMeter {
-  readonly #queues = new Map<string, QueueMeter>();
+  readonly #queues = new QueueMap<QueueMeter>(({ workers }) => workers.size > 0);
 
   of(queue: string): QueueMeter {
-    let meter = this.#queues.get(queue);
-    if (!meter) {
-      meter = new QueueMeter();
-      this.#queues.set(queue, meter);
-    }
-    return meter;
+    return this.#queues.of(queue, () => new QueueMeter());
   }
 
   /** Call this when the jobs have been committed, or inserted in a transaction of the application. */
@@ -111,8 +109,9 @@ export class AttemptMeter {
 
   /** Appends these metrics. The text of a server can have the same metrics for its own workers, and no name may appear twice. */
   async addTo(text: string): Promise<string> {
-    if (this.#queues.size === 0) return text;
-    return `${text.replace(OWN_LINE, "").trimEnd()}\n\n${await format(ATTEMPT_METRICS, [...this.#queues])}`;
+    const meters = this.#queues.entries();
+    if (meters.length === 0) return text;
+    return `${text.replace(OWN_LINE, "").trimEnd()}\n\n${await format(ATTEMPT_METRICS, meters)}`;
   }
 }
 

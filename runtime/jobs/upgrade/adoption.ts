@@ -6,6 +6,7 @@ import { draftOf } from "../job-draft.js";
 import type { KeyAccess } from "../job-store.js";
 import { commit, isTooLarge } from "../key-requests.js";
 import { findUnfinished, takeJobs } from "../keys/transfer.js";
+import { QueueMap } from "../queue-map.js";
 
 /** A job needs up to four reads, and a transaction function can make 1,000. */
 const MAX_BATCH_SIZE = 200;
@@ -26,7 +27,7 @@ type QueueState = {
 export class Adoption {
   readonly #keys: KeyAccess;
   readonly #outages: Outages;
-  readonly #queues = new Map<string, QueueState>();
+  readonly #queues = new QueueMap<QueueState>();
 
   constructor(keys: KeyAccess, outages: Outages) {
     this.#keys = keys;
@@ -91,14 +92,11 @@ export class Adoption {
   }
 
   #stateOf(queue: string): QueueState {
-    let state = this.#queues.get(queue);
-    if (!state) {
+    return this.#queues.of(queue, () => {
       const health = this.#outages.loop(
         `jobs of queue ${queue} that are stored as keys cannot be moved to the job table`,
       );
-      state = { mayHaveJobs: true, isCaughtUp: false, batchSize: FIRST_BATCH_SIZE, retryAt: 0, health };
-      this.#queues.set(queue, state);
-    }
-    return state;
+      return { mayHaveJobs: true, isCaughtUp: false, batchSize: FIRST_BATCH_SIZE, retryAt: 0, health };
+    });
   }
 }

@@ -133,7 +133,12 @@ export class Worker {
     }
     const listener = this.#listenerFor(rescuing, scheduling);
     this.#listener = isDraining ? undefined : listener;
-    this.#unsubscribe = shared.store.subscribe(queue, listener);
+    const unsubscribe = shared.store.subscribe(queue, listener);
+    this.#meter.workers.add(this);
+    this.#unsubscribe = () => {
+      this.#meter.workers.delete(this);
+      unsubscribe();
+    };
   }
 
   #listenerFor(rescuing: PollLoop | undefined, scheduling: PollLoop | undefined): QueueListener {

@@ -3,6 +3,7 @@
 import { Semaphore } from "../../../async/semaphore.js";
 import type { Outages } from "../../../diagnostics/outages.js";
 import type { Claim, KeyAccess } from "../../job-store.js";
+import { QueueMap } from "../../queue-map.js";
 import { Claimer, type ClaimOrder } from "../claiming.js";
 import type { Claimant, Dispatcher } from "./dispatcher.js";
 import { Notifications, type Subscriber } from "./notifications.js";
@@ -16,7 +17,7 @@ export class LocalDispatcher implements Dispatcher {
   readonly #keys: KeyAccess;
   readonly #notifications: Notifications;
   readonly #claims: Semaphore;
-  readonly #queues = new Map<string, QueueDispatcher>();
+  readonly #queues = new QueueMap<QueueDispatcher>(({ hasSubscribers }) => hasSubscribers);
   #isClosed = false;
 
   constructor(keys: KeyAccess, outages: Outages) {
@@ -42,13 +43,11 @@ export class LocalDispatcher implements Dispatcher {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    for (const dispatcher of this.#queues.values()) dispatcher.removeAll();
+    for (const [, dispatcher] of this.#queues.entries()) dispatcher.removeAll();
     return this.#notifications.close();
   }
 
   #of(queue: string): QueueDispatcher {
-    const dispatcher = this.#queues.get(queue) ?? new QueueDispatcher(new Claimer(this.#keys, queue), this.#claims);
-    this.#queues.set(queue, dispatcher);
-    return dispatcher;
+    return this.#queues.of(queue, () => new QueueDispatcher(new Claimer(this.#keys, queue), this.#claims));
   }
 }
