@@ -3,6 +3,7 @@
 
 import { runCommand } from "./program.js";
 import { EXIT } from "./terminal/exit.js";
+import { endOnUnhandledSignals } from "./terminal/signals.js";
 
 /** Commands that change nothing: what they could not say can be asked again. */
 const READING =
@@ -30,4 +31,5 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   process.exit(READING.test(command ?? "help") ? EXIT.usage : EXIT.unknown);
 });
 
+endOnUnhandledSignals();
 void runCommand(process.argv.slice(2)).then(leave);

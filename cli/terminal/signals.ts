@@ -29,6 +29,13 @@ export function onStopSignal(stop: (code: number) => void, signals: readonly Sto
   };
 }
 
+/** Linux does not apply a signal's default action to process 1, which a command is in a container. So this ends it instead. */
+export function endOnUnhandledSignals(): void {
+  if (process.pid !== 1) return;
+  for (const signal of ["SIGINT", "SIGTERM"] as const)
+    process.on(signal, () => process.listenerCount(signal) === 1 && process.exit(CODES[signal]));
+}
+
 /** Resolves with the exit code of the first signal. */
 export function stopSignal(signals?: readonly StopSignal[]): Promise<number> {
   return new Promise((resolve) => onStopSignal(resolve, signals));

@@ -8,6 +8,7 @@ import { AyesError, asAyesError } from "../../api/errors.js";
 import { makeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
+import { messageOf } from "../../support/thrown-values.js";
 import {
   checkRegister,
   checkShapeOptions,
@@ -54,7 +55,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
   checkShapeOptions(options);
   const register = registerPlace(options);
   const { id, certificates } = checkParticipants(options);
-  const folder = options.temporary ? mkdtempSync(join(tmpdir(), "ayes-")) : dataFolder(options.data);
+  const folder = options.temporary ? temporaryFolder() : dataFolder(options.data);
   if (options.mustExist && !isRebuilt) requireMounted(folder);
   const cleanUp: (() => void)[] = [];
   if (options.temporary) cleanUp.push(removalOf(folder));
@@ -112,4 +113,14 @@ function removalOf(folder: string): () => void {
     forget();
     remove();
   };
+}
+
+function temporaryFolder(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), "ayes-"));
+  } catch (error) {
+    throw new AyesError("not-writable", `cannot create a temporary cluster in ${tmpdir()}: ${messageOf(error)}`, {
+      next: "set the environment variable TMPDIR to a folder that is writable and has free space",
+    });
+  }
 }

@@ -6,12 +6,13 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { closeSync, existsSync, mkdirSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Envelope } from "../../../actors/message.js";
 import type { Address, Millis } from "../../../actors/transaction.js";
 import { Buckets } from "../../diagnostics/histogram.js";
+import { tryOr } from "../../support/thrown-values.js";
 import { SystemClock } from "../clock.js";
 import type { Transport } from "../transport/transport.js";
 
@@ -99,12 +100,8 @@ export class FlushSignReader {
   #isOpen = true;
 
   constructor() {
-    const folder = existsSync(MEMORY) ? MEMORY : tmpdir();
-    // A clean-up may have removed the temporary folder itself.
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const path = join(folder, `ayes-${randomUUID()}`);
-    this.file = openSync(path, "wx+", 0o600);
-    unlinkSync(path);
+    // In a container, that folder can be read-only.
+    this.file = tryOr(undefined, () => namelessFile(MEMORY)) ?? namelessFile(temporaryFolder());
   }
 
   read(): LastFlush {
@@ -118,6 +115,19 @@ export class FlushSignReader {
     if (this.#isOpen) closeSync(this.file);
     this.#isOpen = false;
   }
+}
+
+/** A clean-up may have removed the folder itself. */
+function temporaryFolder(): string {
+  mkdirSync(tmpdir(), { recursive: true, mode: 0o700 });
+  return tmpdir();
+}
+
+function namelessFile(folder: string): number {
+  const path = join(folder, `ayes-${randomUUID()}`);
+  const file = openSync(path, "wx+", 0o600);
+  unlinkSync(path);
+  return file;
 }
 
 function flushIn([beganAt = 0, endedAt = 0]: Float64Array): LastFlush {
