@@ -5,7 +5,8 @@ COPY . .
 RUN npm ci && npm ci --workspaces=false --ignore-scripts
 
 FROM node:24-slim
-ENV NODE_ENV=production AYES_DATA=/var/lib/ayes AYES_HOSTS=processes
+# By default, glibc keeps freed memory in a separate arena for each thread.
+ENV NODE_ENV=production AYES_DATA=/var/lib/ayes AYES_HOSTS=processes MALLOC_ARENA_MAX=2
 WORKDIR /opt/ayes
 COPY --from=build /build/package.json ./
 COPY --from=build /build/node_modules node_modules

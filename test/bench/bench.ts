@@ -20,6 +20,7 @@ import { jobRows, stressRows } from "./jobs/jobs.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { sendingRows } from "./jobs/sending.js";
 import { machineRows } from "./machines.js";
+import { memoryHourRows, memoryRows } from "./memory.js";
 import { openingRows } from "./opening.js";
 import { serverRows, tracingRows } from "./servers.js";
 import { sizingRows } from "./sizing.js";
@@ -75,6 +76,8 @@ const NAMED: typeof USUAL = {
   etcd: () => etcdRows(ROUNDS),
   opening: () => openingRows(ROUNDS),
   sizing: sizingRows,
+  memory: () => memoryRows(values.beside),
+  "memory-hour": memoryHourRows,
 };
 
 const known = ["all", ...Object.keys({ ...USUAL, ...NAMED })];

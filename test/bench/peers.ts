@@ -38,7 +38,7 @@ export async function startPostgres(): Promise<Peer> {
 }
 
 /** Over gRPC, as its own clients do: its gateway for JSON is slower. */
-export async function startEtcd(): Promise<Peer> {
+export async function startEtcd(): Promise<Peer & { pids: number[] }> {
   const server = await EtcdServer.start(3, { flushes: true });
   const [address = ""] = server.url().slice("etcd://".length).split(/[,/]/);
   const session = connectHttp2(`http://${address}`);
@@ -49,6 +49,7 @@ export async function startEtcd(): Promise<Peer> {
     te: "trailers",
   };
   return {
+    pids: server.members.flatMap(({ processes }) => processes.slice(0, 1)),
     put(key) {
       return new Promise<void>((resolve, reject) => {
         const request = session.request(headers);

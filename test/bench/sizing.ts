@@ -151,11 +151,15 @@ function jobFiller(store: Store, hasIds: boolean): Filler {
 }
 
 /** A key of 12 bytes. */
-function keyOf(index: number): string {
+export function keyOf(index: number): string {
   return `key/${String((index * STEP) % 1e8).padStart(8, "0")}`;
 }
 
-async function repeat(count: number, concurrency: number, work: (index: number) => Promise<unknown>): Promise<void> {
+export async function repeat(
+  count: number,
+  concurrency: number,
+  work: (index: number) => Promise<unknown>,
+): Promise<void> {
   let next = 0;
   const client = async (): Promise<void> => {
     while (next < count) await work(next++);

@@ -7,7 +7,8 @@ import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult } from "./check.js";
 import { lastWrittenAt } from "./folder.js";
 
-const MEMORY_LEAST = 512 * 1024 ** 2;
+/** The peak of a loaded server on the smallest machine that `docs/operations/sizing.md` has measured. */
+const MEMORY_LEAST = 350 * 1024 ** 2;
 const FILES_LEAST = 4096;
 /** A cluster of four nodes has some sixty threads; the rest is for other programs. */
 const THREADS_LEAST = 256;
@@ -38,7 +39,7 @@ export function memoryVerdict(available: number): CheckResult {
   const says = `${bytesText(available)} of memory is available`;
   if (available >= MEMORY_LEAST) return { says };
   return {
-    says: `${says}, less than ${bytesText(MEMORY_LEAST)}`,
+    says: `${says}, less than the ${bytesText(MEMORY_LEAST)} that a loaded server takes on a machine with 512 MiB`,
     fix: "stop other processes, raise the container's memory limit, or use fewer replicas",
   };
 }

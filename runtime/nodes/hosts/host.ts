@@ -10,6 +10,7 @@ import { deferred } from "../../async/deferred.js";
 import { handled } from "../../async/handled-promises.js";
 import { shownText } from "../../encoding/user-keys.js";
 import type { Outdated } from "../../network/connection.js";
+import { shareOfMemory } from "../../support/machine-memory.js";
 import type { RemoteControl } from "../control.js";
 import type { TimedPhase } from "../instrumentation/phases.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -66,10 +67,8 @@ export type StartHost = (spec: NodeSpec, events: HostEvents) => Host;
 
 export const STUCK = "it was killed, but is still waiting for its disk";
 
-/** Memory for new objects: most live for one transaction and should die before the garbage collector looks at them. */
-export const YOUNG_MB = 96;
-/** The flag of V8 by which half of the memory for new objects begins with 8 MiB. From 1 MiB it hardly grows. */
-export const ROOMY = "--min-semi-space-size=8";
+/** A node has two spaces of this size for new objects. Most of them live for one transaction, so larger spaces gain little. */
+export const SEMI_SPACE_MIB: number = shareOfMemory(1 / 256, 4, 8);
 
 /** Passes the notices of a node on as events, and keeps the reason that it gave before it ended. */
 export class NoticeBoard {

@@ -7,10 +7,11 @@ import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
 import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../support/child-programs.js";
 import { programOf } from "../../support/entry-files.js";
+import { SLOW_GROWTH } from "../../support/machine-memory.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { FlushSignReader } from "../state/slow-disks.js";
-import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
+import { type Host, type HostEvents, type Notice, NoticeBoard, SEMI_SPACE_MIB } from "./host.js";
 import type { PipeMessage } from "./process-entry.js";
 
 const ENTRY = new URL("./process-entry.js", import.meta.url);
@@ -59,7 +60,12 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
 function forkNode(flushSign: FlushSignReader): ChildProcess {
   try {
     return fork(programOf(ENTRY), [], {
-      execArgv: [...childFlags(), `--max-semi-space-size=${YOUNG_MB / 3}`, ROOMY],
+      execArgv: [
+        ...childFlags(),
+        `--max-semi-space-size=${SEMI_SPACE_MIB}`,
+        `--min-semi-space-size=${SEMI_SPACE_MIB}`,
+        SLOW_GROWTH,
+      ],
       env: nodeEnvironment(),
       serialization: "advanced",
       stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],

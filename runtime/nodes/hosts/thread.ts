@@ -9,7 +9,7 @@ import { programOf } from "../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { SharedSignReader } from "../state/slow-disks.js";
-import { type Host, type HostEvents, type Notice, NoticeBoard, YOUNG_MB } from "./host.js";
+import { type Host, type HostEvents, type Notice, NoticeBoard, SEMI_SPACE_MIB } from "./host.js";
 import { storageSlots } from "./storage-slots.js";
 import type { ThreadData } from "./thread-entry.js";
 import { guardExit, WriteGate } from "./write-gate.js";
@@ -61,7 +61,7 @@ function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string
     workerData: data,
     transferList: [data.control],
     execArgv: [...childFlags(), ...preload],
-    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
+    resourceLimits: { maxYoungGenerationSizeMb: 3 * SEMI_SPACE_MIB },
     env: nodeEnvironment(),
     name: data.spec.self,
   };

@@ -225,5 +225,6 @@ t.test("an old Node, and little memory", async (t) => {
     t.match(await nodeVerdict(old), { says: new RegExp(`Node ${old} is not`), fix: /install Node 24, or/ });
   }
   for (const fit of ["20.19.0", "22.2.0", "23.0.0", "26.0.0"]) t.match(await nodeVerdict(fit), { fix: undefined });
-  t.match(memoryVerdict(100 * 1024 ** 2), { says: /100 MiB .*less than 512 MiB/, fix: /fewer replicas/ });
+  t.match(memoryVerdict(100 * 1024 ** 2), { says: /100 MiB .*less than the 350 MiB .*512 MiB/, fix: /fewer replicas/ });
+  t.equal(memoryVerdict(450 * 1024 ** 2).fix, undefined, "a container with 512 MiB is enough");
 });
