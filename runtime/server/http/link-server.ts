@@ -8,6 +8,7 @@ import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { poll } from "../../async/polling.js";
+import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { newProgram } from "../../encoding/ids.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
@@ -43,6 +44,8 @@ const CALLS_LIMIT = 4096;
 const WATCHES_LIMIT = 10_000;
 /** With more bytes of calls under way nothing is read from the connection. */
 const HELD_BYTES = 64 * 1024 * 1024;
+/** The calls whose reply is a piece of a file or a backup. They wait for room before they read it. */
+const PIECES: ReadonlySet<string> = new Set(["readFile", "readBackup"]);
 
 /** The name of a cluster, and how long it waits between the phases of a transaction. `grant` is that of the client. */
 type Served = { name: string; delayMs?: number | undefined; grant: Grant };
@@ -161,7 +164,9 @@ export class ServedLink {
     this.#watches += watches;
     this.#held += weight;
     this.#cost += cost;
-    void this.#run(method, args)
+    const piece = PIECES.has(method) ? new Share() : undefined;
+    const room = piece?.add(CHUNK_BYTES, () => this.#socket.destroyed);
+    void (room ? room.then(() => this.#run(method, args)) : this.#run(method, args))
       .then(
         (ok): Reply => ({ id, ok }),
         (error: unknown): Reply => ({ id, error: errorForClient(error).why }),
@@ -172,7 +177,8 @@ export class ServedLink {
         this.#held -= weight;
         this.#cost -= cost;
         this.#share.hold(this.#bytes, Number.POSITIVE_INFINITY);
-        this.#reply(reply);
+        this.#reply(reply, piece !== undefined);
+        piece?.end();
         this.#regulate();
       });
   }
@@ -208,9 +214,9 @@ export class ServedLink {
   }
 
   /** Sends the replies that become ready together in one write, and before the messages to the nodes, for which no client waits. */
-  #reply(reply: Reply): void {
+  #reply(reply: Reply, hasRoom = false): void {
     const weight = sizeOf(reply);
-    const error = whyNot(() => requireRoom(weight));
+    const error = hasRoom ? undefined : whyNot(() => requireRoom(weight));
     if (this.#replies.length === 0) process.nextTick(() => this.#flush());
     this.#replies.push(error ? { entry: { id: reply.id, error }, weight: weigh(error) } : { entry: reply, weight });
   }

@@ -8,8 +8,10 @@ import { isInterruption } from "../../encoding/file-sources.js";
 import { describe } from "../../support/json-shape.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
 
+export type ReadTraffic = Pick<FileTraffic, "readFile" | "closeFile">;
+
 /** Checks the range of an open file, and closes the file when the range is none of it. */
-export async function readingOf(traffic: FileTraffic, file: OpenFile, asked?: ByteRange): Promise<FileReading> {
+export async function readingOf(traffic: ReadTraffic, file: OpenFile, asked?: ByteRange): Promise<FileReading> {
   try {
     return new OpenReading(traffic, file, rangeOf(asked, file.size));
   } catch (error) {
@@ -43,7 +45,7 @@ export function downloadFailed(path: string, cause: unknown): never {
 const HEARTBEAT_MS = 20_000;
 
 /** Keeps a file open while its reader pauses. Closes the file of a reader that has been garbage-collected. */
-function startHeartbeat(reader: WeakRef<FileReading>, traffic: FileTraffic, id: string): NodeJS.Timeout {
+function startHeartbeat(reader: WeakRef<FileReading>, traffic: ReadTraffic, id: string): NodeJS.Timeout {
   const beat = async (): Promise<unknown> => {
     const size = reader.deref()?.size;
     if (size !== undefined) return traffic.readFile(id, size);
@@ -69,13 +71,13 @@ class OpenReading implements FileReading {
   readonly mode?: number;
   readonly replica: string;
   readonly range: { start: number; end: number };
-  readonly #traffic: FileTraffic;
+  readonly #traffic: ReadTraffic;
   readonly #id: string;
   #begun = false;
   #isClosed = false;
   #heartbeat: NodeJS.Timeout | undefined;
 
-  constructor(traffic: FileTraffic, file: OpenFile, range: { start: number; end: number }) {
+  constructor(traffic: ReadTraffic, file: OpenFile, range: { start: number; end: number }) {
     const { id, path, size, digest, version, modifiedAt, type, mode, replica } = file;
     this.path = path;
     this.size = size;

@@ -18,6 +18,7 @@ import { Admission } from "../../../async/admission.js";
 import { Deadline } from "../../../async/deadline.js";
 import { SingleFlight } from "../../../async/single-flight.js";
 import { refuse } from "../../../encoding/results.js";
+import { MIB, shareOfMemory } from "../../../support/machine-memory.js";
 import type { FollowQuestion, Reads } from "../routing/reads.js";
 import type { Members } from "../routing/router.js";
 import { IdleWatches } from "./idle-watches.js";
@@ -29,6 +30,8 @@ const IDLE_MS = 10_000;
 /** Watchers that are behind make a replica read its stored changes. One that takes longer is waiting for a change, and needs no slot. */
 const CATCH_UP_SLOTS = 32;
 const CATCH_UP_MS = 250;
+/** An eager question never waits for a change. It keeps its slot on a busy machine too, where unread pages would fill the heap. */
+const EAGER_SLOTS = 16;
 /** A watch that names a replica waits at that replica, and counts toward the limit of all requests to nodes. */
 const NAMED_MOST = 1000;
 
@@ -37,6 +40,7 @@ export class ChangeStream {
   #ring: RecentChanges | undefined;
   readonly #starting = new SingleFlight();
   readonly #catchingUp = new Admission(CATCH_UP_SLOTS, { slotMs: CATCH_UP_MS });
+  readonly #eager = new Admission(EAGER_SLOTS, { slotMs: PATIENCE_MS });
   #askedAt = 0;
   /** Questions that wait for the next change. */
   readonly #waiting = new IdleWatches();
@@ -107,6 +111,7 @@ export class ChangeStream {
   close(): void {
     this.#closed = true;
     this.#catchingUp.close();
+    this.#eager.close();
     this.#ring = undefined;
     this.#waiting.wakeAll();
   }
@@ -129,7 +134,7 @@ export class ChangeStream {
     const refusal = () =>
       this.#closed ? new AyesError("closed") : new AyesError("overloaded", "too many watchers are catching up");
     const deadline = new Deadline(question.deadlineMs);
-    return this.#catchingUp.run(deadline, {
+    return (question.eager ? this.#eager : this.#catchingUp).run(deadline, {
       send: () => this.#source({ ...question, deadlineMs: deadline.deadlineMs }),
       refuse: () => refuse(refusal()),
       isServed: () => true,
@@ -176,8 +181,11 @@ export class ChangeStream {
 export type ChangeBatch = { changes: Change[]; upTo: Position };
 
 const MOST_CHANGES = 16_384;
-const MOST_BYTES = 16 * 1024 * 1024;
-const MOST_TOLD = 64;
+const MOST_BYTES = shareOfMemory(1 / 128, 4, 16) * MIB;
+/** A watcher keeps its page until it has read all of it. A replica's pages have the same limit. */
+const PAGE_BYTES = MIB;
+/** Each of these answers keeps its decoded page in memory. */
+const MOST_TOLD = shareOfMemory(1 / 64, 8, 64);
 
 /** The latest changes, in order and without a gap, within bounds. */
 export class RecentChanges {
@@ -228,13 +236,17 @@ export class RecentChanges {
   #find(since: Position, prefix: string, limit: number): ChangeBatch {
     const found: Change[] = [];
     let last: Position | undefined;
+    let bytes = 0;
     for (let index = this.#firstAfter(since); index < this.#changes.length; index += 1) {
       const change = this.#changes[index];
       if (!change) break;
-      if (found.length >= limit && change.position !== last) return { changes: found, upTo: last ?? since };
+      const isFull = found.length >= limit || bytes >= PAGE_BYTES;
+      if (isFull && change.position !== last) return { changes: found, upTo: last ?? since };
       last = change.position;
       const writes = prefix === "" ? change.writes : change.writes.filter(({ key }) => key.startsWith(prefix));
-      if (writes.length > 0) found.push(writes.length === change.writes.length ? change : { ...change, writes });
+      if (writes.length === 0) continue;
+      bytes += sizeOf({ writes });
+      found.push(writes.length === change.writes.length ? change : { ...change, writes });
     }
     return { changes: found, upTo: Math.max(since, this.#high) };
   }

@@ -18,6 +18,7 @@ import { type ReadAnswer, refuse } from "../../../encoding/results.js";
 import { shownKey } from "../../../encoding/user-keys.js";
 import type { StartHost } from "../../../nodes/hosts/host.js";
 import { Signals } from "../../../nodes/state/signals.js";
+import { shareOfMemory } from "../../../support/machine-memory.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkPrefixes, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkLimit, checkReadOptions } from "../../../validation/requests.js";
@@ -35,7 +36,7 @@ const COUNTED_AT_ONCE = 2000;
 /** The default deadline of a count whose first page has shown that it is large. */
 const LARGE_COUNT_MS = 60_000;
 /** A replica builds the pages for all scans of a turn before it sends any, and a page has up to 4 MiB. */
-const SCAN_SLOTS = 32;
+const SCAN_SLOTS = shareOfMemory(1 / 64, 8, 32);
 
 export class Sharing {
   readonly #cluster: string;

@@ -1,9 +1,11 @@
 /**
  * Limits the memory that clients take together: requests under way, and answers that they have not read. A request that
- * needs more than is left is refused at once. Answers may not take all of it, so that small requests are always served.
+ * needs more than is left is refused at once, and a stream waits. Answers may not take all of it, so that small requests
+ * are always served.
  */
 
 import type { Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
 import { AyesError } from "../../../api/errors.js";
 
@@ -15,17 +17,20 @@ const ANSWERS_BYTES = 0.75 * MEMORY_BYTES;
 /** The most that one request counts for. So the largest request is served when it comes alone, even with the smallest budget. */
 export const REQUEST_BYTES = 0.75 * MEMORY_BYTES;
 /** A larger answer counts as a large one. */
-const HEAVY_BYTES = 64 * 1024;
+export const HEAVY_BYTES: number = 64 * 1024;
 /** Who has read nothing for so long is cut off when others need the memory. */
 const STALLED_MS = 5000;
 /** How often the unread answers are summed up at most: there are many. */
 const SAMPLE_MS = 50;
+/** How often a stream that waits for memory checks again. */
+const POLL_MS = 100;
 
 let held = 0;
 /** How much was unread of each answer, and since when it was so much. */
 const answers = new Map<Readers, { length: number; since: number }>();
 let unread = 0;
 let sampledAt = Number.NEGATIVE_INFINITY;
+let cutAt = Number.NEGATIVE_INFINITY;
 
 /** The memory of one request or connection. */
 export class Share {
@@ -38,6 +43,31 @@ export class Share {
     if (bytes > this.#bytes) requireMemory(bytes - this.#bytes, most);
     held += bytes - this.#bytes;
     this.#bytes = bytes;
+  }
+
+  /**
+   * Counts more bytes of an answer, unless the answer is large and too little is left. A stream that is already ahead of its client
+   * leaves half of the room to the others.
+   */
+  tryAdd(bytes: number): boolean {
+    const total = this.#bytes + bytes;
+    const most = this.#bytes > 0 ? ANSWERS_BYTES / 2 : ANSWERS_BYTES;
+    if (total > HEAVY_BYTES && !this.#isOver && !hasRoom(Math.min(bytes, ANSWERS_BYTES / 2), most)) return false;
+    this.hold(total, Number.POSITIVE_INFINITY);
+    return true;
+  }
+
+  /** Waits until `tryAdd` succeeds. Rejects with `closed` if the client has left, because nothing may be read for it without room. */
+  async add(bytes: number, hasLeft = (): boolean => this.#isOver): Promise<void> {
+    while (!hasLeft()) {
+      if (this.tryAdd(bytes)) return;
+      await sleep(POLL_MS);
+    }
+    throw new AyesError("closed", "the client has closed its connection");
+  }
+
+  remove(bytes: number): void {
+    this.hold(Math.max(this.#bytes - bytes, 0));
   }
 
   /** Gives all of it back, for good. */
@@ -57,9 +87,18 @@ export function countUnread(answer: Readers): void {
 
 /** Throws `overloaded` unless so much is left. */
 export function requireMemory(bytes = 0, most = MEMORY_BYTES): void {
-  if (held + unreadBytes() + bytes <= most) return;
-  cutOffStalled();
-  throw new AyesError("overloaded", "the server has reached its memory limit for requests and responses");
+  if (!hasRoom(bytes, most)) throw memoryLimit();
+}
+
+export function memoryLimit(): AyesError {
+  return new AyesError("overloaded", "the server has reached its memory limit for requests and responses");
+}
+
+function hasRoom(bytes: number, most: number): boolean {
+  if (held + unreadBytes() + bytes <= most) return true;
+  if (cutAt !== sampledAt) cutOffStalled();
+  cutAt = sampledAt;
+  return false;
 }
 
 /** Throws `overloaded` for a large answer for which too little is left. Nothing is lost when what was only read is refused. */
@@ -79,7 +118,8 @@ function unreadBytes(): number {
   return unread;
 }
 
+/** Even a short backlog counts, because the rest of a stream waits behind it. */
 function cutOffStalled(): void {
   const stalledAt = performance.now() - STALLED_MS;
-  for (const [answer, { length, since }] of answers) if (length > HEAVY_BYTES && since < stalledAt) answer.destroy();
+  for (const [answer, { length, since }] of answers) if (length > 0 && since < stalledAt) answer.destroy();
 }

@@ -37,9 +37,8 @@ async function pourBackup(
   patienceMs: number,
 ): Promise<Response> {
   try {
-    const first = await pieces.next();
-    outgoing.writeHead(200, { "content-type": "application/octet-stream", "cache-control": "no-store" });
-    await sendPieces(outgoing, first, pieces, patienceMs);
+    const headers = { "content-type": "application/octet-stream", "cache-control": "no-store" };
+    await sendPieces(outgoing, { status: 200, headers }, pieces, patienceMs);
   } finally {
     await pieces.return?.();
   }

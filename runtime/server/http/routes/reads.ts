@@ -15,6 +15,8 @@ import { compact } from "../../../support/defined-properties.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
+import { handOver, pauseAfter, withShare } from "../protocol/counted-stream.js";
+import { requireRoomToAnswer, type Share } from "../protocol/memory.js";
 import { BOUND_FIELDS, type Bounds, boundsIn, probeOf, requireMeantEnd, unambiguous } from "../protocol/query-keys.js";
 import {
   numberOf,
@@ -113,22 +115,34 @@ function wantsLines(request: Request): boolean {
 
 /** All entries from a first page on, one a line. What goes wrong later than with the first page is the last line. */
 function linesFrom(request: Request, first: PageBody, look: ReturnType<typeof lookWith>): Response {
+  let { chunks, bytes, next } = linesOf(first);
+  requireRoomToAnswer(bytes);
+  // The next page is probably as large as the last.
+  const nextPage = async (share: Share, query: SnapshotScan): Promise<PageBody> => {
+    await share.add(bytes);
+    await pauseAfter(bytes);
+    return look(query);
+  };
   request.header("content-type", LINES);
   request.header("cache-control", "no-store");
-  return stream(request, async (lines) => {
-    let page = first;
-    for (;;) {
-      const text = page.entries.map((entry) => `${JSON.stringify(entry)}\n`).join("");
-      await lines.write(text);
-      if (page.next === undefined || lines.aborted) return;
-      try {
-        page = await look(page.next);
-      } catch (error) {
-        await lines.write(`${JSON.stringify(answerToError(errorForClient(error)).body)}\n`);
-        return;
+  return stream(request, (out) =>
+    withShare(out, async (share) => {
+      for (;;) {
+        share.hold(bytes, Number.POSITIVE_INFINITY);
+        await handOver(out, chunks.splice(0));
+        share.hold(0);
+        if (next === undefined || out.aborted) return;
+        ({ chunks, bytes, next } = await nextPage(share, next).then(linesOf, (error: unknown) =>
+          linesOf({ entries: [answerToError(errorForClient(error)).body as object] }),
+        ));
       }
-    }
-  });
+    }),
+  );
+}
+
+function linesOf({ entries, next }: PageBody): { chunks: Uint8Array[]; bytes: number; next: PageBody["next"] } {
+  const lines = Buffer.from(entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));
+  return { chunks: [lines], bytes: lines.length, next };
 }
 
 function keyBody({ key, value, version }: Entry | ReadResult): object {

@@ -5,14 +5,14 @@ import type { Cluster } from "../../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../api/cluster/recording.js";
 import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
+import { handOver } from "../protocol/counted-stream.js";
+import { Share } from "../protocol/memory.js";
 import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 const PAUSE_MS = 20;
 /** After so much silence an empty line shows that the connection is alive. */
 const HEARTBEAT_MS = 15_000;
-/** A slow reader must not fill the memory: its recording ends. */
-const BACKLOG_MOST = 128 * 1024 * 1024;
 
 export const recordingRoutes: readonly Route[] = [
   {
@@ -29,12 +29,14 @@ export const recordingRoutes: readonly Route[] = [
 ];
 
 function linesOf(request: Request, cluster: Cluster): Response {
-  let lines: string[] = [];
-  let size = 0;
+  const lines: string[] = [];
+  const share = new Share();
+  // A recording must have no gap, so it ends when its backlog has no room.
+  let hasRoom = true;
   const take = (entry: RecordingEntry) => {
     const line = lineOf(entry);
-    size += line.length;
-    if (size <= BACKLOG_MOST) lines.push(line);
+    hasRoom &&= share.tryAdd(line.length);
+    if (hasRoom) lines.push(line);
   };
   // Throws before anything is sent, so that a refusal gets a status of its own.
   const end = cluster.tracing.record(take);
@@ -47,12 +49,12 @@ function linesOf(request: Request, cluster: Cluster): Response {
   return stream(request, async (out) => {
     out.onAbort(end);
     let heardAt = performance.now();
-    while (!out.aborted && !isOver && size <= BACKLOG_MOST) {
-      const batch = lines.join("");
-      [lines, size] = [[], 0];
+    while (!out.aborted && !isOver && hasRoom) {
+      const batch = lines.splice(0).join("");
       const isLate = performance.now() - heardAt > HEARTBEAT_MS;
       if (batch || isLate) {
-        await out.write(batch || "\n");
+        await handOver(out, [Buffer.from(batch || "\n")]);
+        share.remove(batch.length);
         heardAt = performance.now();
       }
       await out.sleep(PAUSE_MS);
@@ -60,6 +62,7 @@ function linesOf(request: Request, cluster: Cluster): Response {
     end();
     const reason = "the client did not read the recording fast enough";
     const last = isOver ? "" : lineOf({ kind: "given-up", reason });
-    if (!out.aborted) await out.write(lines.join("") + last);
+    if (!out.aborted) await handOver(out, [Buffer.from(lines.splice(0).join("") + last)]);
+    share.end();
   });
 }

@@ -7,6 +7,8 @@ import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
+import { handOver } from "../protocol/counted-stream.js";
+import { Share } from "../protocol/memory.js";
 import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import { fromQuery, type Route } from "../route.js";
 
@@ -56,16 +58,18 @@ function traceQueryOf(request: Request): TraceQuery {
 
 /** Streams events until the reader leaves. `missed` tells how many were dropped because it was too slow. */
 function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Response {
-  let events: TraceEvent[] = [];
+  const events: TraceEvent[] = [];
   let bytes = 0;
   let missed = 0;
   let isOver = false;
+  const share = new Share();
   // Throws for a token that may not see traces, so it comes before the stream has begun with status 200.
   const end = tracing.observe((event) => {
-    if (bytes >= BACKLOG_BYTES) missed += 1;
+    const size = bytes < BACKLOG_BYTES ? heapBytesOf(event) : undefined;
+    if (size === undefined || !share.tryAdd(size)) missed += 1;
     else {
       events.push(event);
-      bytes += heapBytesOf(event);
+      bytes += size;
     }
   });
   noteStream(request.env.incoming, () => {
@@ -75,13 +79,15 @@ function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Respon
     stream.onAbort(end);
     const heart = setInterval(() => void stream.write(": alive\n\n"), HEARTBEAT_MS).unref();
     while (!stream.aborted && !isOver) {
-      const [batch, lost] = [events, missed];
-      [events, bytes, missed] = [[], 0, 0];
-      if (batch.length > 0) await stream.writeSSE({ data: JSON.stringify(batch) });
+      const [size, lost] = [bytes, missed];
+      [bytes, missed] = [0, 0];
+      if (events.length > 0) await handOver(stream, [Buffer.from(`data: ${JSON.stringify(events.splice(0))}\n\n`)]);
+      share.remove(size);
       if (lost > 0) await stream.writeSSE({ event: "missed", data: String(lost) });
       await stream.sleep(BATCH_MS);
     }
     clearInterval(heart);
     end();
+    share.end();
   });
 }

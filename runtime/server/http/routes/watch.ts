@@ -1,14 +1,17 @@
 /** The route for committed changes: server-sent events whose ids are positions, so that a client that reconnects goes on. */
 
 import { streamSSE } from "hono/streaming";
+import type { StreamingApi } from "hono/utils/stream";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import { AyesError, isTransient } from "../../../api/errors.js";
-import type { ChangesPage, WatchEvent, WatchOptions } from "../../../api/watches.js";
+import type { ChangesPage, ChangesQuery, WatchEvent, WatchOptions } from "../../../api/watches.js";
 import { compact } from "../../../support/defined-properties.js";
 import { Watcher } from "../../../transactions/watch.js";
 import { noteStream } from "../http-traffic.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
+import { handOver, pauseAfter, withShare } from "../protocol/counted-stream.js";
+import { memoryLimit, type Share } from "../protocol/memory.js";
 import { boundsIn, namesOf, probeOf } from "../protocol/query-keys.js";
 import { queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
@@ -59,28 +62,56 @@ function firstPage(cluster: Cluster, options: WatchOptions): Promise<ChangesPage
 
 /** Bad input is an answer of its own. What goes wrong later is an event `error`, and the end. */
 async function eventsFrom(request: Request, cluster: Cluster, options: WatchOptions): Promise<Response> {
-  const { events, position } = await firstPage(cluster, options);
-  return streamSSE(request, async (stream) => {
-    const watch = new Watcher({ ...options, since: position }, async (query) => {
-      const page = await cluster.changes(query);
-      // The id must also pass the changes of other keys, or it would fall out of the retained history.
-      if (page.events.length === 0 && page.position !== query.since) await stream.write(`id: ${page.position}\n\n`);
-      return page;
-    });
-    stream.onAbort(() => void watch.return());
-    noteStream(request.env.incoming, () => void watch.return());
-    const heart = setInterval(() => void stream.write(": nothing new\n\n"), HEARTBEAT_MS).unref();
-    const tell = (event: WatchEvent) => stream.write(encoded(event));
-    try {
-      for (const event of events) await tell(event);
-      // A client that is cut off before the first event goes on from here.
-      await stream.write(`id: ${position}\n\n`);
-      for await (const event of watch) await tell(event);
-    } catch (error) {
-      await stream.writeSSE({ event: "error", data: JSON.stringify(answerToError(errorForClient(error)).body) });
-    } finally {
-      clearInterval(heart);
-      await watch.return();
-    }
-  });
+  const first = [encodedPage(await firstPage(cluster, options))];
+  const since = options.since ?? first[0]?.position;
+  const read = async (query: ChangesQuery): Promise<EncodedPage> =>
+    first.pop() ?? encodedPage(await cluster.changes(query), query.since);
+  return streamSSE(request, (stream) =>
+    withShare(stream, async (share) => {
+      const watch = new Watcher(compact({ ...options, since }), sender(stream, share, read));
+      stream.onAbort(() => void watch.return());
+      noteStream(request.env.incoming, () => void watch.return());
+      const heart = setInterval(() => void stream.write(": nothing new\n\n"), HEARTBEAT_MS).unref();
+      try {
+        // The sender writes the events itself, so this returns only when the watch has ended.
+        await watch.next();
+      } catch (error) {
+        await stream.writeSSE({ event: "error", data: JSON.stringify(answerToError(errorForClient(error)).body) });
+      } finally {
+        clearInterval(heart);
+      }
+    }),
+  );
+}
+
+/** A slow client keeps its page for long, and decoded values can take ten times as much memory. */
+type EncodedPage = { chunks: Uint8Array[]; position: string };
+
+function encodedPage({ events, position }: ChangesPage, since?: string): EncodedPage {
+  const chunks = events.map(encoded);
+  // The id must also pass the changes of other keys, or it would fall out of the retained history.
+  if (since === undefined || (events.length === 0 && position !== since))
+    chunks.push(Buffer.from(`id: ${position}\n\n`));
+  return { chunks, position };
+}
+
+/** Sends one page for each poll. A page that has no room is dropped, and the watch asks for it again from the same position. */
+function sender(
+  stream: StreamingApi,
+  share: Share,
+  read: (query: ChangesQuery) => Promise<EncodedPage>,
+): (query: ChangesQuery) => Promise<ChangesPage> {
+  let bytes = 0;
+  return async (query) => {
+    // To read a dropped page again before it has room would only take the processor from other clients.
+    if (bytes > 0) await share.add(bytes).then(() => pauseAfter(bytes));
+    const { chunks, position } = await read(query).finally(() => share.hold(0));
+    bytes = chunks.reduce((sum, { length }) => sum + length, 0);
+    if (!share.tryAdd(bytes)) throw memoryLimit();
+    await handOver(stream, chunks.splice(0));
+    share.hold(0);
+    await pauseAfter(bytes);
+    bytes = 0;
+    return { events: [], position };
+  };
 }

@@ -2,8 +2,10 @@
 
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
+import { AyesError } from "../../../../api/errors.js";
 import { Semaphore } from "../../../../async/semaphore.js";
 import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
+import { shareOfMemory } from "../../../../support/machine-memory.js";
 import type { Examiners } from "../../examiner/examiner.js";
 import type { ExpiryClock } from "../../expiry/clock.js";
 import { waitUntilServing } from "../../status/serving-replicas.js";
@@ -29,11 +31,14 @@ export type BackupServiceOptions = {
 
 /** How long a compacted replica may take to catch up while others write. */
 const SERVING_WITHIN_MS = 60_000;
+/** Each backup has a process that reads its pages, and keeps it for as long as its reader takes. */
+const MAX_BACKUPS = shareOfMemory(1 / 128, 4, 64);
 
 export class BackupService implements Keeping {
   readonly #options: BackupServiceOptions;
   readonly #contents: KeptContents;
   readonly #compactions = new Semaphore(1);
+  #backups = 0;
 
   constructor(options: BackupServiceOptions) {
     this.#options = options;
@@ -44,13 +49,20 @@ export class BackupService implements Keeping {
     const { tasks, checkOpen } = this.#options;
     checkOpen();
     await this.#options.repairs?.requireAgreement();
+    if (this.#backups >= MAX_BACKUPS) {
+      throw new AyesError("overloaded", `this machine has memory for ${MAX_BACKUPS} backups or exports at a time`, {
+        next: "try again when one of them has finished",
+      });
+    }
     const task = tasks.begin({ kind: "backup" });
+    this.#backups += 1;
     const writer = new BackupWriter();
     try {
       const parts = { ...this.#options, task, contents: this.#contents };
       for await (const entry of backupOf(parts)) yield writer.encode(entry);
       yield writer.end();
     } finally {
+      this.#backups -= 1;
       tasks.end(task);
     }
   }
