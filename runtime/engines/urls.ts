@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AyesError } from "../api/errors.js";
 import type { Stores } from "../api/participants.js";
-import { within } from "../async/deadline.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 import type { MysqlPool } from "../participants/mysql/index.js";
 
-type Opened = { stores: Stores; end(): unknown };
-type Pool = { end(): unknown };
+type Opened = { stores: Stores; pool?: Pool; end(): unknown };
+type Pool = { end(): unknown; query(text: string): Promise<unknown> };
 
 const END_MS = 1000;
 
@@ -41,19 +41,30 @@ export async function databaseAt(url: string, schema?: string): Promise<Opened> 
   return open(url, schema);
 }
 
+/** Whether the SQL server at a URL leaves a query on a new connection unanswered. An error is an answer. */
+export async function isSilent(url: string, withinMs: number): Promise<boolean> {
+  if (!/^(postgres(ql)?|mysql|mariadb):/.test(url)) return false;
+  const { pool, end } = await databaseAt(url);
+  const answer = await within(withinMs, Promise.resolve(pool?.query("select 1"))).catch(() => undefined);
+  const ended = end();
+  // A role may be limited to one connection, which the caller needs next.
+  if (answer !== TIMED_OUT) await ended;
+  return answer === TIMED_OUT;
+}
+
 /** The parameter `schema` of a URL is Prisma's, and names the schema of the application's tables. It is ignored. */
 async function openPostgres(url: string, schema?: string): Promise<Opened> {
   const { postgres } = await import("../participants/postgres/index.js");
   const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
   const pool = new Pool({ connectionString: url });
-  return { stores: { database: postgres(pool as never, { schema }) }, end: () => endPool(pool) };
+  return { stores: { database: postgres(pool as never, { schema }) }, pool, end: () => endPool(pool) };
 }
 
 async function openMysql(url: string): Promise<Opened> {
   const { mysql } = await import("../participants/mysql/index.js");
   const { createPool } = await driver<{ createPool(url: string): MysqlPool & Pool }>("mysql2/promise");
   const pool = createPool(url);
-  return { stores: { database: mysql(pool) }, end: () => endPool(pool) };
+  return { stores: { database: mysql(pool) }, pool, end: () => endPool(pool) };
 }
 
 /** The command has its result by now. With a silent server, `pg` would wait forever, and `mysql2` would reject. */

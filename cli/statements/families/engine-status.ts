@@ -3,7 +3,9 @@
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, causeOf, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
+import { DEFAULT_DEADLINE_MS } from "../../../runtime/api/limits.js";
 import type { EngineStatus } from "../../../runtime/engines/calls/features.js";
+import { isSilent } from "../../../runtime/engines/urls.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { ETCD_FULL } from "../../../runtime/network/etcd/failures.js";
 import type { EtcdMember } from "../../../runtime/network/etcd/members.js";
@@ -24,8 +26,15 @@ export type EngineReport = EngineStatus & {
 };
 
 /** Rejects for a mistake, such as a wrong URL. An engine that is unavailable is a result. */
-export async function reportOn(url: string, cluster: Promise<Cluster>): Promise<EngineReport> {
-  const asking = cluster.then((opened) => answerOf(opened as UrlCluster)).catch(unavailable);
+export async function reportOn(url: string, cluster: () => Promise<Cluster>): Promise<EngineReport> {
+  // Opening has several steps, and each would wait for a silent server until its own deadline.
+  if (await isSilent(url, DEFAULT_DEADLINE_MS)) {
+    const reason = `the database did not respond within ${DEFAULT_DEADLINE_MS} ms`;
+    return { engine: "sql", name: redactUrls(url), answers: false, reason };
+  }
+  const asking = cluster()
+    .then((opened) => answerOf(opened as UrlCluster))
+    .catch(unavailable);
   const [answer, members] = await Promise.all([asking, isEtcd(url) ? membersOf(url) : undefined]);
   return { engine: members ? "etcd" : "sql", name: redactUrls(url), ...answer, ...(members && { members }) };
 }

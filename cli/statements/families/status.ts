@@ -47,7 +47,7 @@ export const STATUS = {
       const { url = "" } = session;
       if (isStoreUrl(url) && node !== undefined)
         throw new Problem("only a cluster has nodes. Use `status` without a name");
-      if (isStoreUrl(url)) return { kind: "engine", report: await reportOn(url, session.cluster()) };
+      if (isStoreUrl(url)) return { kind: "engine", report: await reportOn(url, () => session.cluster()) };
       const cluster = await session.cluster();
       const status = await cluster.status();
       // A node that hangs would delay the answer a second time.

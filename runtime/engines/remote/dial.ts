@@ -15,7 +15,7 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, isTransient } from "../../api/errors.js";
 import { FrameReader } from "../../network/frames.js";
-import { tlsIn } from "../../network/tls-options.js";
+import { adviceOnCa, tlsIn } from "../../network/tls-options.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
 import { CLIENT_HEADER, type Greeting, isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
@@ -76,8 +76,8 @@ export function requestTo(
   const { token } = credentials;
   const target = new URL(`.${route}`, parseUrl(url, credentials));
   const headers = { ...options.headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) };
-  const request = target.protocol === "https:" ? requestTls : requestPlain;
-  return request(target, { agent: false, ...options, ...tlsIn(credentials), headers });
+  if (target.protocol === "http:") return requestPlain(target, { agent: false, ...options, headers });
+  return requestTls(target, { agent: false, ...options, ...tlsIn(credentials), headers });
 }
 
 /** Connects, and waits for what passes by itself, as while the cluster is being opened. */
@@ -118,7 +118,7 @@ function upgrade(url: URL, options: ConnectOptions, client: string): Promise<{ s
     });
     attempt.once("response", (response) => void refusalIn(url, response).then(reject));
     attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
-    attempt.on("error", (error) => reject(unreachable(url, error)));
+    attempt.on("error", (error) => reject(unreachable(url, error, options)));
     attempt.end();
   });
 }
@@ -200,7 +200,10 @@ const UNKNOWN_ISSUER = /^(DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|
 
 /** What to do about a failed connection, by the code of its error. */
 const REMEDIES: readonly [RegExp, string][] = [
-  [UNKNOWN_ISSUER, "pass the certificate authority with --ca FILE, or a client certificate folder with --cert FOLDER"],
+  [
+    UNKNOWN_ISSUER,
+    "pass the certificate authority with --ca FILE, or a client certificate folder with --cert FOLDER. In code, pass its content as `ca`",
+  ],
   [/^ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED$/, "pass a client certificate folder with --cert FOLDER"],
   [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "connect with a host name that the server's certificate lists"],
   [/^CERT_HAS_EXPIRED$/, "renew the server's certificate. The server loads the new file without a restart"],
@@ -208,14 +211,15 @@ const REMEDIES: readonly [RegExp, string][] = [
 ];
 
 /** A connection that has failed. With several addresses its message is in the first of several errors. */
-export function unreachable(url: URL, error: NodeJS.ErrnoException): AyesError {
+export function unreachable(url: URL, error: NodeJS.ErrnoException, options: ConnectOptions = {}): AyesError {
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
   const says = error.message || first?.message || "the connection failed";
   // This is how OpenSSL reports an answer in plain HTTP.
   if (/wrong version number|packet length too long/.test(says))
     return noCluster(url, "the server does not use TLS", "check the port, or use http:// instead of https://");
   const [, next] = REMEDIES.find(([codes]) => codes.test(error.code ?? "")) ?? [];
-  if (next !== undefined) return noCluster(url, says, next);
+  const mistake = UNKNOWN_ISSUER.test(error.code ?? "") ? adviceOnCa(options) : undefined;
+  if (next !== undefined) return noCluster(url, says, mistake ?? next);
   const isPlain = url.protocol === "http:" && error.code === "ECONNRESET";
   return noCluster(url, isPlain ? `${says}. The server may accept only https://` : says);
 }

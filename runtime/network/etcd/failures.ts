@@ -21,6 +21,12 @@ const OWN = "etcdserver: ";
 /** Said by the server alone, which takes smaller requests than its gateway does. */
 const OVERSIZED = "grpc: received message larger than max";
 
+/** etcd's gateway says this in plain text, if etcd has users. */
+const COMMON_NAME = "CommonName of client";
+const NO_NAME = "use a certificate without a common name (CN), and put the user and password in the URL";
+/** A member refuses these before it writes, and the other members may accept the request. The status differs between releases. */
+const OF_ONE_MEMBER = /not supported for learner|not capable/;
+
 /** Refusals by the status codes of gRPC: etcd gives these before it writes, also when it has agreed on the request. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
   3: "invalid",
@@ -52,7 +58,10 @@ const UNTRUSTED = /CERT|ISSUER|VERIFY/;
 export function failureIn(status: number | undefined, said: string): Failure {
   const { code = 0, message = "" } = partsOf(said);
   if (message.startsWith(OVERSIZED)) return refusal("too-large", message);
+  if (said.startsWith(COMMON_NAME))
+    return refusal("invalid", `etcd refused the client certificate: ${said.trim()}`, NO_NAME);
   if (!message.startsWith(OWN)) return foreign(status);
+  if (OF_ONE_MEMBER.test(message)) return { ...refusal("unavailable", message), isFinal: false };
   if (message.endsWith("too many requests")) return { ...refusal("overloaded", message), isFinal: false };
   // The write that goes over the quota is done, and told as this, too: `EtcdCommits` looks.
   if (message.endsWith("space exceeded")) return refusal("disk-full", message);
@@ -64,19 +73,18 @@ export function failureIn(status: number | undefined, said: string): Failure {
 /** An answer that is not etcd's own, whatever its status. */
 function foreign(status: number | undefined): Failure {
   const says = `the response (HTTP status ${status}) did not come from etcd, but from a proxy or another service at its address`;
-  return { error: new AyesError("unavailable", says), isLost: true, isFinal: false };
+  const hint = status === 404 ? ". If etcd listens there, start it with --enable-grpc-gateway" : "";
+  return { error: new AyesError("unavailable", says + hint), isLost: true, isFinal: false };
 }
 
 /** What a broken connection says. `hasLeft`: the request may have arrived. */
-export function lostAt(host: string, error: unknown, hasLeft: boolean): Failure {
+export function lostAt(host: string, error: unknown, hasLeft: boolean, adviceOnCa?: string): Failure {
   const { name, message, code = "" } = error as NodeJS.ErrnoException;
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
   const says = name === "AbortError" || name === "TimeoutError" ? "the request timed out" : message || first?.message;
-  return {
-    error: new AyesError("unavailable", `etcd at ${host}: ${says}`),
-    isLost: hasLeft,
-    isFinal: UNTRUSTED.test(code),
-  };
+  const isFinal = UNTRUSTED.test(code);
+  const advice = isFinal && adviceOnCa !== undefined ? { next: adviceOnCa } : {};
+  return { error: new AyesError("unavailable", `etcd at ${host}: ${says}`, advice), isLost: hasLeft, isFinal };
 }
 
 /** The answer of etcd in a text; undefined for what is not its own. Each answer has a header, and each part of a longer one. */
@@ -91,8 +99,7 @@ export function isFromEtcd(error: unknown): boolean {
   return error instanceof AyesError && error.message.startsWith(OWN);
 }
 
-function refusal(code: ErrorCode, message: string): Failure {
-  const next = ADVICE[code];
+function refusal(code: ErrorCode, message: string, next: string | undefined = ADVICE[code]): Failure {
   return { error: new AyesError(code, message, next === undefined ? {} : { next }), isLost: false, isFinal: true };
 }
 

@@ -10,7 +10,7 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError, withoutAdvice } from "../../api/errors.js";
 import { SLOWEST_BYTES_PER_MS } from "../../api/limits.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
-import { tlsIn } from "../tls-options.js";
+import { adviceOnCa, tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
 import { SilenceTimer } from "./silence.js";
@@ -47,6 +47,7 @@ export class EtcdGateway {
   #place: number;
   #token: Promise<Login> | undefined;
   /** The Raft term of the latest answer. */
+  readonly #adviceOnCa: string | undefined;
   #term: string | undefined;
   #isClosed = false;
   /** Counts lost connections and answers: after each, etcd may have been restored. */
@@ -55,8 +56,9 @@ export class EtcdGateway {
   constructor(address: EtcdAddress, certificates: GatewayOptions = {}) {
     this.#address = address;
     this.#isEncrypted = address.members[0]?.protocol === "https:";
-    const how = { keepAlive: true, ...tlsIn(certificates) };
-    this.#agent = this.#isEncrypted ? new TlsAgent(how) : new PlainAgent(how);
+    this.#adviceOnCa = adviceOnCa(certificates);
+    const how = { keepAlive: true };
+    this.#agent = this.#isEncrypted ? new TlsAgent({ ...how, ...tlsIn(certificates) }) : new PlainAgent(how);
     this.#place = Math.floor(Math.random() * address.members.length);
   }
 
@@ -135,7 +137,12 @@ export class EtcdGateway {
       return { ...tried, error: new AyesError("unavailable", withoutAdvice(tried.error)), isFinal: false };
     } catch (error) {
       if (timer.signal.aborted) this.#closeIdle();
-      return lostAt(member.host, timer.signal.aborted ? timer.signal.reason : error, sent?.hasLeft() ?? false);
+      return lostAt(
+        member.host,
+        timer.signal.aborted ? timer.signal.reason : error,
+        sent?.hasLeft() ?? false,
+        this.#adviceOnCa,
+      );
     } finally {
       timer.end();
     }

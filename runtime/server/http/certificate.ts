@@ -11,6 +11,7 @@ import type { Log } from "../../api/log.js";
 import { type Ending, Endings } from "../../diagnostics/endings.js";
 import { type Certificates, endingOf, endingsOf, requireDate } from "../../network/certificates.js";
 import { Renewal } from "../../network/renewal.js";
+import { requireNoPassphrase } from "../../network/tls-options.js";
 import { MUTUAL_TLS, type Peer, peerOf } from "../../network/tls-peer.js";
 import { messageOf } from "../../support/thrown-values.js";
 import type { Tokens } from "../access/tokens.js";
@@ -114,6 +115,7 @@ function read(files: TlsFiles, isRenewal: boolean): Pair {
     // This finds a chain that is cut off.
     if (isPair) createSecureContext({ cert, key });
   } catch (error) {
+    requireNoPassphrase(key, files.key);
     throw new AyesError(
       "invalid",
       `${files.cert} and ${files.key} must be a certificate and a private key in PEM format: ${messageOf(error)}`,

@@ -93,7 +93,7 @@ t.test("clients that trust the issuer of the certificate are served", async (t) 
     code: "invalid",
     message: /unencrypted.*Connect with https:/,
   });
-  await t.rejects(connect(url, { token, ca: "no PEM" }), { code: "no-cluster" });
+  await t.rejects(connect(url, { token, ca: "no PEM" }), { code: "no-cluster", message: /`ca` holds no certificate/ });
 });
 
 t.test("its names are those of the certificate, and no others", async (t) => {
