@@ -1,5 +1,6 @@
 /** Refuses promises on a disk that fills up. Writes that free space have a reserve of their own. */
 
+import { HIDDEN_ROWS, isOwnKey } from "./data/key-order.js";
 import { isChange } from "./membership/view.js";
 import type { Env } from "./protocol.js";
 import type { Why, Write } from "./transaction.js";
@@ -11,6 +12,9 @@ const WRITE_BYTES = 256;
 export const COPIES = 4;
 /** The most bytes for one unit of a text. */
 const WIDEST_BYTES = 3;
+
+/** The prefix of the hidden keys `["id", ID]`, which record the use of an idempotency key. */
+const ID_RECORDS = `${HIDDEN_ROWS}\u0001sid\u0000`;
 
 /** Why the disk has no room for these writes; undefined if it has. */
 export function objectionOfDisk(
@@ -46,7 +50,9 @@ function cost(writes: readonly Write[], measure: Measure): number {
 /** Whether these writes free space, or take none. The members must be able to change on a full disk too. */
 function givesBack(writes: readonly Write[], env: Pick<Env, "read">): boolean {
   let growth = 0;
-  for (const { key, value } of writes) {
+  // The small record of an idempotency key, with its row in the index of expiries, must not stop a deletion.
+  const data = writes.filter(({ key }) => !(isOwnKey(key) && key.includes(ID_RECORDS)));
+  for (const { key, value } of data.length > 0 ? data : writes) {
     const before = env.read(key)?.value;
     if (value !== undefined) growth += sizeOf({ key, value }, bytesIn);
     if (before !== undefined) growth -= sizeOf({ key, value: before }, bytesIn);

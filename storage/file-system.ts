@@ -20,9 +20,10 @@ const ON_NETWORK: Readonly<Record<number, string>> = {
   2020557398: "a VirtualBox shared folder",
   3133910204: "a VMware shared folder",
 };
+const COPYING: Readonly<Record<number, string>> = { 2435016766: "Btrfs", 801189825: "ZFS", 3393526350: "bcachefs" };
 const FUSE = 0x65735546;
 
-export type FileSystem = { kind: "memory" | "network"; name: string } | undefined;
+export type FileSystem = { kind: "memory" | "network" | "copy-on-write"; name: string } | undefined;
 
 export function fileSystemOf(folder: string): FileSystem {
   return process.platform === "linux" ? kindOf(statfsSync(folder).type, statSync(folder).dev) : undefined;
@@ -32,6 +33,8 @@ export function fileSystemOf(folder: string): FileSystem {
 export function kindOf(type: number, device: number): FileSystem {
   const memory = IN_MEMORY[type];
   if (memory !== undefined) return { kind: "memory", name: memory };
+  const copying = COPYING[type];
+  if (copying !== undefined) return { kind: "copy-on-write", name: copying };
   // File systems without a disk are devices of kind 0.
   const isOnDisk = Math.floor(device / 256) % 4096 !== 0;
   const network = type === FUSE && !isOnDisk ? "FUSE" : ON_NETWORK[type];

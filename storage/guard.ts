@@ -196,13 +196,17 @@ export class MarkWriter {
 
 /** Replaces a small file so that a crash leaves the old or the new one. The new one is on disk on return. */
 export function writeDurably(folder: string, name: string, text: string): void {
-  const draft = join(folder, `${name}.draft`);
+  // An empty file is always whole, so writers that share no lock need not share a draft.
+  const draft = join(folder, text === "" ? name : `${name}.draft`);
   const file = openSync(draft, "w", 0o600);
-  handOver(file, folder);
-  writeFileSync(file, text);
-  fsyncSync(file);
-  closeSync(file);
-  replaceFile(draft, join(folder, name));
+  try {
+    handOver(file, folder);
+    writeFileSync(file, text);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+  if (text !== "") replaceFile(draft, join(folder, name));
   flushFolder(folder);
 }
 

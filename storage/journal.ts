@@ -13,7 +13,7 @@ import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, rmSync, wri
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
-import { flushFolder, handOver, readDurably } from "./system.js";
+import { flushFolder, handOver, isOutOfSpace, readDurably } from "./system.js";
 
 /** The last frame of an incarnation's journal that the environment holds. */
 export type JournalPlace = { epoch: number; number: number };
@@ -180,7 +180,7 @@ export class FolderJournal {
   append(body: Uint8Array): boolean {
     if (!this.#journal && this.#disk.free < ROOM_FOR_JOURNAL) return false;
     this.#journal ??= newJournal(this.#folder, this.#epoch);
-    return this.#journal.append(body);
+    return this.#journal?.append(body) ?? false;
   }
 
   restart(): void {
@@ -194,10 +194,22 @@ export class FolderJournal {
   }
 }
 
-/** Those of earlier incarnations are over. */
-function newJournal(folder: string, epoch: number): Journal {
+/** Those of earlier incarnations are over. Returns undefined if the disk has filled up, or has no inode left. */
+function newJournal(folder: string, epoch: number): Journal | undefined {
   removeJournals(folder, epoch - 1);
-  const file = openSync(pathOf(folder, epoch), "w+", 0o600);
+  let file: number | undefined;
+  try {
+    file = openSync(pathOf(folder, epoch), "w+", 0o600);
+    return journalIn(file, folder);
+  } catch (error) {
+    if (file !== undefined) closeSync(file);
+    if (!isOutOfSpace(error)) throw error;
+    removeJournals(folder, epoch);
+    return undefined;
+  }
+}
+
+function journalIn(file: number, folder: string): Journal {
   const journal = new Journal({
     write: (bytes, length, at) => {
       // The first write fills the file. In one piece, Linux would cache it in large units, which make each flush a fifth slower.

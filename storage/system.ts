@@ -9,6 +9,7 @@ import {
   closeSync,
   constants,
   copyFileSync,
+  existsSync,
   fchownSync,
   fsyncSync,
   linkSync,
@@ -19,6 +20,7 @@ import {
   statSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 
 const { COPYFILE_EXCL, O_NONBLOCK = 0, O_RDWR } = constants;
@@ -76,6 +78,13 @@ function flocked(file: number): Locked | undefined {
   closeSync(file);
   if (error) throw error;
   return undefined;
+}
+
+/** Whether the system has refused a write for lack of blocks, inodes or quota. Node names the error, and LMDB gives its text. */
+export function isOutOfSpace(error: unknown): boolean {
+  return (
+    error instanceof Error && /\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(error.message)
+  );
 }
 
 /** Gives a new file to the owner of its folder: a service has to be able to read what root writes there. */
@@ -161,6 +170,18 @@ export function linkOrCopy(source: string, target: string): void {
   }
 }
 
+/** Gives a complete file its name, and throws `EEXIST` if the name is taken. The caller removes the draft. */
+export function publishFile(draft: string, target: string): void {
+  try {
+    linkSync(draft, target);
+  } catch (error) {
+    if (["ENOENT", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    // Without hard links, an empty file claims the name first.
+    closeSync(openSync(target, "wx", 0o600));
+    replaceFile(draft, target);
+  }
+}
+
 /** Flushes a file by its name. Windows flushes only through a handle that is open for writing. */
 export function flushFile(path: string): void {
   const file = openSync(path, "r+");
@@ -192,6 +213,11 @@ export function replaceFile(source: string, target: string): void {
       if (process.platform !== "win32" || !isBusy || performance.now() > until) throw error;
     }
   }
+}
+
+/** A folder for temporary files that needs no room on a disk, where the system has one. */
+export function memoryFolder(): string {
+  return existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 }
 
 /** Blocks this thread for some time. */

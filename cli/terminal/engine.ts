@@ -18,18 +18,20 @@ import { requireSchemaFits, schemaFor } from "./schema.js";
 
 export type { OpenOptions };
 
-/** Opens a cluster in this process. `registerCa` is a file here, and the flags of a command may be among the options. */
-export async function open({
-  registerCa: file,
-  retain,
-  retainChanges,
-  ...flags
-}: OpenOptions & { retain?: number; retainChanges?: number }): Promise<Cluster> {
+type OpenFlags = OpenOptions & { retain?: number; retainChanges?: number };
+
+/** Opens a cluster in this process. */
+export async function open(flags: OpenFlags): Promise<Cluster> {
+  return (await import("../../runtime/client.js")).open(openOptionsIn(flags));
+}
+
+/** `registerCa` is a file here, and the other flags of a command may be among the options. */
+export function openOptionsIn({ registerCa: file, retain, retainChanges, ...flags }: OpenFlags): OpenOptions {
   if (retain !== undefined) flags.settings = { ...flags.settings, retainedOutcomes: retain };
   if (retainChanges !== undefined) flags.settings = { ...flags.settings, retainedChanges: retainChanges };
   const trusted = file === undefined ? {} : { registerCa: certificateIn(file) };
   const options = Object.fromEntries(Object.entries(flags).filter(([name]) => Object.hasOwn(OPEN_RULES, name)));
-  return (await import("../../runtime/client.js")).open({ ...options, ...trusted });
+  return { ...options, ...trusted };
 }
 
 /** Connects to a running cluster, or to keys in etcd or a database. Loads less than `open`. */

@@ -1,13 +1,14 @@
 /** A node keeps its data and its log in LMDB. This file opens their tables, and is the only one that uses the package `lmdb`. */
 
-import { statSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Database, RootDatabase, Transaction } from "lmdb";
 import type { Key, Stored } from "../../actors/transaction.js";
 import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
 import { missingModule } from "../missing-module.js";
+import { isOutOfSpace } from "../system.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
 /** The data, for reading only. */
@@ -52,8 +53,32 @@ function loadLibrary(): typeof import("lmdb") {
   }
 }
 
+/** LMDB's two first pages, and its table of 126 readers. */
+const HEADER_BYTES = 2 * 4096;
+const LOCK_BYTES = 3 * 4096;
+
+/** LMDB maps its lock file without writing it first, which ends the process with SIGBUS on a full disk. */
+function prepareFiles(folder: string, access: Access): void {
+  const lock = join(folder, "lmdb", "lock.mdb");
+  if (access === "create") mkdirSync(dirname(lock), { recursive: true, mode: 0o700 });
+  // A full disk has cut off an earlier creation, and LMDB would refuse that file for ever.
+  if (access === "create" && (!existsSync(fileOf(folder)) || bytesOf(folder) < HEADER_BYTES))
+    for (const path of [fileOf(folder), lock]) rmSync(path, { force: true });
+  // Closing an existing lock file would drop the locks of the whole process.
+  if (existsSync(lock)) return;
+  try {
+    writeFileSync(lock, Buffer.alloc(LOCK_BYTES), { flag: "ax", mode: 0o600 });
+  } catch (error) {
+    // LMDB reports other errors itself, and reads a read-only disk without the file.
+    if (!isOutOfSpace(error)) return;
+    rmSync(lock, { force: true });
+    throw error;
+  }
+}
+
 export function openEnvironment(folder: string, access: Access): Environment {
   const { open } = loadLibrary();
+  prepareFiles(folder, access);
   // Without overlappingSync nothing is visible before it is on disk, and a failed flush leaves nothing behind.
   const root = open<Progress, string>({
     path: join(folder, "lmdb"),

@@ -1,8 +1,9 @@
 /** Names the failures of a store. */
 
-import { writeSync } from "node:fs";
+import { existsSync, writeSync } from "node:fs";
 import { constants } from "node:os";
 import { Broken } from "../../actors/protocol.js";
+import { isOutOfSpace } from "../system.js";
 import { isDamage } from "./environment.js";
 import { isFull } from "./space.js";
 
@@ -29,6 +30,10 @@ function broken(folder: string, what: string, error: unknown, codeOf: typeof fai
   // The library has written this to standard error without a line end.
   if ((error as { code?: unknown } | undefined)?.code === ENOSPC) writeSync(STDERR, "\n");
   const message = error instanceof Error ? error.message : String(error);
-  const code = isDamage(error) ? "damaged-store" : isFull(folder) ? "disk-full" : codeOf(error);
+  const code = isDamage(error)
+    ? "damaged-store"
+    : isOutOfSpace(error) || (existsSync(folder) && isFull(folder))
+      ? "disk-full"
+      : codeOf(error);
   return new Broken(code, `${folder}: ${what}: ${message}`);
 }

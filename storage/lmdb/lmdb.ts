@@ -1,7 +1,5 @@
 /** The storage of a node in one LMDB environment: data, log and incarnation change in one durable transaction. */
 
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { EXPIRIES } from "../../actors/data/expiry.js";
 import { prefixRange } from "../../actors/data/key-order.js";
 import { COPIES } from "../../actors/disk-space.js";
@@ -10,8 +8,6 @@ import type { LogRecord } from "../../actors/record.js";
 import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
 import { encodeFrame, type Frame, RowReading } from "../codec.js";
 import {
-  checkFile,
-  checkIdentity,
   checkProgress,
   FORMAT,
   MarkWriter,
@@ -24,27 +20,17 @@ import {
 import { FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
-import { checkVerdict } from "../verdict.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
-import {
-  bytesOf,
-  type Environment,
-  fileOf,
-  openEnvironment,
-  type Rows,
-  roomOf,
-  rowsOf,
-  transact,
-} from "./environment.js";
+import { bytesOf, type Environment, openEnvironment, type Rows, roomOf, rowsOf, transact } from "./environment.js";
 import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
 import { Fence, requireNoCommitSince } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
-import type { LmdbOptions } from "./options.js";
+import { checkFolder, type LmdbOptions } from "./options.js";
 import { boundsOf, overlaid } from "./overlay.js";
 import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
-import { Promised, Space } from "./space.js";
+import { Promised, preparedIn, Space } from "./space.js";
 import { Following, stamped, stampOfWhole } from "./untouched.js";
 
 /** Bytes that writes for the store's own sake leave free. */
@@ -57,13 +43,8 @@ const LEAST_KEPT_BYTES = 64 * 1024;
  * do: `no-store`, `empty-store`, `stale-store`, `foreign-store`, `other-version`, `damaged-store`, `storage-failed`.
  */
 export function openLmdb(options: LmdbOptions): Storage {
-  const { folder, identity, create } = options;
-  const known = checkIdentity(folder, identity);
-  if (!known && !create)
-    throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
-  checkVerdict(folder);
-  checkFile(folder, fileOf(folder), known !== undefined);
-  mkdirSync(join(folder, "lmdb"), { recursive: true, mode: 0o700 });
+  const { folder, identity } = options;
+  const known = checkFolder(options);
   const opened = () => new LmdbStorage(options, known !== undefined);
   const store = guarded(folder, "cannot open the storage", opened, refusalOf);
   // Before the first commit: an earlier version would miss what is in the journal, and could not read migrated rows.
@@ -135,8 +116,6 @@ class LmdbStorage implements Storage {
       this.#advance({ journal: this.#journal.place });
     });
     this.#redo.done(share);
-    this.#file.write(() => this.#space.trim());
-    this.#leaveMark();
   }
 
   /** Moves the expiries of an earlier format or of a restored backup into their values, in several transactions. */
@@ -157,7 +136,7 @@ class LmdbStorage implements Storage {
   }
 
   get(key: Key): Stored | undefined {
-    if (!this.#redo.has(key)) return this.#placed(key);
+    if (!this.#redo.has(key)) return guarded(this.#folder, "a read failed", () => this.#rows.get(key));
     const row = this.#redo.get(key);
     return row && this.#reading.opened(key, row);
   }
@@ -176,9 +155,15 @@ class LmdbStorage implements Storage {
   }
 
   *replay(): Iterable<LogRecord> {
+    const isFirst = !this.#log.isNoted;
     for (const record of this.#log.replay()) {
-      if (!this.#log.isNoted) this.#promised.note(record);
+      if (isFirst) this.#promised.note(record);
       yield record;
+    }
+    // Only the log knows how much room the prepared transactions need.
+    if (isFirst && this.#fence.isCurrent()) {
+      this.#file.write(() => this.#space.trim(this.#backlog));
+      this.#leaveMark();
     }
     yield* this.#taken.records;
   }
@@ -186,6 +171,7 @@ class LmdbStorage implements Storage {
   commit({ records, writes, reach }: Batch): void {
     assert(this.#log.isNoted, "a store is replayed before it is written");
     const encoded = this.#changes.encode(writes);
+    this.#hold(preparedIn(records), encoded.sealed.length);
     if (this.#journaled(records, encoded, reach)) return this.#show(records, encoded);
     const { placed } = this.#progress;
     this.#write({ share: this.#share(), turnover: this.#changes.turnover(placed, encoded), reach });
@@ -241,6 +227,14 @@ class LmdbStorage implements Storage {
     return true;
   }
 
+  /** Takes the room for a batch from the disk. The disk may have filled since `room`, and then the node must not vote yes. */
+  #hold(prepared: number, changed: number): void {
+    const backlog = this.#backlog + COPIES * (prepared + changed);
+    if (!this.#space.lacks(backlog) || this.#file.write(() => this.#space.hold(backlog))) return;
+    if (prepared > LEAST_KEPT_BYTES && COPIES * prepared > this.spare())
+      throw new Broken("disk-full", `${this.#folder}: the disk has filled up, so a transaction was not prepared`);
+  }
+
   /** Works out the rows of the log, with those of all records that were taken before. */
   #append(records: readonly LogRecord[] = []): LogRows {
     const taken = this.#taken.records;
@@ -274,7 +268,7 @@ class LmdbStorage implements Storage {
   }
 
   spare(): number {
-    return COPIES * this.#space.measure(this.#promisedBytes).longest;
+    return COPIES * this.#space.measure(this.#promised.bytes).longest;
   }
 
   get lean(): boolean {
@@ -319,17 +313,14 @@ class LmdbStorage implements Storage {
     this.#tables.root.putSync("progress", this.#progress);
   }
 
-  #placed(key: Key): Stored | undefined {
-    return guarded(this.#folder, "a read failed", () => this.#rows.get(key));
-  }
-
   /** Bytes that are promised or committed, and not written to their place yet. */
   get #owed(): number {
-    return this.#promisedBytes + this.#redo.bytes + Math.max(this.#changes.takenBytes, this.#journal.bytes);
+    return this.#promised.bytes + this.#redo.bytes + Math.max(this.#changes.takenBytes, this.#journal.bytes);
   }
 
-  get #promisedBytes(): number {
-    return 2 * this.#promised.bytes;
+  /** The room that these bytes can take, because rows land on pages that are half full. */
+  get #backlog(): number {
+    return 2 * this.#owed;
   }
 
   /** The rows that go to their place with a commit. */
@@ -354,7 +345,7 @@ class LmdbStorage implements Storage {
     for (let hasWritten = false; ; ) {
       const { free } = this.#space;
       const turnover = this.#changes.turnover(this.#progress.placed, undefined, Math.max(LEAST_KEPT_BYTES, free / 2));
-      const { longest, single, waiting } = this.#space.measure(this.#promisedBytes);
+      const { longest, single, waiting } = this.#space.measure(this.#promised.bytes);
       let share = this.#redo.shareWithin(Math.max(free / 4, longest));
       if (share.rows.length + share.numbers.length === 0) share = this.#redo.shareWithin(single);
       const isDone = turnover.dropped.length + share.rows.length + share.numbers.length === 0;

@@ -1,6 +1,9 @@
-/** The options with which a node opens its storage. */
+/** The options with which a node opens its storage, and whether its folder fits them. */
 
-import type { Identity } from "../guard.js";
+import { Broken } from "../../actors/protocol.js";
+import { checkFile, checkIdentity, type Identity } from "../guard.js";
+import { checkVerdict } from "../verdict.js";
+import { fileOf } from "./environment.js";
 import type { Aside } from "./untouched.js";
 
 export type LmdbOptions = {
@@ -19,3 +22,13 @@ export type LmdbOptions = {
   /** The folders of the other nodes. Those on the same disk share its room. */
   others?: readonly string[];
 };
+
+/** Returns the format of the storage, or undefined if the storage is still to be created. Throws `Broken`. */
+export function checkFolder({ folder, identity, create }: LmdbOptions): number | undefined {
+  const known = checkIdentity(folder, identity);
+  if (!known && !create)
+    throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
+  checkVerdict(folder);
+  checkFile(folder, fileOf(folder), known !== undefined);
+  return known;
+}

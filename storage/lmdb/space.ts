@@ -2,17 +2,27 @@
  * Measures how much a node's store can still write: into free pages of its own file, and into its share of the disk.
  *
  * The disk can become full at any moment, by other programs too. Writes that free space have to work all the same, so
- * the file is always a little longer than what it holds, and that room cannot be taken by others.
+ * the file is longer than what it holds: by a reserve, and by the backlog, which is the room that prepared and committed
+ * writes still need. Others cannot take that room.
  */
 
-import { closeSync, ftruncateSync, openSync, statfsSync, statSync, truncateSync, writeSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  ftruncateSync,
+  openSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+  writeSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { PassingMap } from "../../actors/collections/passing-map.js";
 import { type LogRecord, letsGo } from "../../actors/record.js";
 import type { TxnId, Write } from "../../actors/transaction.js";
 import { MARK_FILE, readMark } from "../guard.js";
 import { canShortenMappedFiles, flushFile } from "../system.js";
-import { type Environment, fileOf, lastCommitOf, oldestReaderOf } from "./environment.js";
+import { bytesOf, type Environment, fileOf, lastCommitOf, oldestReaderOf } from "./environment.js";
 import { freePages, usedBytes } from "./free-pages.js";
 import { isUntouched, stamped, vouchFor } from "./untouched.js";
 
@@ -83,16 +93,33 @@ export class Space {
     const { pages } = lastCommitOf(this.#environment);
     this.#taken = pages * this.#pageSize;
     if (this.#taken > this.#end) this.#end = Math.max(this.#taken, statSync(fileOf(this.#folder)).size);
-    const missing = this.#reserve - (this.#end - this.#taken);
-    if (missing >= step) this.#extend(missing);
+    if (this.lacks(0, step)) this.hold(0);
+  }
+
+  /** Whether the file is too short for the reserve and this backlog, by `step` bytes or more. */
+  lacks(backlog: number, step: number = STEP_BYTES): boolean {
+    return this.#taken + this.#reserve + backlog - this.#end >= step;
+  }
+
+  /** Writes the reserve and the backlog, because others could take the blocks of a sparse file. False if the disk is full. */
+  hold(backlog: number): boolean {
+    try {
+      for (const end = this.#taken + this.#reserve + backlog; this.#end < end; )
+        this.#end += writeSync(this.#file, ZEROS, 0, Math.min(end - this.#end, ZEROS.length));
+      return true;
+    } catch {
+      // A shorter file has to do, and the last measurement of the disk is outdated.
+      this.#askAt = 0;
+      return false;
+    }
   }
 
   /**
-   * Cuts off what failed commits have left behind the reserve. Only the one writer of the file may do so. The mark,
+   * Cuts off what failed commits have left behind the reserve and the backlog. Only the one writer of the file may do so. The mark,
    * which knows a shorter file already, has to be durable before.
    */
-  trim(): void {
-    const end = this.#taken + this.#reserve;
+  trim(backlog: number): void {
+    const end = this.#taken + this.#reserve + backlog;
     if (this.#end - end < STEP_BYTES || !canShortenMappedFiles()) return;
     flushFile(join(this.#folder, MARK_FILE));
     ftruncateSync(this.#file, end);
@@ -142,19 +169,6 @@ export class Space {
     }
     return Math.floor(this.#left / this.#sharers);
   }
-
-  /** Writes the reserve: a length that the file system only promises could be taken by others. */
-  #extend(missing: number): void {
-    try {
-      for (let rest = missing; rest > 0; ) {
-        const written = writeSync(this.#file, ZEROS, 0, Math.min(rest, ZEROS.length));
-        this.#end += written;
-        rest -= written;
-      }
-    } catch {
-      // The disk is full. A shorter reserve has to do.
-    }
-  }
 }
 
 /** The reserve for a file that holds so many bytes. */
@@ -168,8 +182,17 @@ export function dropReserve(folder: string): void {
   // Earlier releases take the reserve for a part of the store.
   if (statSync(fileOf(folder)).size <= end || (readMark(folder)?.bytes ?? 0) > end) return;
   flushFile(join(folder, MARK_FILE));
+  resize(folder, () => truncateSync(fileOf(folder), end));
+}
+
+/** Gives a new store its reserve, so that its node can start on a full disk. No process may have the store open. */
+export function addReserve(folder: string): void {
+  resize(folder, () => appendFileSync(fileOf(folder), Buffer.alloc(reserveFor(bytesOf(folder)))));
+}
+
+function resize(folder: string, change: () => void): void {
   const isWhole = isUntouched(folder);
-  truncateSync(fileOf(folder), end);
+  change();
   if (isWhole) vouchFor(folder, stamped(folder));
 }
 
@@ -209,10 +232,10 @@ function sumOf(numbers: readonly number[]): number {
   return numbers.reduce((sum, number) => sum + number, 0);
 }
 
-/** Whether the disk of a folder is full. */
+/** Whether the disk of a folder has run out of blocks or inodes. `files` is 0 where inodes have no limit. */
 export function isFull(folder: string): boolean {
-  const { bavail, bsize } = statfsSync(folder);
-  return bavail * bsize < STEP_BYTES;
+  const { bavail, bsize, files, ffree } = statfsSync(folder);
+  return bavail * bsize < STEP_BYTES || (files > 0 && ffree === 0);
 }
 
 /** A folder that is still to be made will be beside this one. */
@@ -232,7 +255,7 @@ export class Promised {
   #bytes = 0;
 
   get bytes(): number {
-    return this.#bytes;
+    return 2 * this.#bytes;
   }
 
   note(record: LogRecord): void {
@@ -245,6 +268,11 @@ export class Promised {
     if (bytes > 0) this.#sizes.set(txn, bytes);
     else this.#sizes.delete(txn);
   }
+}
+
+/** The bytes of the writes that these records prepare. */
+export function preparedIn(records: readonly LogRecord[]): number {
+  return records.reduce((sum, record) => sum + (record.kind === "prepared" ? sizeOf(record.writes) : 0), 0);
 }
 
 function sizeOf(writes: readonly Write[]): number {

@@ -5,10 +5,12 @@
 
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { contentsFolder, stagedFolder } from "../contents/contents.js";
 import { type Identity, MARK_FILE, MarkWriter, type Progress, writeIdentity } from "../guard.js";
 import { bytesOf, type Environment, fileOf, openEnvironment, transact } from "../lmdb/environment.js";
+import { addReserve } from "../lmdb/space.js";
 import { stamped, vouchFor } from "../lmdb/untouched.js";
-import { flushFolder } from "../system.js";
+import { flushFolder, replaceFile } from "../system.js";
 
 /** Rows and bytes of one transaction: about what is held in memory. */
 const PAGE_ROWS = 10_000;
@@ -23,7 +25,6 @@ export class StoreDraft {
   constructor(folder: string) {
     this.#folder = folder;
     rmSync(folder, { recursive: true, force: true });
-    mkdirSync(join(folder, "lmdb"), { recursive: true, mode: 0o700 });
     this.#target = openEnvironment(folder, "create");
   }
 
@@ -62,6 +63,12 @@ export class StoreDraft {
   }
 }
 
+/** Takes from the disk all that the first start of a finished draft needs, because the disk may be full by then. */
+export function prepareStart(folder: string): void {
+  for (const path of [contentsFolder(folder), stagedFolder(folder)]) mkdirSync(path, { recursive: true, mode: 0o700 });
+  addReserve(folder);
+}
+
 /**
  * Replaces the file of a store, which must not be open, by that of a draft of the same store. A crash at any step
  * leaves a whole store: the mark asks for no more bytes than the new file has before that takes the name of the old
@@ -70,7 +77,8 @@ export class StoreDraft {
 export function adopt(folder: string, draft: string): void {
   renameSync(join(draft, MARK_FILE), join(folder, MARK_FILE));
   flushFolder(folder);
-  rmSync(join(folder, "lmdb", "lock.mdb"), { force: true });
+  // A full disk could not create the lock file again.
+  replaceFile(join(draft, "lmdb", "lock.mdb"), join(folder, "lmdb", "lock.mdb"));
   renameSync(fileOf(draft), fileOf(folder));
   flushFolder(join(folder, "lmdb"));
   vouchFor(folder, stamped(folder));

@@ -1,13 +1,15 @@
 /** A coordinator is rebuilt from its participants, and its predecessor decides nothing afterwards. */
 
 import { once } from "node:events";
-import { cpSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../runtime/api/log.js";
+import { changeTokens } from "../../runtime/engines/cluster/data-folder/token-file.js";
 import { adoptCluster } from "../../runtime/engines/cluster/machines/rebuild.js";
+import { verifyBackup } from "../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { Shell } from "../cli/shell.js";
@@ -73,6 +75,30 @@ const FAULTS: Record<string, (data: string) => void> = {
   "a missing cluster.json": (data) => rmSync(`${data}/cluster.json`),
   "a missing node": (data) => rmSync(`${data}/nodes`, { recursive: true }),
 };
+
+t.test("a rebuilt coordinator requires tokens if its predecessor did, also in a backup of a participant", async (t) => {
+  const [stored, data] = [temporaryFolder(t), `${temporaryFolder(t)}/a`];
+  const b = await machine(t, "B", stored);
+  const isNoted = (): unknown => JSON.parse(readFileSync(`${stored}/participant.json`, "utf8")).requiresTokens;
+  const first = await open({ data, participants: { B: b.at } });
+  await first.put("a", 1);
+  await changeTokens(data, () => [{ name: "ann", role: "admin", digest: "1".repeat(64), createdAt: 0 }]);
+  await until("the participant knows of the token", () => isNoted() === true);
+  await first.close();
+  rmSync(data, { recursive: true });
+  await runAyes(stored, ["backup", `${stored}/nodes/B`, "saved"]);
+  t.equal((await verifyBackup(`${stored}/saved`, { what: "verify", done: 0, of: 0 })).beginning.requiresTokens, true);
+
+  const words = ["coordinator", "--participants", `B=${b.at}`, "--data", data, "--port", "0", "--rebuild"];
+  const { ready, kill } = await startAyes(stored, words);
+  const url = ready.replace("ready ", "").trim();
+  t.teardown(kill);
+  const refusal = await fetch(`${url}/v1/keys/a`);
+  t.match([refusal.status, await refusal.text()], [401, /ayes token add/]);
+  await changeTokens(data, () => [], "allowed");
+  await until("a write commits", async () => (await fetch(`${url}/v1/keys/a`, { method: "DELETE" })).ok);
+  await until("the participant knows that the server is open", () => isNoted() === false);
+});
 
 t.test("versions, positions, ids, files and validators outlast each kind of loss", async (t) => {
   const { b, opened, last } = await site(t);

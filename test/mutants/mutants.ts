@@ -308,7 +308,11 @@ export const MUTANTS: readonly Mutant[] = [
     name: "empty store accepted",
     test: REFUSALS,
     patches: [
-      { file: "storage/lmdb/lmdb.js", find: "    checkFile(folder, fileOf(folder), known !== undefined);\n", put: "" },
+      {
+        file: "storage/lmdb/options.js",
+        find: "    checkFile(folder, fileOf(folder), known !== undefined);\n",
+        put: "",
+      },
       {
         file: "storage/guard.js",
         find: "    if (!found) {\n        if (known.mark)",

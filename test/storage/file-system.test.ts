@@ -22,7 +22,9 @@ t.test("by number", async (t) => {
   for (const [type, name] of network) t.same(kindOf(type, NONE), { kind: "network", name });
   t.equal(kindOf(0x65735546, DISK), undefined, "exFAT and NTFS may be served by a program, from a disk");
   t.same(kindOf(0x01021994, NONE), { kind: "memory", name: "tmpfs" });
-  for (const local of [0xef53, 0x58465342, 0x9123683e, 0x794c7630]) t.equal(kindOf(local, DISK), undefined);
+  const copying = { Btrfs: 0x9123683e, ZFS: 0x2fc12fc1, bcachefs: 0xca451a4e };
+  for (const [name, type] of Object.entries(copying)) t.same(kindOf(type, NONE), { kind: "copy-on-write", name });
+  for (const local of [0xef53, 0x58465342, 0x794c7630]) t.equal(kindOf(local, DISK), undefined);
 });
 
 t.test("of a folder", { skip: !existsSync("/dev/shm") && "needs Linux" }, async (t) => {

@@ -183,3 +183,37 @@ t.test("others fill the disk while much waits for its place", { skip: noDisk(dis
   storage.close();
   giveBack();
 });
+
+const roomy = smallDisk(t, 32);
+
+t.test("a write is prepared only if its commit has room, also after a restart", { skip: noDisk(roomy) }, async (t) => {
+  const folder = join(roomy ?? "", "n1");
+  const prepared = (txn: string, position: number): Prepared => {
+    const writes = [{ key: txn, value: "x".repeat(900_000), version: txn }];
+    return {
+      kind: "prepared",
+      txn,
+      writes,
+      coordinator: "c1",
+      attempt: 1,
+      participants: ["n1"],
+      reads: [],
+      position,
+      at: 1,
+    };
+  };
+  const first = prepared("first", 1);
+  let storage = opened(folder);
+  storage.commit({ records: [first], writes: [] });
+  fillUp(roomy ?? "");
+  t.throws(() => storage.commit({ records: [prepared("second", 2)], writes: [] }), { code: "disk-full" });
+  storage.close();
+  storage = opened(folder);
+  fillUp(roomy ?? "");
+  t.match([...storage.replay()], [{ txn: "first" }]);
+  const end: LogRecord = { kind: "concluded", txn: "first", attempt: 1, outcome: "committed", position: 1 };
+  storage.commit({ records: [end], writes: first.writes.map((write) => ({ ...write, position: 1 })) });
+  storage.room();
+  t.ok(storage.spare() > 1000, "deletions still have their reserve");
+  storage.close();
+});

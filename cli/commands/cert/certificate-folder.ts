@@ -5,7 +5,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,6 +13,7 @@ import {
 } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { ownDraft } from "../../../runtime/engines/cluster/data-folder/own-draft.js";
 import { parseCertificates, readCertificates } from "../../../runtime/network/certificates.js";
 import { Problem } from "../../terminal/problem.js";
 import { reason } from "../../terminal/values.js";
@@ -65,10 +65,11 @@ export function renewAll(out: string, machines: readonly Machine[], holdsMs = HO
     if (keys[index] === undefined) writeWhole(folder, { "ca.pem": authority.cert, ...filesOf(signed) });
     else {
       const path = join(folder, "cert.pem");
-      writeFileSync(`${path}.new`, signed.cert, { flush: true });
+      const draft = ownDraft(path);
+      writeFileSync(draft, signed.cert, { flush: true });
       // The command may run as another user, or with a stricter umask, than the process that reads the file.
-      chmodSync(`${path}.new`, 0o644);
-      renameSync(`${path}.new`, path);
+      chmodSync(draft, 0o644);
+      renameSync(draft, path);
     }
     return { ...machine, folder, expiresAt: until, isNew: true };
   });
@@ -160,7 +161,8 @@ function filesOf({ cert, key }: Signed): Record<string, string> {
 /** Makes a folder that is there with all its files, or not at all. */
 function writeWhole(folder: string, files: Record<string, string>): void {
   mkdirSync(join(folder, ".."), { recursive: true });
-  const draft = mkdtempSync(`${folder}.new-`);
+  const draft = ownDraft(folder);
+  mkdirSync(draft, { mode: 0o700 });
   try {
     for (const [name, text] of Object.entries(files)) {
       writeFileSync(join(draft, name), text, { mode: name === "key.pem" ? 0o600 : 0o644 });

@@ -1,16 +1,7 @@
 /** The form of every check of `ayes doctor`: what it gets, and what it says. */
 
-import type { ShapeOptions } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import type { Holder } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
-
-/** The options of `ayes up` that checks look at. */
-export type DeploymentFlags = ShapeOptions & {
-  data?: string;
-  host?: string;
-  port?: number;
-  tlsCert?: string;
-  tlsKey?: string;
-};
+import type { UpFlags } from "../server/up.js";
 
 /** The planned deployment of a cluster: its folder, its shape and its address. */
 export type Deployment = {
@@ -22,12 +13,10 @@ export type Deployment = {
   owner: Holder | undefined;
   /** Why the folder cannot be opened, though no process has it open. */
   refused?: unknown;
-  /** Replicas, protocol and membership, as the options of `ayes up` name them. */
-  shape: ShapeOptions;
+  /** The options of `ayes up`. */
+  flags: UpFlags;
   host: string;
   port: number;
-  tlsCert: string | undefined;
-  tlsKey: string | undefined;
 };
 
 /** One sentence about the deployment. With a `fix` it is a finding, and that is what to do. */

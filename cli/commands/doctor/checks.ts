@@ -4,7 +4,8 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { ownerOf } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
 import { DEFAULT_PORT } from "../../terminal/place.js";
-import type { Check, Deployment, DeploymentFlags } from "./check.js";
+import type { UpFlags } from "../server/up.js";
+import type { Check, Deployment } from "./check.js";
 import { flushes, links, space } from "./disk.js";
 import { lock, rights, stores } from "./folder.js";
 import { clock, limits, memory, node } from "./machine.js";
@@ -17,13 +18,11 @@ export const CHECKS: readonly Check[] = [
   ...[port, certificate, tokens],
 ];
 
-export function deploymentIn(folder: string, flags: DeploymentFlags): Deployment {
-  const { host = "127.0.0.1", port = DEFAULT_PORT, tlsCert, tlsKey } = flags;
-  const { replicas, coordinators, protocol, membership } = flags;
-  const shape = { replicas, coordinators, protocol, membership };
+export function deploymentIn(folder: string, flags: UpFlags): Deployment {
+  const { host = "127.0.0.1", port = DEFAULT_PORT } = flags;
   let ground = folder;
   while (!existsSync(ground)) ground = dirname(ground);
-  return { folder, ground, ...ownerIn(folder), shape, host, port, tlsCert, tlsKey };
+  return { folder, ground, ...ownerIn(folder), flags, host, port };
 }
 
 function ownerIn(folder: string): Pick<Deployment, "owner" | "refused"> {

@@ -100,7 +100,8 @@ function fastestFlush(ground: string): number {
 
 export const space: Check = {
   name: "space",
-  look: ({ folder, ground }: Deployment) => [ground, ...nodesOnOtherDisks(folder)].flatMap(spaceIn),
+  look: ({ folder, ground }: Deployment) =>
+    [ground, ...nodesOnOtherDisks(folder)].flatMap((path) => [...spaceIn(path), ...copyingIn(path)]),
 };
 
 /** Other checks report a folder that cannot be read. */
@@ -109,6 +110,13 @@ function nodesOnOtherDisks(folder: string): string[] {
   return nodes
     .map((spec) => spec.folder)
     .filter((path) => tryOr(false, () => statSync(path).dev !== statSync(folder).dev));
+}
+
+function copyingIn(ground: string): CheckResult[] {
+  const found = fileSystemOf(ground);
+  if (found?.kind !== "copy-on-write") return [];
+  const says = `${ground} is on ${found.name}, which copies on write. If that disk fills up, the nodes cannot even delete, and the process can die with SIGBUS`;
+  return [{ says, fix: "move the data folder to ext4 or XFS, or make sure that this disk never fills up" }];
 }
 
 function spaceIn(ground: string): CheckResult[] {

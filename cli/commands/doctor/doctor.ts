@@ -8,15 +8,15 @@ import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT, failureOf } from "../../terminal/exit.js";
 import { configurable, takeOptions, upIn } from "../../terminal/option-sources.js";
-import type { OutputFlags } from "../../terminal/options.js";
 import { isUrl } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { clientSetting } from "../../terminal/settings-file.js";
 import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
-import type { Check, CheckResult, Deployment, DeploymentFlags } from "./check.js";
+import type { UpFlags } from "../server/up.js";
+import type { Check, CheckResult, Deployment } from "./check.js";
 import { databaseCheck } from "./database.js";
 
-type DoctorFlags = OutputFlags & DeploymentFlags & { url?: string };
+type DoctorFlags = UpFlags & { url?: string };
 
 const ABOUT =
   "Checks the Node version, memory, process limits, the clock, whether the disk really flushes, free space, " +

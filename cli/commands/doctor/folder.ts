@@ -1,10 +1,12 @@
 /** Checks the data folder: its rights, its lock, and whether its stores can be opened. */
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { holderText } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
+import { noteAt } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
 import { readFailures } from "../../../runtime/engines/cluster/status/failure-file.js";
+import { openOptionsIn } from "../../terminal/engine.js";
 import type { Check, CheckResult } from "./check.js";
 
 /** Files come and go while a cluster runs. */
@@ -77,7 +79,7 @@ export const lock: Check = {
     if (isHidden(folder)) return [HIDDEN];
     if (refused !== undefined) throw refused;
     if (owner) return [{ says: `${holderText(owner)} is running the cluster` }];
-    if (!existsSync(join(folder, "lock"))) return [{ says: "the data folder is not in use" }];
+    if (!noteAt(join(folder, "lock"))) return [{ says: "the data folder is not in use" }];
     const says =
       "the data folder has a stale lock: the last process that used it was killed, or the computer went down";
     return [{ says, fix: "start the cluster. It takes over the lock and recovers unfinished transactions" }];
@@ -86,15 +88,26 @@ export const lock: Check = {
 
 export const stores: Check = {
   name: "stores",
-  look: async ({ folder, owner, shape }) => {
+  look: async ({ folder, owner, flags }) => {
     if (isHidden(folder)) return [HIDDEN];
-    const { checkShapeOptions, PARTICIPANT_FILE, readShape } = await import(
+    const { holdsShape, PARTICIPANT_FILE, readShape } = await import(
       "../../../runtime/engines/cluster/data-folder/cluster-file.js"
     );
-    checkShapeOptions(shape);
+    const { checkSettings, requireStartable } = await import("../../../runtime/engines/cluster/open.js");
+    const { requireMounted } = await import("../../../runtime/engines/cluster/maintenance/folder-checks.js");
+    const options = openOptionsIn({ ...flags, record: undefined });
+    checkSettings(options);
+    if (flags.record !== undefined && (existsSync(flags.record) || !allows(dirname(flags.record), constants.W_OK)))
+      return [
+        {
+          says: `the recording ${flags.record} cannot be created`,
+          fix: "pass a new file in a writable folder to --record",
+        },
+      ];
     if (existsSync(join(folder, PARTICIPANT_FILE))) return ofParticipant(folder);
-    if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
-    else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
+    if (options.mustExist) requireMounted(folder);
+    if (!holdsShape(folder)) return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
+    requireStartable(folder, readShape(folder, options), options);
     if (owner) return failingNodes(folder);
     const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);

@@ -1,13 +1,14 @@
 /** Checks whether clients get in: the port, the certificate that they are shown, and their tokens. */
 
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { ERRORS } from "../../../runtime/api/error-codes.js";
-import { asAyesError } from "../../../runtime/api/errors.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import { checkLimits } from "../../../runtime/server/http/protocol/connection-limits.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
 import { keyText, shellWord } from "../../statements/key-words.js";
 import { readOptionFile } from "../../terminal/input.js";
+import { limitsIn, placeIn } from "../server/up.js";
 import type { Check, CheckResult } from "./check.js";
 
 const DAY_MS = 86_400_000;
@@ -16,7 +17,8 @@ const SOON_DAYS = 14;
 
 export const port: Check = {
   name: "port",
-  look: async ({ host, port, owner }) => {
+  look: async ({ host, port, owner, flags }) => {
+    checkLimits(limitsIn(flags));
     const server = createServer();
     const listening = once(server, "listening");
     server.listen(port, host);
@@ -53,35 +55,20 @@ function portVerdict(place: string, { code, message }: NodeJS.ErrnoException, is
 
 export const certificate: Check = {
   name: "certificate",
-  look: ({ host, tlsCert, tlsKey }) => {
-    if (tlsCert === undefined) {
-      if (isLoopback(host)) return [{ says: "no TLS certificate is set, so only this computer can connect" }];
-      return [
-        {
-          says: `other computers can reach ${host}, but no TLS certificate is set`,
-          fix: "ayes up --tls-cert FILE --tls-key FILE",
-        },
-      ];
-    }
-    const fix = "get a new certificate from its issuer, and pass the files with --tls-cert and --tls-key";
-    const { next } = ERRORS["not-writable"];
+  look: async ({ flags }) => {
+    const { checkPlaceWith } = await import("../../../runtime/server/http/place.js");
     try {
-      const shown = new X509Certificate(readOptionFile(tlsCert));
-      if (tlsKey !== undefined && !shown.checkPrivateKey(createPrivateKey(readOptionFile(tlsKey)))) {
-        return [
-          {
-            says: `${tlsKey} is not the private key of ${tlsCert}`,
-            fix: "pass a certificate and a key that belong together",
-          },
-        ];
-      }
-      return [expiryOf(tlsCert, Date.parse(shown.validTo), Date.parse(shown.validFrom), fix)];
+      // The next check reports a missing token.
+      checkPlaceWith(placeIn(flags), () => undefined);
     } catch (error) {
-      const { code, message } = asAyesError(error);
-      return [
-        { says: `cannot read the certificate or its key: ${message}`, fix: code === "storage-failed" ? next : fix },
-      ];
+      const { detail = (error as Error).message, next } = error instanceof AyesError ? error.why : {};
+      return [{ says: detail, fix: next ?? "correct --host, --tls-cert or --tls-key" }];
     }
+    const { tlsCert } = flags;
+    if (tlsCert === undefined) return [{ says: "no TLS certificate is set, so only this computer can connect" }];
+    const fix = "get a new certificate from its issuer, and pass the files with --tls-cert and --tls-key";
+    const shown = new X509Certificate(readOptionFile(tlsCert));
+    return [expiryOf(tlsCert, Date.parse(shown.validTo), Date.parse(shown.validFrom), fix)];
   },
 };
 
@@ -106,7 +93,7 @@ function dayOf(at: number): string {
 export const tokens: Check = {
   name: "tokens",
   look: async ({ folder, host }) => {
-    const { readTokenFile, tokensPath } = await import("../../../runtime/server/access/token-file.js");
+    const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
     const { tokens: made, anonymous, isLost } = readTokenFile(tokensPath(folder));
     const data = `--data ${shellWord(folder)}`;
     if (made.length === 0) {

@@ -1,12 +1,11 @@
 /** `ayes backup`: copies all of a cluster, as it is at one moment, to a file. */
 
-import { rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { type BackupSource, type RegisterFlags, withBackupSource } from "../../terminal/engine.js";
+import { type BackupSource, printWarning, type RegisterFlags, withBackupSource } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { localProblem } from "../../terminal/local-problem.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
@@ -56,17 +55,14 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
     throw new Problem("a backup is binary, so it was not written to the terminal. Name a file, or redirect the output");
   const save = async (source: BackupSource) => {
     const hide = showTask(source.task, "rows");
-    // An interrupted backup leaves no file behind.
-    const forget = onStopSignal((code) => {
-      if (file !== "-") rmSync(`${file}.part`, { force: true });
-      process.exit(code);
-    });
+    // The exit removes the draft, which a signal alone would leave behind.
+    const forget = onStopSignal((code) => process.exit(code));
     try {
       if (file === "-") {
         await pipeline(source.backup(), process.stdout, { end: false });
         return EXIT.done;
       }
-      const written = await writeBackup(source.backup(), file);
+      const written = await writeBackup(source.backup(), file, printWarning);
       hide();
       const said = `${written.file}: ${bytesText(written.bytes)}, sha256 ${written.digest}`;
       process.stdout.write(`${flags.json ? jsonLine(written) : harmless(said)}\n`);

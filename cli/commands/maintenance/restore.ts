@@ -1,6 +1,6 @@
 /** `ayes restore`: makes another cluster of a backup, or verifies the backup alone. */
 
-import type { Restored, RestoreOptions } from "../../../runtime/api/cluster/backups.js";
+import type { RestoreOptions } from "../../../runtime/api/cluster/backups.js";
 import type { Task } from "../../../runtime/api/cluster/repair.js";
 import { jsonLine } from "../../statements/json.js";
 import { shellWord } from "../../statements/key-words.js";
@@ -49,20 +49,22 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
   const work: Promise<[object, string]> = folder === undefined ? checked(file, task) : made(file, folder, flags, task);
   const [facts, said] = await work.finally(hide);
   process.stdout.write(`${flags.json ? jsonLine(facts) : harmless(said)}\n`);
-  if (folder !== undefined && !flags.json) {
-    const add = `ayes token add NAME --role admin --data ${harmless(shellWord(folder))}`;
-    process.stderr.write(`a backup has no tokens, so this cluster requires none until you run \`${add}\`\n`);
-  }
+  if ("next" in facts && !flags.json) process.stderr.write(`${harmless(String(facts.next))}\n`);
   return EXIT.done;
 }
 
-async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[Restored, string]> {
+async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[object, string]> {
   const { restore: make } = await import("../../../runtime/engines/cluster/maintenance/backup/restore.js");
   const { replicas, membership } = flags;
   const restored = await make(await rereadable(file), folder, { replicas, membership }, task);
   const { cluster, replicas: nodes, keys, files, takenAt } = restored;
   const holds = `${counted(keys, "key")} and ${counted(files, "file")} as of ${new Date(takenAt).toISOString()}`;
-  return [restored, `restored to ${folder} as cluster ${cluster} with ${counted(nodes.length, "replica")}: ${holds}`];
+  const access = restored.requiresTokens
+    ? "the original required tokens and a backup has none, so the server refuses every client"
+    : "a backup has no tokens, so this cluster requires none";
+  const next = `${access} until you run \`ayes token add NAME --role admin --data ${shellWord(folder)}\``;
+  const said = `restored to ${folder} as cluster ${cluster} with ${counted(nodes.length, "replica")}: ${holds}`;
+  return [{ ...restored, next }, said];
 }
 
 async function checked(file: string, task: Task): Promise<[object, string]> {

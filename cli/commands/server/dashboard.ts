@@ -90,7 +90,7 @@ async function checkTokenFile(file: string): Promise<string> {
   if (readTextFile("the token file", file).trim().startsWith("ayes_")) {
     throw new Problem(`${file} contains a client's token. Pass the tokens.json that \`ayes token add\` has written`);
   }
-  const { readTokenFile } = await import("../../../runtime/server/access/token-file.js");
+  const { readTokenFile } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
   if (readTokenFile(resolve(file)).tokens.length === 0)
     throw new Problem(`${file} contains no tokens: ${CREATE_TOKEN}`);
   return resolve(file);

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Option } from "commander";
 import type { Role } from "../../../runtime/engines/calls/roles.js";
-import type { Token } from "../../../runtime/server/access/token-file.js";
+import type { Token } from "../../../runtime/engines/cluster/data-folder/token-file.js";
 import { jsonLine } from "../../statements/json.js";
 import { shellWord } from "../../statements/key-words.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
@@ -92,7 +92,7 @@ async function warnIfNoCluster(folder: string): Promise<void> {
 }
 
 async function listTokens(flags: TokenFlags): Promise<number> {
-  const { readTokenFile, tokensPath } = await import("../../../runtime/server/access/token-file.js");
+  const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
   const { requireFolder } = await import("../../../runtime/server/access/token-desk.js");
   const folder = folderOf(flags);
   requireFolder(folder);

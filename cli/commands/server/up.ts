@@ -7,6 +7,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
 import type { Log } from "../../../runtime/api/log.js";
 import type { Place } from "../../../runtime/server/http/place.js";
+import type { Limits } from "../../../runtime/server/http/protocol/connection-limits.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { SLOW_GROWTH } from "../../../runtime/support/machine-memory.js";
 import { whyAway } from "../../statements/families/status.js";
@@ -103,8 +104,7 @@ export async function up(flags: UpFlags): Promise<number> {
       printWarning(entry.says);
     log(entry);
   });
-  const { maxConnections: connections, maxConnectionsPerSource: connectionsPerSource, maxStreams: streams } = flags;
-  const limits = compact({ connections, connectionsPerSource, streams });
+  const limits = limitsIn(flags);
   const onRoomRequest = showRequests ? (text: string) => showRequest(text, flags) : undefined;
   // A rebuild may wait for the operator to decide the transactions in doubt.
   const allowed = { chaos: options.chaos === true, heuristics: options.rebuild };
@@ -167,6 +167,11 @@ export function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key 
     host,
     ...(cert !== undefined && key !== undefined && { tls: { cert, key, readFile: readOptionFile } }),
   };
+}
+
+export function limitsIn(flags: LimitFlags): Limits {
+  const { maxConnections: connections, maxConnectionsPerSource: connectionsPerSource, maxStreams: streams } = flags;
+  return compact({ connections, connectionsPerSource, streams });
 }
 
 /** Opens a file for a recording. */

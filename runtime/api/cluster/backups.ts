@@ -36,6 +36,8 @@ export type Restored = {
   keys: number;
   /** The number of restored files. */
   files: number;
+  /** Whether the server of the new cluster refuses every client until you add a token. */
+  requiresTokens: boolean;
 };
 
 /** Backup and compaction of a cluster. */

@@ -4,8 +4,10 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
+import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import { makeSocketFolder } from "../../nodes/transport/socket.js";
+import type { RegisterPlace } from "../../nodes/node-spec.js";
+import { makeSocketFolder, removeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
 import { messageOf } from "../../support/thrown-values.js";
@@ -20,6 +22,7 @@ import {
 } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
+import { orDiskFull } from "./data-folder/room-for-copy.js";
 import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
 import { storedSpecsOf } from "./data-folder/specs.js";
 import { EmbeddedEngine } from "./engine.js";
@@ -51,9 +54,7 @@ export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine>
 }
 
 async function openFolder(options: OpenOptions, isRebuilt = false): Promise<EmbeddedEngine> {
-  checkDetour(options);
-  checkShapeOptions(options);
-  const register = registerPlace(options);
+  const register = checkSettings(options);
   const { id, certificates } = checkParticipants(options);
   const folder = options.temporary ? temporaryFolder() : dataFolder(options.data);
   if (options.mustExist && !isRebuilt) requireMounted(folder);
@@ -67,25 +68,37 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     warnOf(folder, options.log);
     const isNew = !existsSync(join(folder, SHAPE_FILE));
     const shape = readShape(folder, { ...options, id });
-    requireCurrent(shape);
-    requireOwnStorage(folder, shape);
-    checkRegister(folder, shape, options);
-    requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
+    requireStartable(folder, shape, options);
     if (register) await prepareRegister(register, shape);
-    const distance = distanceOf(shape, certificates?.current, options);
+    const distance = distanceOf(folder, shape, certificates?.current, options);
     if (certificates) cleanUp.push(...followCertificates(certificates, options.log));
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
-    if (sockets) cleanUp.unshift(() => rmSync(sockets, { recursive: true, force: true }));
+    if (sockets) cleanUp.unshift(() => removeSocketFolder(sockets));
     const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, isNew, options, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;
   } catch (error) {
-    const named = withVersion(error, folder);
+    const named = withVersion(orDiskFull(error, folder, "The cluster was not opened"), folder);
     for (const work of cleanUp) work();
     throw named;
   }
+}
+
+/** `ayes doctor` calls this too, so it must write nothing. */
+export function requireStartable(folder: string, shape: Shape, options: OpenOptions): void {
+  requireCurrent(shape);
+  requireOwnStorage(folder, shape);
+  checkRegister(folder, shape, options);
+  requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
+}
+
+/** `ayes doctor` calls this too. It returns the place of the external decision log. */
+export function checkSettings(options: OpenOptions): RegisterPlace | undefined {
+  checkDetour(options);
+  checkShapeOptions(options);
+  return registerPlace(options);
 }
 
 function checkDetour({ detour, chaos, hosts }: OpenOptions): void {

@@ -19,4 +19,6 @@ export type Distance = {
   tellDelayMs: Millis;
   /** Whether three-phase commit may run, though replicas can decide differently when a link is cut. */
   acceptUnsafe3pc: boolean;
+  /** Whether the coordinator's server requires tokens now. */
+  requiresTokens(): boolean;
 };

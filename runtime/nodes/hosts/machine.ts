@@ -28,6 +28,8 @@ export type Enrolment = {
   since: Millis;
   /** The latest incarnation of the coordinator that the participant knows, and when its program had started. */
   seen?: { epoch: number; since: Millis } | undefined;
+  /** Whether the coordinator requires tokens, so that a rebuilt coordinator requires them too. */
+  requiresTokens?: boolean | undefined;
 };
 
 /** The part of an enrolment that a change of members replaces. */
@@ -38,6 +40,8 @@ export type MachineControl = NodeControl & {
   follow(roster: Roster): Promise<void>;
   /** The highest epoch of another node that this participant has seen. Participants up to 0.6.0 fail this call. */
   epochOf(node: NodeId): number;
+  /** Returns whether the participant has stored the setting. Participants up to 0.8.0 fail this call. */
+  noteTokens(areRequired: boolean): boolean;
 };
 
 /** Frames on the line between a coordinator's machine and a participant, behind the greeting with the enrolment. */
@@ -45,6 +49,8 @@ export type CoordinatorFrame = { control: unknown } | { envelope: Envelope } | N
 
 /** What moves a transaction on to its next phase. */
 const ENDS_PHASE: ReadonlySet<Message["kind"]> = new Set(["vote", "precommit-ack"]);
+
+const TOKENS_EVERY_MS = 1000;
 
 export function olderRun(node: NodeId, epoch: number, sinceEpoch: number): string {
   return `the storage of ${node} has gone back in time: it is in run ${epoch} of the node, but the node had reached run ${sinceEpoch}`;
@@ -128,9 +134,19 @@ class DistantHost implements Host {
     const { self, sinceEpoch = 0 } = this.#spec;
     this.isBeforeVouching = notice.vouches !== true;
     this.seenEpoch = notice.seen ?? 0;
+    void this.#reportTokens();
     if (notice.epoch >= sinceEpoch) return this.#board.take(notice);
     this.#board.fail("stale-store", olderRun(self, notice.epoch, sinceEpoch));
     this.kill();
+  }
+
+  /** `ayes token` changes the folder without telling this process, so it polls. The participant logs a failure to store the setting. */
+  async #reportTokens(told?: boolean): Promise<void> {
+    const now = this.#distance.requiresTokens();
+    const note = async (control: unknown): Promise<boolean> => (control as MachineControl).noteTokens(now);
+    const isDone = now === told || (await this.control.call(note).catch(() => true));
+    if (!this.#ending.signal.aborted)
+      setTimeout(() => this.#reportTokens(isDone ? now : told), TOKENS_EVERY_MS).unref();
   }
 
   /** A trace compares times of all machines. A recording runs turns again, by the clock that they had. */
@@ -165,6 +181,7 @@ class DistantHost implements Host {
   /** A vote that has come counts, also when its node has ended since. */
   #exit(reason: string): void {
     for (const kept of this.#late) this.#deliver(kept);
+    this.#ending.abort();
     this.#ports.close();
     this.#board.exit(reason, new AyesError("unavailable", `${this.#spec.self} is unavailable: ${reason}`));
   }

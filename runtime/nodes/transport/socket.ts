@@ -1,5 +1,6 @@
 /** Links between processes of one machine: each address listens on its own socket and dials the others. */
 
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
@@ -8,7 +9,7 @@ import { basename, join } from "node:path";
 import { type Fields, isCount, isOne, isText, record } from "../../../actors/data/shape.js";
 import type { Envelope } from "../../../actors/message.js";
 import type { Address } from "../../../actors/transaction.js";
-import { socketPath } from "../../../storage/system.js";
+import { isOutOfSpace, memoryFolder, socketPath } from "../../../storage/system.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
 import { isEnvelope } from "./message-shape.js";
 import type { Deliver, Transport } from "./transport.js";
@@ -38,6 +39,7 @@ export class SocketTransport implements Transport {
   /** The last incarnation of each peer that has dialled. Links of earlier ones are refused. */
   readonly #epochs = new Map<Address, number>();
   #server: Server | undefined;
+  #path = "";
   #checking: NodeJS.Timeout | undefined;
   #closed = false;
 
@@ -53,8 +55,15 @@ export class SocketTransport implements Transport {
   }
 
   async #bind(): Promise<void> {
-    const { folder, self } = this.#options;
-    const path = socketPath(folder, self);
+    const { folder } = this.#options;
+    await this.#bindIn(folder).catch((error: unknown) =>
+      isOutOfSpace(error) ? this.#bindIn(spareFolderOf(folder)) : Promise.reject(error),
+    );
+  }
+
+  async #bindIn(folder: string): Promise<void> {
+    const path = socketPath(folder, this.#options.self);
+    this.#path = path;
     const isFile = process.platform !== "win32";
     if (isFile) {
       restoreFolder(folder);
@@ -70,8 +79,7 @@ export class SocketTransport implements Transport {
 
   /** Listens again if a clean-up of the temporary folder has removed the socket. The next check repeats an attempt that fails. */
   #restoreSocket(): void {
-    const { folder, self } = this.#options;
-    if (this.#closed || process.platform === "win32" || existsSync(socketPath(folder, self))) return;
+    if (this.#closed || process.platform === "win32" || existsSync(this.#path)) return;
     // A node that restarts meets the same error, and the supervisor reports it.
     this.#bind().catch(() => undefined);
   }
@@ -91,7 +99,10 @@ export class SocketTransport implements Transport {
 
   /** Connects to a peer. What is written before it answers is kept; if it is not there, all of that is lost. */
   #dial(peer: Address): Socket | undefined {
-    const { folder, detour, self, cluster, epoch } = this.#options;
+    const { folder: usual, detour, self, cluster, epoch } = this.#options;
+    const isSpare =
+      process.platform !== "win32" && !existsSync(socketPath(usual, peer)) && isOwnFolder(spareFolderOf(usual));
+    const folder = isSpare ? spareFolderOf(usual) : usual;
     if (process.platform !== "win32" && !isOwnFolder(folder)) return undefined;
     const socket = dial(detour === undefined ? socketPath(folder, peer) : socketPath(detour, `${self}-${peer}`));
     socket.on("error", () => socket.destroy());
@@ -181,7 +192,22 @@ export async function makeSocketFolder(folder: string): Promise<string> {
     if (isMade(links) && (await canListen(links))) return links;
     rmSync(links, { recursive: true, force: true });
   }
-  return mkdtempSync(join(tmpdir(), TEMPORARY_PREFIX));
+  try {
+    return mkdtempSync(join(tmpdir(), TEMPORARY_PREFIX));
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    return mkdtempSync(join(memoryFolder(), TEMPORARY_PREFIX));
+  }
+}
+
+/** A node that restarts listens here if the disk has filled up, because a socket needs a new inode. */
+function spareFolderOf(folder: string): string {
+  return join(memoryFolder(), TEMPORARY_PREFIX + createHash("sha256").update(folder).digest("hex").slice(0, 12));
+}
+
+export function removeSocketFolder(folder: string): void {
+  const spare = spareFolderOf(folder);
+  for (const path of isOwnFolder(spare) ? [folder, spare] : [folder]) rmSync(path, { recursive: true, force: true });
 }
 
 /** Creates the folder again if a clean-up has removed it. Another user may have taken its name in the meantime. */

@@ -1,7 +1,7 @@
 /** Sessions of the dashboard: each has a random name of its own, and ends with this program. */
 
+import type { Token } from "../../engines/cluster/data-folder/token-file.js";
 import { digestOf, newSecret } from "./secret.js";
-import type { Token } from "./token-file.js";
 
 type Session = { token: Token; endsAt: number };
 

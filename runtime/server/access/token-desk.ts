@@ -4,12 +4,12 @@ import { existsSync } from "node:fs";
 import type { Key } from "../../api/composite-keys.js";
 import { AyesError } from "../../api/errors.js";
 import { ROLES, type Role } from "../../engines/calls/roles.js";
+import { changeTokens, type Token } from "../../engines/cluster/data-folder/token-file.js";
 import { compact } from "../../support/defined-properties.js";
 import { describe } from "../../support/json-shape.js";
 import { checkChoice } from "../../validation/expectations.js";
 import { Scope } from "./scope.js";
 import { digestOf, newSecret } from "./secret.js";
-import { changeTokens, type Token } from "./token-file.js";
 
 export type TokenRequest = {
   /** 1 to 64 letters, digits, `.`, `_` and `-`. */

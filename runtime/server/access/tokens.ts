@@ -6,9 +6,14 @@ import { dirname, join } from "node:path";
 import { asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { SHAPE_FILE } from "../../engines/cluster/data-folder/cluster-file.js";
+import {
+  markRequired,
+  readTokenFile,
+  requiresTokens,
+  type Token,
+} from "../../engines/cluster/data-folder/token-file.js";
 import { LACK } from "../../nodes/supervisor/restart-policy.js";
 import { digestOf } from "./secret.js";
-import { markRequired, readTokenFile, type Token } from "./token-file.js";
 
 export class Tokens {
   readonly #path: string | undefined;
@@ -59,6 +64,11 @@ export class Tokens {
       if (says !== this.#warning) this.#log?.({ level: "warn", event: "access", says, requires: "token" });
       this.#warning = says;
     }
+  }
+
+  /** A rebuild marks the folder while the server already listens, and `#refresh` notices only changes of the token file. */
+  noticeMark(): void {
+    if (this.#path !== undefined && this.#stamp === undefined) this.#isClosed ||= requiresTokens(dirname(this.#path));
   }
 
   /** Those that end, and when. */

@@ -3,11 +3,11 @@
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Log } from "../../api/log.js";
 import type { Grant } from "../../engines/calls/roles.js";
+import { tokensPath } from "../../engines/cluster/data-folder/token-file.js";
 import type { History } from "../../engines/cluster/history/types.js";
 import { LINK_PATH } from "../../engines/remote/wire-format.js";
 import { isLoopback } from "../../support/loopback.js";
 import { requireCall } from "../access/rights.js";
-import { tokensPath } from "../access/token-file.js";
 import { Tokens } from "../access/tokens.js";
 import { Room } from "../room/room.js";
 import { publicApp } from "./app.js";
@@ -99,6 +99,7 @@ export async function listenFirst(
     room = new Room(cluster, { onRequest: options.onRoomRequest, log });
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
+    tokens.noticeMark();
     const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
     authenticator.follow(server, true);
     traffic.show(followEndings(server, place.certificate, tokens, log));

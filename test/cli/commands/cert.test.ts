@@ -104,7 +104,10 @@ t.test("a renewal replaces only the certificate, and needs the authority that th
   const out = join(temporaryFolder(t), "certs");
   cpSync(certs, out, { recursive: true });
   const before = readCertificates(join(out, "B"));
+  // This stands for the draft of another run.
+  writeFileSync(join(out, "B", "cert.pem.new"), "half");
   renewAll(out, machinesIn(["B=127.0.0.3"]), -1);
+  t.equal(readFileSync(join(out, "B", "cert.pem.new"), "utf8"), "half");
   t.match(await runAyes(folder, ["cert", "--renew", "--out", out, "B=10.9.9.9"]), { code: 0, err: "" });
   const after = readCertificates(join(out, "B"));
   t.same({ ...after, cert: before.cert }, before);

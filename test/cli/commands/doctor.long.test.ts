@@ -1,6 +1,7 @@
 /** What `ayes doctor` finds: each check on something that is really wrong, and nothing where all is well. */
 
 import { spawnSync } from "node:child_process";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import {
   chmodSync,
   chownSync,
@@ -26,7 +27,7 @@ import { MAIN, runAyes, startAyes } from "../ayes.js";
 
 const folder = temporaryFolder(t);
 const data = join(folder, "data");
-const well = { owner: undefined, shape: {}, host: "127.0.0.1", port: 0, tlsCert: undefined, tlsKey: undefined };
+const well = { owner: undefined, flags: {}, host: "127.0.0.1", port: 0 };
 const asRoot = process.getuid?.() === 0 ? {} : { skip: "needs root" };
 
 /** A cluster that was killed, with its lock. */
@@ -48,9 +49,17 @@ function copyFor(t: Test): string {
 }
 
 t.test("options that ayes up would refuse", async (t) => {
-  await t.rejects(async () => look(stores, { shape: { membership: "up-set" } }), { code: "wrong-cluster" });
-  const shape = { membership: "up-set", protocol: "2pc" } as const;
-  await t.rejects(async () => look(stores, { folder: join(folder, "new"), shape }), { code: "invalid" });
+  await t.rejects(async () => look(stores, { flags: { membership: "up-set" } }), { code: "wrong-cluster" });
+  const flags = { membership: "up-set", protocol: "2pc" } as const;
+  await t.rejects(async () => look(stores, { folder: join(folder, "new"), flags }), { code: "invalid" });
+  t.match(await look(stores, { flags: { record: join(data, "epochs") } }), [{ fix: /--record/ }]);
+  await t.rejects(async () => look(port, { flags: { maxStreams: 2 ** 40 } }), { code: "invalid" });
+  const missing = { folder: join(folder, "new"), flags: { mustExist: true } };
+  await t.rejects(async () => look(stores, missing), { code: "no-cluster" });
+  await t.rejects(async () => look(stores, { flags: { register: "etcd://127.0.0.1:1/shop" } }), {
+    code: "wrong-cluster",
+  });
+  await t.rejects(async () => look(stores, { flags: { register: "shop" } }), { code: "invalid" });
   const { out } = await runAyes(folder, ["doctor", data, "--port", "0", "--quiet", "--membership", "up-set"]);
   t.match(out, /^finding\tstores\t/m);
 });
@@ -194,22 +203,38 @@ t.test("a certificate that ends soon, has ended, is not there, or has another ke
     writeFileSync(tlsCert, made.cert);
     return made.private;
   };
-  writeFileSync(tlsKey, await make(100));
-  t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /valid until/, fix: undefined }]);
-  await make(3.5);
-  t.match(await look(certificate, { tlsCert }), [{ says: /3 days from now/, fix: /a new certificate/ }]);
-  t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /is not the private key of/ }]);
-  await make(-2);
-  t.match(await look(certificate, { tlsCert }), [{ says: /expired on/ }]);
-  t.match(await look(certificate, { tlsCert: "/nowhere" }), [{ says: /cannot read the certificate.*no such file/ }]);
+  const both = { flags: { tlsCert, tlsKey } };
+  writeFileSync(tlsKey, await make(3.5));
+  t.match(await look(certificate, both), [{ says: /3 days from now/, fix: /a new certificate/ }]);
+  writeFileSync(tlsKey, await make(-2));
+  t.match(await look(certificate, both), [{ says: /expired on/ }]);
+  const key = await make(100);
+  t.match(await look(certificate, both), [{ says: /does not match the certificate/, fix: /--tls-key/ }]);
+  for (const type of ["pkcs8", "pkcs1"] as const) {
+    writeFileSync(
+      tlsKey,
+      createPrivateKey(key).export({ type, format: "pem", cipher: "aes-256-cbc", passphrase: "tea" }),
+    );
+    t.match(await look(certificate, both), [{ says: /has a passphrase/, fix: /openssl pkey/ }]);
+  }
+  writeFileSync(tlsKey, key);
+  t.match(await look(certificate, both), [{ says: /valid until/, fix: undefined }]);
+  t.match(await look(certificate, { flags: { tlsCert } }), [{ says: /must be used together/, fix: String }]);
+  const pem = readFileSync(tlsCert, "utf8");
+  for (const unusable of [`${pem}\n${pem.slice(0, 300)}`, new X509Certificate(pem).raw]) {
+    writeFileSync(tlsCert, unusable);
+    t.match(await look(certificate, both), [{ says: /in PEM format/, fix: String }]);
+  }
+  const missing = { flags: { tlsCert: "/nowhere", tlsKey } };
+  t.match(await look(certificate, missing), [{ says: /cannot read the TLS certificate.*no such file/, fix: String }]);
 });
 
 t.test("tokens: one that ends soon, a file that others may read, and none where others come", async (t) => {
   const copy = copyFor(t);
   t.match(await look(tokens, { folder: copy }), [{ says: /no tokens exist/, fix: undefined }]);
-  const exposed = { folder: copy, host: "0.0.0.0" };
+  const exposed = { folder: copy, host: "0.0.0.0", flags: { host: "0.0.0.0" } };
   t.match(await look(tokens, exposed), [{ says: /other computers can reach 0\.0\.0\.0/, fix: /ayes token add/ }]);
-  t.match(await look(certificate, exposed), [{ says: /no TLS certificate is set/, fix: /--tls-cert/ }]);
+  t.match(await look(certificate, exposed), [{ says: /needs a TLS certificate/, fix: /--tls-cert/ }]);
   t.match(await runAyes(folder, ["token", "add", "ann", "--role", "admin", "--data", copy]), { code: 0 });
   t.match(await look(tokens, exposed), [{ says: /all tokens \(1\) are valid/, fix: undefined }]);
   const words = ["token", "add", "bob", "--role", "reader", "--expires", "2d", "--data", copy];

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import type { Members } from "../../../../actors/changes/steps.js";
 import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
-import { flushFolder } from "../../../../storage/system.js";
+import { flushFolder, isOutOfSpace } from "../../../../storage/system.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { compact } from "../../../support/defined-properties.js";
@@ -93,6 +93,11 @@ export function readShape(folder: string, options: ShapeOptions): Shape {
   const shape = newShape(options);
   writeShape(folder, shape);
   return shape;
+}
+
+/** Whether `readShape` reads or refuses this folder, instead of writing a new shape. */
+export function holdsShape(folder: string): boolean {
+  return isFile(join(folder, SHAPE_FILE)) || [RESTORING_FILE, "nodes"].some((name) => existsSync(join(folder, name)));
 }
 
 export function newShape({
@@ -356,9 +361,7 @@ function writable(folder: string, work: () => void): void {
   try {
     work();
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    const advice =
-      code === "ENOSPC" || code === "EDQUOT" ? { next: "free some space on that disk, and try again" } : {};
-    throw new AyesError("not-writable", `cannot write to ${folder}: ${messageOf(error)}`, advice);
+    const code = isOutOfSpace(error) ? "disk-full" : "not-writable";
+    throw new AyesError(code, `cannot write to ${folder}: ${messageOf(error)}`);
   }
 }

@@ -14,10 +14,10 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
-import { openLocked, pause, removeLocked } from "../../../../storage/system.js";
+import { handOver, isOutOfSpace, openLocked, pause, removeLocked } from "../../../../storage/system.js";
 import { ERRORS } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
@@ -114,7 +114,20 @@ function letGo(path: string, { file, note }: Taken): void {
   held.delete(path);
   // The file may have been removed by hand; then the present one belongs to another owner.
   if (note.copied || inodeAt(path) !== note.inode) closeSync(file);
+  else if (isNeededAgain(path, note) && tryOr(false, () => blank(path, file))) closeSync(file);
   else removeLocked(path, file);
+}
+
+/** A full disk may not create the file again, and nodes must start there. Without the system's lock, only its creation excludes others. */
+function isNeededAgain(path: string, { kept }: Note): boolean {
+  return kept === true && basename(path) === FILE && existsSync(join(dirname(path), "nodes"));
+}
+
+/** Spaces name no owner, and keep the block for the next note. */
+function blank(path: string, file: number): boolean {
+  handOver(file, dirname(path));
+  const { size } = fstatSync(file);
+  return writeSync(file, " ".repeat(size), 0) === size;
 }
 
 /** Tries again while the owner may be a program that only checks. */
@@ -191,7 +204,7 @@ function makeNote(path: string): boolean {
     return true;
   } catch (error) {
     // On a full disk the file stays empty. Windows lets no other process read a locked file.
-    if (isOneOf(error, ["EEXIST", "ENOSPC", "EBUSY"])) return false;
+    if (isOneOf(error, ["EEXIST", "EBUSY"]) || (isOutOfSpace(error) && existsSync(path))) return false;
     throw error;
   }
 }
@@ -202,7 +215,7 @@ function writeNote({ file, note }: Taken): void {
     writeSync(file, JSON.stringify(note).padEnd(fstatSync(file).size), 0);
   } catch (error) {
     // The lock holds without the note, and the folder is needed to free space.
-    if (!isOneOf(error, ["ENOSPC"]) || !note.kept) throw error;
+    if (!isOutOfSpace(error) || !note.kept) throw error;
   }
 }
 
@@ -229,7 +242,8 @@ function writable<T>(folder: string, work: () => T): T {
     return work();
   } catch (error) {
     if (error instanceof AyesError) throw error;
-    throw new AyesError("not-writable", `cannot lock the data folder ${folder}: ${messageOf(error)}`);
+    const code = isOutOfSpace(error) ? "disk-full" : "not-writable";
+    throw new AyesError(code, `cannot lock the data folder ${folder}: ${messageOf(error)}`);
   }
 }
 

@@ -68,6 +68,11 @@ export function isAlive({ pid, startedAt, container = containerOf() }: Owner): b
   return startOf(pid) === startedAt && statusOf(pid)[0] !== "Z";
 }
 
+/** Whether any process of this container has this number. */
+export function isRunning(pid: number): boolean {
+  return isAlive({ pid, startedAt: startOf(pid) });
+}
+
 /** Whether the process may run in another container of this computer. */
 export function mayBeElsewhere({ startedAt, container }: Owner): boolean {
   const [boot = ""] = startedAt.split("/");

@@ -4,10 +4,22 @@ import { existsSync, realpathSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
+import { isFull } from "../../../../storage/lmdb/space.js";
+import { isOutOfSpace } from "../../../../storage/system.js";
 import { AyesError } from "../../../api/errors.js";
+import { messageOf, tryOr } from "../../../support/thrown-values.js";
 
 /** Bytes to leave free beside a copy that stays. */
 const RESERVE_BYTES = 64 * 1024 * 1024;
+
+/**
+ * Returns `disk-full` for a failed write to `folder` if its disk has no room, and any other error as it is. LMDB reports a short write as
+ * an I/O error, so call this before any clean-up frees space.
+ */
+export function orDiskFull(error: unknown, folder: string, outcome: string): unknown {
+  if (error instanceof AyesError || !(isOutOfSpace(error) || tryOr(false, () => isFull(folder)))) return error;
+  return new AyesError("disk-full", `the disk of ${folder} is full (${messageOf(error)}). ${outcome}`);
+}
 
 /**
  * Throws `disk-full` unless there is room for a copy of the store in `source`. The folder `parent` may be still to be

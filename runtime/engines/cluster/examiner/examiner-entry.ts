@@ -11,6 +11,7 @@ import { type Examination, entriesIn, examine } from "../../../../storage/mainte
 import { historyOf, latestOf, type Wanted } from "../../../../storage/maintenance/history.js";
 import { type Memory, type RowPage, SettledSnapshot } from "../../../../storage/maintenance/settled-snapshot.js";
 import { Snapshot, type Target } from "../../../../storage/maintenance/snapshot.js";
+import { isOutOfSpace } from "../../../../storage/system.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { asAyesError } from "../../../api/errors.js";
 import { tryOr } from "../../../support/thrown-values.js";
@@ -131,7 +132,7 @@ async function run<T>(work: Generator<number, T>): Promise<T> {
 /** Others can take the room of a copy after it was measured. LMDB reports the short write that follows as an I/O error. */
 function write<T>(draft: string, work: Generator<number, T>): Promise<T> {
   return run(work).catch((error: unknown) => {
-    if (error instanceof Broken || !tryOr(false, () => isFull(draft))) throw error;
+    if (error instanceof Broken || !(isOutOfSpace(error) || tryOr(false, () => isFull(draft)))) throw error;
     throw new Broken("disk-full", `the disk has no room left for the copy in ${draft}. The original is unchanged`);
   });
 }

@@ -156,6 +156,20 @@ export class CoordinatorLink {
     journal.sendMissed(line);
   }
 
+  /** An outdated folder may be from before the first token, so only a coordinator that has passed its check can lift the setting. */
+  #noteTokens(requiresTokens: boolean): boolean {
+    if (requiresTokens === (this.#known.requiresTokens === true)) return true;
+    if (!requiresTokens && this.#proposed) return false;
+    try {
+      this.#options.keep({ ...this.#known, requiresTokens });
+      return true;
+    } catch (error) {
+      const says = `cannot record whether a rebuilt coordinator must require tokens: ${asAyesError(error).message}`;
+      this.#options.log?.({ level: "warn", event: "access", says, requires: "token" });
+      return false;
+    }
+  }
+
   /** The coordinator must not stop the node, and knows only the nodes of its own machine. */
   #controlFor(line: Line): NodeControl {
     const { node, journal, switchboard, keep } = this.#options;
@@ -163,6 +177,7 @@ export class CoordinatorLink {
       stop: () => line.end("the coordinator closed the connection"),
       listen: (filter) => journal.listen(filter),
       epochOf: (other) => switchboard.epochOf(other),
+      noteTokens: (areRequired) => this.#noteTokens(areRequired),
       follow: async ({ replicas, ...roster }: Roster) => {
         keep({ ...this.#known, ...roster, spec: { ...this.#known.spec, replicas } });
         await this.#enrollNode();

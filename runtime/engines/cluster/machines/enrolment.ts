@@ -174,5 +174,6 @@ export function merged(told: Enrolment, known: Enrolment | undefined): Enrolment
   // A coordinator orders a copy only while it serves, and the lost disk's validator may be outdated.
   const { validator } = known && told.spec.copyFrom === undefined ? known.spec : told.spec;
   const spec = { ...told.spec, validator, create: told.spec.create && known?.spec.create !== false };
-  return { ...told, spec, generations: told.generations ?? known?.generations, seen: known?.seen };
+  const { seen, requiresTokens } = known ?? {};
+  return { ...told, spec, generations: told.generations ?? known?.generations, seen, requiresTokens };
 }

@@ -13,6 +13,7 @@ import type { Distance } from "../../../nodes/hosts/distance.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
 import { checkNodeId } from "../../../validation/names.js";
 import { MOST_NODES } from "../data-folder/cluster-file.js";
+import { requiresTokens } from "../data-folder/token-file.js";
 
 /** What a service on two machines is told when it asks for three-phase commit. */
 const UNSAFE =
@@ -60,6 +61,7 @@ export function followCertificates(certificates: Renewal<Certificates>, log: Log
 
 /** Undefined for a cluster on one machine, which the options must then be for. */
 export function distanceOf(
+  folder: string,
   { machines, generations = {}, coordinators }: Shape,
   certificates: Certificates | undefined,
   { delayMs = 0, tellDelayMs = 0, acceptUnsafe3pc = false, participants = {}, log }: OpenOptions,
@@ -81,6 +83,7 @@ export function distanceOf(
     delayMs,
     tellDelayMs,
     acceptUnsafe3pc,
+    requiresTokens: () => requiresTokens(folder),
   };
 }
 

@@ -25,6 +25,7 @@ import {
   writeEpochs,
   writeShape,
 } from "../data-folder/cluster-file.js";
+import { markRequired } from "../data-folder/token-file.js";
 import { lasting, writeRules } from "../validators/validators.js";
 import { type Census, takeCensus } from "./census.js";
 import { generationOf } from "./enrolment.js";
@@ -87,6 +88,7 @@ export async function adoptCluster(
   if (existsSync(storage)) writeVerdict(storage, `the log of ${id} is from before a rebuild`);
   const rules = specs.map(({ self, validator = ALWAYS }) => [self, lasting(validator)] as const);
   writeRules(folder, Object.fromEntries(rules.filter(([, { rule }]) => rule !== "always")));
+  if (census.answers.some(({ enrolment }) => enrolment.requiresTokens)) markRequired(folder, true);
   writeEpochs(folder, {});
   writeShape(folder, shape);
 }

@@ -7,14 +7,14 @@ import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
-import { dropReserve, reserveFor } from "../../../../storage/lmdb/space.js";
+import { addReserve, dropReserve, reserveFor } from "../../../../storage/lmdb/space.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { adopt } from "../../../../storage/maintenance/store-draft.js";
 import type { Compacted } from "../../../api/cluster/backups.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import { requireRoom } from "../data-folder/room-for-copy.js";
+import { orDiskFull, requireRoom } from "../data-folder/room-for-copy.js";
 import { storedSpecsOf } from "../data-folder/specs.js";
 import { Examiner, type Examiners } from "../examiner/examiner.js";
 import { withLockedFolder } from "./folder-checks.js";
@@ -111,7 +111,7 @@ function hasLittleFree(folder: string, held: number): boolean {
 /** Whether a new store would be smaller. Where few pages are free, only a copy tells: their rows may lie far apart. */
 async function canShrink(target: Target, examiner: Examiner): Promise<boolean> {
   const { folder } = target;
-  if (!hasLittleFree(folder, usedBytes(fileOf(folder)).held) || !hasPlentyOfRoom(folder)) return true;
+  if (!hasLittleFree(folder, usedBytes(fileOf(folder)).held) || !hasRoom(folder)) return true;
   const draft = join(folder, DRAFT);
   await examiner.open(target);
   try {
@@ -122,10 +122,10 @@ async function canShrink(target: Target, examiner: Examiner): Promise<boolean> {
   }
 }
 
-/** Whether a copy fits beside a store that goes on and keeps its reserve. */
-function hasPlentyOfRoom(folder: string): boolean {
+/** Whether a copy fits beside a store that keeps its reserve. By default, there must be plenty of room for a node that goes on. */
+function hasRoom(folder: string, spareBytes?: number): boolean {
   try {
-    requireRoom(folder, folder);
+    requireRoom(folder, folder, spareBytes);
     return true;
   } catch {
     return false;
@@ -148,14 +148,21 @@ async function compact(target: Target, examiner: Examiner): Promise<Pick<Compact
   const { folder } = target;
   const draft = join(folder, DRAFT);
   const before = sizeOf(folder);
-  dropReserve(folder);
+  // Another program can take the reserve, so the node gives it up only if the copy needs it and free pages can stand in for it.
+  const { held, end } = usedBytes(fileOf(folder));
+  const isTight = !hasRoom(folder, RESERVE_BYTES + reserveFor(held));
+  if (isTight && end - held < reserveFor(held)) return unchanged(folder);
+  if (isTight) dropReserve(folder);
   await examiner.open(target);
   try {
     await examiner.compact(draft);
     const after = sizeOf(draft);
     if (!isSmaller(after, before)) return { before, after: before };
+    if (!isTight) addReserve(draft);
     adopt(folder, draft);
     return { before, after };
+  } catch (error) {
+    throw orDiskFull(error, folder, "The storage is intact, and was not compacted");
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }

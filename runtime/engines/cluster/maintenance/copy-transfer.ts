@@ -13,7 +13,7 @@ import type { Line } from "../../../network/connection.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { Examiner } from "../examiner/examiner.js";
-import { draftOf, place } from "./placement.js";
+import { draftOf, place, prepareDraft } from "./placement.js";
 
 /** The files of a store. That with its identity comes last: before it, a store cannot be opened. */
 const FILES = [join("lmdb", "data.mdb"), "mark", "node.json"];
@@ -76,6 +76,7 @@ export async function fetchCopy(line: Line, folder: string): Promise<void> {
     line.end("the transfer has ended");
   }
   for (const part of [join(draft, "lmdb"), draft]) flushFolder(part);
+  prepareDraft(folder);
   place(folder, "damaged");
 }
 

@@ -15,10 +15,12 @@ import type { Became } from "../../../../actors/changes/steps.js";
 import { isPlacedAtRestart } from "../../../../actors/changes/work.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { IDENTITY_FILE } from "../../../../storage/guard.js";
-import { flushFolder } from "../../../../storage/system.js";
+import { prepareStart } from "../../../../storage/maintenance/store-draft.js";
+import { flushFolder, isOutOfSpace } from "../../../../storage/system.js";
 import { AyesError } from "../../../api/errors.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { hasOwnDisk } from "../data-folder/own-disk.js";
+import { orDiskFull } from "../data-folder/room-for-copy.js";
 
 const COMPLETE = ".new";
 const PLACING = ".placing";
@@ -30,6 +32,15 @@ export function draftOf(folder: string): string {
   return hasOwnDisk(folder) ? join(folder, ".draft") : `${folder}.draft`;
 }
 
+/** Call this before `place`, so that the old storage stays if the disk has no room for the start of the new storage. */
+export function prepareDraft(folder: string): void {
+  try {
+    prepareStart(draftOf(folder));
+  } catch (error) {
+    throw orDiskFull(error, draftOf(folder), "The storage was not replaced");
+  }
+}
+
 /** Puts the draft in its place. Returns where the old storage is kept, under a name that says what became of it. */
 export function place(folder: string, became: Became): string | undefined {
   try {
@@ -38,7 +49,8 @@ export function place(folder: string, became: Became): string | undefined {
     move(draftOf(folder), join(folder, COMPLETE));
     return exchangeEntries(folder, became);
   } catch (error) {
-    throw new AyesError("not-writable", `cannot move the new storage into ${folder}: ${messageOf(error)}`);
+    const code = isOutOfSpace(error) ? "disk-full" : "not-writable";
+    throw new AyesError(code, `cannot move the new storage into ${folder}: ${messageOf(error)}`);
   }
 }
 

@@ -27,7 +27,7 @@ import { lackOf } from "../status/serving-replicas.js";
 import { draftLog, orphansOf, readLog } from "./coordinator-log.js";
 import { requireVacant } from "./machine-changes.js";
 import { assignMembers, enroll } from "./members.js";
-import { draftOf, place } from "./placement.js";
+import { draftOf, place, prepareDraft } from "./placement.js";
 import { StoppedNodes } from "./stopped-nodes.js";
 import { StoreCopy } from "./store-copy.js";
 import { sightingOf } from "./survey.js";
@@ -166,6 +166,7 @@ export class Site {
       },
       renew: (epoch) => this.#copy?.renew(epoch) ?? false,
       place: (node, became) => {
+        prepareDraft(folderOf(node));
         this.kept = place(folderOf(node), became);
       },
       soundOf,

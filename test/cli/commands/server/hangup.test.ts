@@ -58,6 +58,6 @@ t.test("with its terminal a server ends, and leaves its folder free", unless, as
   await once(terminal.stdout, "data");
   await until("it serves", () => existsSync(join(cwd, "data", "lock")));
   terminal.kill("SIGKILL");
-  await until("it has ended in order", () => !existsSync(join(cwd, "data", "lock")));
+  await until("it has ended in order", () => readFileSync(join(cwd, "data", "lock"), "utf8").trim() === "");
   t.pass();
 });

@@ -1,11 +1,14 @@
 /** Writes a backup to a file. It gets its name only when all of it is on disk, and is removed if that fails. */
 
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
-import { open, rename, rm } from "node:fs/promises";
+import { existsSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname, resolve as resolvePath } from "node:path";
-import { flushFolder } from "../../../../../storage/system.js";
+import { flushFolder, publishFile } from "../../../../../storage/system.js";
 import { AyesError } from "../../../../api/errors.js";
+import { onExit } from "../../../../support/on-exit.js";
+import { messageOf } from "../../../../support/thrown-values.js";
+import { ownDraft } from "../../data-folder/own-draft.js";
 
 /** `digest`: SHA-256 of the file, as `sha256sum` says it. */
 export type Written = { file: string; bytes: number; digest: string };
@@ -13,16 +16,24 @@ export type Written = { file: string; bytes: number; digest: string };
 /** Throws `invalid` for a place that is taken: nothing is replaced. */
 export function requireNew(path: string): void {
   if (existsSync(path))
-    throw new AyesError("invalid", `${path} already exists`, { next: "choose a file name that is not in use" });
+    throw new AyesError("invalid", `${path} already exists, so this backup was not written`, {
+      next: "choose a file name that is not in use",
+    });
 }
 
-export async function writeBackup(pieces: AsyncIterable<Uint8Array>, path: string): Promise<Written> {
+export async function writeBackup(
+  pieces: AsyncIterable<Uint8Array>,
+  path: string,
+  warn?: (message: string) => void,
+): Promise<Written> {
   requireNew(path);
   const file = resolvePath(path);
-  const draft = `${file}.part`;
+  const draft = ownDraft(file);
   const hash = createHash("sha256");
   let bytes = 0;
-  const handle = await open(draft, "w", 0o600);
+  const remove = (): void => rmSync(draft, { force: true });
+  const handle = await open(draft, "wx", 0o600);
+  const forget = onExit(remove);
   try {
     for await (const piece of pieces) {
       await handle.appendFile(piece);
@@ -31,12 +42,21 @@ export async function writeBackup(pieces: AsyncIterable<Uint8Array>, path: strin
     }
     await handle.sync();
     await handle.close();
-    await rename(draft, file);
+    publishFile(draft, file);
   } catch (error) {
-    await handle.close().catch(() => undefined);
-    await rm(draft, { force: true });
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") requireNew(path);
     throw error;
+  } finally {
+    await handle.close().catch(() => undefined);
+    forget();
+    remove();
   }
-  flushFolder(dirname(file));
+  try {
+    flushFolder(dirname(file));
+  } catch (error) {
+    warn?.(
+      `${file} is complete, but a power failure may lose it, because its folder cannot be flushed: ${messageOf(error)}`,
+    );
+  }
   return { file, bytes, digest: hash.digest("hex") };
 }

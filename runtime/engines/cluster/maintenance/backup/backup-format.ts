@@ -30,6 +30,8 @@ export type Beginning = {
   clock: Position;
   epoch: number;
   validators: Record<string, Validator>;
+  /** Whether the server required tokens. Backups of 0.8.0 and earlier do not say. */
+  requiresTokens?: boolean;
 };
 
 export type BackupEntry =

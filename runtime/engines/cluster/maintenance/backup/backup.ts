@@ -10,6 +10,7 @@ import { AyesError } from "../../../../api/errors.js";
 import type { Content } from "../../../../encoding/file-contents.js";
 import { FOLDER_ROWS } from "../../../../participants/folder/row.js";
 import { VERSION } from "../../../../support/version.js";
+import { requiresTokens } from "../../data-folder/token-file.js";
 import type { ExpiryClock } from "../../expiry/clock.js";
 import { FolderKeeper } from "../../files/keeper.js";
 import { VerifiedContent } from "../../files/verified.js";
@@ -68,7 +69,8 @@ export function beginningOf(
   epoch: number,
 ): Beginning {
   const written = { kind: "begin", format: BACKUP_FORMAT, version: VERSION, takenAt } as const;
-  return { ...written, shape: shapeOf(shape), clock, epoch, validators: readRules(folder) };
+  const settings = { validators: readRules(folder), requiresTokens: requiresTokens(folder) };
+  return { ...written, shape: shapeOf(shape), clock, epoch, ...settings };
 }
 
 /** The fields of `cluster.json`. */

@@ -11,7 +11,7 @@ import type { Concluded, Forced } from "../../../../../actors/record.js";
 import type { NodeId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { writeDurably } from "../../../../../storage/guard.js";
-import { StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
+import { prepareStart, StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
 import { fileFlushed, flushFolder } from "../../../../../storage/system.js";
 import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
 import type { Task } from "../../../../api/cluster/repair.js";
@@ -20,6 +20,8 @@ import { AyesError } from "../../../../api/errors.js";
 import { VERSION } from "../../../../support/version.js";
 import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { lockFolder } from "../../data-folder/lock-file.js";
+import { orDiskFull } from "../../data-folder/room-for-copy.js";
+import { markRequired } from "../../data-folder/token-file.js";
 import { writeRules } from "../../validators/validators.js";
 import { logOf } from "../coordinator-log.js";
 import type { BackupEntry, Beginning } from "./backup-format.js";
@@ -28,7 +30,7 @@ import { entriesOf, verifyBackup } from "./verified-backup.js";
 /** Names that an empty folder may have. */
 const NOTHING = new Set(["lock", "lost+found"]);
 /** Names of what an interrupted restore leaves. */
-const DRAFTS = /^(nodes|(validators|restoring)\.json(\.draft)?)$/;
+const DRAFTS = /^(nodes|tokens-required|(validators|restoring)\.json(\.draft)?)$/;
 
 /** Rejects with `damaged-backup` or `other-version` for a bad backup, `invalid` for a folder that holds anything. */
 export async function restore(file: string, target: string, options: RestoreOptions, task: Task): Promise<Restored> {
@@ -43,7 +45,13 @@ export async function restore(file: string, target: string, options: RestoreOpti
   makeFolder(folder);
   const unlock = lockFolder(folder);
   try {
+    // Another restore may have completed meanwhile, and its files must not be cleared.
     requireFree(folder);
+  } catch (error) {
+    unlock();
+    throw error;
+  }
+  try {
     clear(folder);
     writeDurably(folder, RESTORING_FILE, `${JSON.stringify(shape, undefined, 2)}\n`);
     await build(file, folder, shape, task);
@@ -51,14 +59,16 @@ export async function restore(file: string, target: string, options: RestoreOpti
     renameSync(join(folder, RESTORING_FILE), join(folder, SHAPE_FILE));
     flushFolder(folder);
   } catch (error) {
+    const named = orDiskFull(error, folder, "Nothing was restored");
     clear(folder);
     unlock();
     if (isNew) rmdirSync(folder);
-    throw error;
+    throw named;
   }
   unlock();
   const { cluster, replicas } = shape;
-  return { cluster, source: beginning.shape.cluster, takenAt: beginning.takenAt, replicas, keys, files };
+  const { takenAt, requiresTokens = false } = beginning;
+  return { cluster, source: beginning.shape.cluster, takenAt, replicas, keys, files, requiresTokens };
 }
 
 /** Allows an empty folder, and one with an interrupted restore. */
@@ -106,6 +116,8 @@ async function build(file: string, folder: string, shape: Shape, task: Task): Pr
   // Positions of the old cluster mean nothing here, and none of its changes is kept.
   const come = { epoch, reach: { clock, begin: 0 }, left: clock, placed: 0 };
   for (const { node, draft } of drafts) draft.finish({ cluster, node }, come);
+  for (const node of names) prepareStart(folderOf(node));
+  markRequired(folder, beginning.requiresTokens === true);
   const rules = Object.entries(beginning.validators).filter(([node]) => replicas.includes(node));
   if (rules.length > 0) writeRules(folder, Object.fromEntries(rules));
   flushFolder(join(folder, "nodes"));

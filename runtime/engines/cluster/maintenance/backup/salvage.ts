@@ -5,9 +5,11 @@ import { type Identity, isFile, readIdentity } from "../../../../../storage/guar
 import type { Task } from "../../../../api/cluster/repair.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
-import { readShape, SHAPE_FILE } from "../../data-folder/cluster-file.js";
+import { tryOr } from "../../../../support/thrown-values.js";
+import { PARTICIPANT_FILE, readShape, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { Examiner } from "../../examiner/examiner.js";
 import { FolderKeeper } from "../../files/keeper.js";
+import { readEnrolment } from "../../machines/enrolment.js";
 import { beginningOf, entriesAfter } from "./backup.js";
 import { BackupWriter } from "./backup-format.js";
 
@@ -27,7 +29,10 @@ export async function* salvage(path: string, task: Task, warn: (message: string)
     warn(`this is the data of ${identity.node} alone, so it may lack acknowledged writes or hold wrong values.${rest}`);
     const epoch = ends.reduce((most, { attempt }) => Math.max(most, attempt), 0);
     const writer = new BackupWriter();
-    yield writer.encode({ ...beginningOf({ takenAt, clock }, data, shape, epoch), date: takenAt });
+    const beginning = { ...beginningOf({ takenAt, clock }, data, shape, epoch), date: takenAt };
+    if (isFile(join(data, PARTICIPANT_FILE)))
+      beginning.requiresTokens ||= tryOr(true, () => readEnrolment(data, identity.node)?.requiresTokens === true);
+    yield writer.encode(beginning);
     const keepers = [new FolderKeeper(identity.node, folder)];
     for await (const entry of entriesAfter({ examiner, size, committed: [] }, keepers, task))
       yield writer.encode(entry);

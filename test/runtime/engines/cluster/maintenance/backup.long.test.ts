@@ -147,7 +147,7 @@ t.test("a backup crosses a connection, and one that is given up leaves nothing b
   }
   await t.rejects(writeBackup(failing(), join(folder, "lost.ayes")), /lost/);
   t.same(
-    readdirSync(folder).filter((name) => name.startsWith("lost")),
+    readdirSync(folder).filter((name) => name.startsWith("lost") || name.endsWith(".part")),
     [],
   );
   const headers = { "content-type": "application/json", "x-ayes": "backup" };

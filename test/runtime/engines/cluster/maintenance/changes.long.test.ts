@@ -79,7 +79,7 @@ const shared = smallDisk(t, 64);
 t.test("a removal on a full data disk asks for space", { skip: noDisk(shared) }, async (t) => {
   await using cluster = await open({ data: `${shared}/data`, replicas: 2 });
   const giveBack = fillUp(shared ?? "");
-  await t.rejects(cluster.nodes.remove("n2"), { code: "not-writable", message: /free some space/i });
+  await t.rejects(cluster.nodes.remove("n2"), { code: "disk-full", message: /free some space/i });
   giveBack();
   t.match(await cluster.nodes.remove("n2"), { node: "n2" });
 });

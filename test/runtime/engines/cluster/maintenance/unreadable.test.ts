@@ -4,11 +4,11 @@ import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
 import { readEpochs, readShape, writeEpochs } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { readTokens } from "../../../../../runtime/engines/cluster/data-folder/token-file.js";
 import { readFolders, writeFolders } from "../../../../../runtime/engines/cluster/folders/registry.js";
 import { readEnrolment } from "../../../../../runtime/engines/cluster/machines/enrolment.js";
 import { entriesOf } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
 import { readRules, writeRules } from "../../../../../runtime/engines/cluster/validators/validators.js";
-import { readTokens } from "../../../../../runtime/server/access/token-file.js";
 import { readMark } from "../../../../../storage/guard.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";

@@ -3,12 +3,12 @@
 import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Key } from "../../api/composite-keys.js";
-import { AyesError } from "../../api/errors.js";
-import { type Grant, ROLES, type Role } from "../../engines/calls/roles.js";
-import { makeFolder, writeBeside } from "../../engines/cluster/data-folder/cluster-file.js";
-import { lockFolder } from "../../engines/cluster/data-folder/lock-file.js";
-import { tryOr } from "../../support/thrown-values.js";
+import type { Key } from "../../../api/composite-keys.js";
+import { AyesError } from "../../../api/errors.js";
+import { tryOr } from "../../../support/thrown-values.js";
+import { type Grant, ROLES, type Role } from "../../calls/roles.js";
+import { makeFolder, writeBeside } from "./cluster-file.js";
+import { lockFolder } from "./lock-file.js";
 
 /** A token as it is stored: without its secret. */
 export type Token = Grant & {
@@ -47,6 +47,11 @@ export function tokensPath(folder: string): string {
 /** Reads all tokens; none when there is no file. Throws when others may read the file, or it is damaged. */
 export function readTokens(folder: string): Token[] {
   return readTokenFile(tokensPath(folder)).tokens;
+}
+
+/** Whether the folder's server refuses clients without a token. It does so if the file cannot be used. */
+export function requiresTokens(folder: string): boolean {
+  return tryOr(true, () => readTokenFile(tokensPath(folder)).anonymous === "refused");
 }
 
 /** Like `readTokens`, for a file of any name. */
