@@ -125,6 +125,7 @@ const entries = new Set([
   "test/package/types/payloads.ts",
   "test/package/types/released.ts",
   "test/fuzz/fuzz.ts",
+  "test/full-disk/run.ts",
   "test/formats/make.ts",
   "test/golden/rewrite.ts",
   "test/bench/bench.ts",
