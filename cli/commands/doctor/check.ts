@@ -19,7 +19,7 @@ export type Deployment = {
   port: number;
 };
 
-/** One sentence about the deployment. With a `fix` it is a finding, and that is what to do. */
-export type CheckResult = { says: string; fix?: string };
+/** One sentence about the deployment. With a `fix` it is a finding, and that is what to do. A warning does not change the exit code. */
+export type CheckResult = { says: string; fix?: string; isWarning?: true };
 
 export type Check = { name: string; look(deployment: Deployment): CheckResult[] | Promise<CheckResult[]> };

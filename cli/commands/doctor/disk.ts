@@ -116,7 +116,9 @@ function copyingIn(ground: string): CheckResult[] {
   const found = fileSystemOf(ground);
   if (found?.kind !== "copy-on-write") return [];
   const says = `${ground} is on ${found.name}, which copies on write. If that disk fills up, the nodes cannot even delete, and the process can die with SIGBUS`;
-  return [{ says, fix: "move the data folder to ext4 or XFS, or make sure that this disk never fills up" }];
+  return [
+    { says, fix: "move the data folder to ext4 or XFS, or make sure that this disk never fills up", isWarning: true },
+  ];
 }
 
 function spaceIn(ground: string): CheckResult[] {

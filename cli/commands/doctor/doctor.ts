@@ -55,8 +55,8 @@ async function doctor(folder: string | undefined, flags: DoctorFlags): Promise<n
     const hide = announce(check.name);
     const results = await look(check, deployment);
     hide();
+    findings += results.filter(({ fix, isWarning }) => fix !== undefined && !isWarning).length;
     for (const result of results) {
-      if (result.fix !== undefined) findings += 1;
       if (result.fix !== undefined || !view.quiet) process.stdout.write(`${lineOf(view, check.name, result)}\n`);
     }
   }
@@ -83,12 +83,12 @@ async function look(check: Check, deployment: Deployment): Promise<CheckResult[]
   }
 }
 
-function lineOf(view: View, name: string, { says, fix }: CheckResult): string {
-  const state = fix === undefined ? "ok" : "finding";
+function lineOf(view: View, name: string, { says, fix, isWarning }: CheckResult): string {
+  const state = fix === undefined ? "ok" : isWarning ? "warning" : "finding";
   if (view.json) return jsonLine({ check: name, state, says, ...(fix !== undefined && { fix }) });
   const parts = [name, says, ...(fix === undefined ? [] : [fix])].map(harmless);
   if (!view.terminal) return [state, ...parts].join("\t");
-  const mark = fix === undefined ? paint(view, "green", "ok     ") : paint(view, "red", "finding");
+  const mark = fix === undefined ? paint(view, "green", "ok     ") : paint(view, isWarning ? "yellow" : "red", state);
   const line = `${mark}  ${name.padEnd(11)}  ${harmless(says)}`;
   return fix === undefined ? line : `${line}\n${" ".repeat(22)}${paint(view, "yellow", `fix: ${harmless(fix)}`)}`;
 }

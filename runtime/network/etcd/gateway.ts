@@ -46,8 +46,8 @@ export class EtcdGateway {
   /** The member to ask first. */
   #place: number;
   #token: Promise<Login> | undefined;
-  /** The Raft term of the latest answer. */
   readonly #adviceOnCa: string | undefined;
+  /** The Raft term of the latest answer. */
   #term: string | undefined;
   #isClosed = false;
   /** Counts lost connections and answers: after each, etcd may have been restored. */
