@@ -1,10 +1,11 @@
 /** Limits are what their pages say, and each has a test. So are the packages that the page about security names. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { LIMITS } from "../../runtime/api/limits.js";
 import { checkLimits } from "../../runtime/server/http/protocol/connection-limits.js";
 import { grouped, inUnits } from "../../runtime/support/text.js";
+import { installedPackages } from "../package/installed.js";
 import { contains, t } from "../tap.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
@@ -105,11 +106,7 @@ t.test("a limit stands on one page", async (t) => {
 
 t.test("the packages that run a script, and the licences", async (t) => {
   const page = textOf(".github/SECURITY.md");
-  type Package = { hasInstallScript?: true; dev?: true; license?: string };
-  const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
-    packages: Record<string, Package>;
-  };
-  const shipped = Object.entries(packages).filter(([path, { dev }]) => path !== "" && !dev);
+  const shipped = [...installedPackages()];
   const scripts = shipped
     .filter(([, { hasInstallScript }]) => hasInstallScript)
     .map(([path]) => path.replace(/.*node_modules\//, ""));

@@ -2,10 +2,28 @@
 
 import { execFileSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { ROOT } from "../documents/pages.js";
 
-type Packages = Record<string, { dev?: true; bin?: Record<string, string> }>;
+type Package = { dependencies?: object; optionalDependencies?: object; hasInstallScript?: true; license?: string };
+
+/** The packages of the lock file that users get, by their paths. The lock file does not tell them from the tools of the build. */
+export function installedPackages(): Map<string, Package> {
+  const lock = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
+    packages: Record<string, Package>;
+  };
+  const find = (from: string, name: string): string => {
+    const path = posix.join(from, "node_modules", name);
+    return path in lock.packages || from === "." ? path : find(posix.dirname(from), name);
+  };
+  const found = new Map([[".", lock.packages[""] as Package]]);
+  for (const [from, { dependencies, optionalDependencies }] of found) {
+    for (const path of Object.keys({ ...dependencies, ...optionalDependencies }).map((name) => find(from, name)))
+      found.set(path, lock.packages[path] ?? {});
+  }
+  found.delete(".");
+  return found;
+}
 
 /** Runs `npm pack` into `folder`. That takes up to 15 s of processor time, so `.ci/run` does it once and names the folder with its result. */
 export function pack(folder: string): { tarball: string; paths: string[] } {
@@ -24,10 +42,9 @@ export function installAt(prefix: string): void {
   mkdirSync(home, { recursive: true });
   mkdirSync(join(prefix, "bin"));
   execFileSync("tar", ["-xzf", pack(prefix).tarball, "-C", home, "--strip-components", "1"]);
-  const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as { packages: Packages };
-  for (const [path, { dev }] of Object.entries(packages)) {
+  for (const path of installedPackages().keys()) {
     // Binaries for other machines are not there.
-    if (path === "" || dev || !existsSync(join(ROOT, path))) continue;
+    if (!existsSync(join(ROOT, path))) continue;
     cpSync(join(ROOT, path), join(home, path), { recursive: true });
   }
   const { bin } = JSON.parse(readFileSync(join(home, "package.json"), "utf8")) as { bin: { ayes: string } };
