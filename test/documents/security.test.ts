@@ -35,6 +35,7 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/server/http/http-files-curl.test.ts": ["file as"],
   "test/runtime/server/http/costly-json.test.ts": ["JSON in a body"],
   "test/runtime/server/http/memory.test.ts": ["memory for requests and unread responses"],
+  "test/runtime/server/http/stalled-clients.long.test.ts": ["concurrent backups and exports"],
   "test/runtime/server/http/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
   "test/runtime/server/http/slow-readers.long.test.ts": [
     "events queued for a live view",

@@ -81,6 +81,19 @@ const STALLS: Record<string, (index: number) => Promise<Socket>> = {
   "downloads over connect": () => link("readFile", ...eight((piece) => [file.id, piece * 2 ** 20])),
 };
 
+await t.test("a fifth backup is refused until another has ended", async (t) => {
+  const backups = Array.from({ length: 4 }, () => app.backup()[Symbol.asyncIterator]());
+  for (const backup of backups) await backup.next();
+  await using other = await connect(url.origin);
+  const fifth = async () => {
+    for await (const piece of other.backup()) return piece.length > 0;
+  };
+  await t.rejects(fifth(), { code: "overloaded", message: /memory for 4 backups.*try again/is });
+  await backups.pop()?.return?.();
+  t.equal(await fifth(), true);
+  for (const backup of backups) await backup.return?.();
+});
+
 for (const [name, stall] of sample(Object.entries(STALLS), { stride: 3 })) {
   await t.test(name, { skip }, async (t) => {
     const peak = await peakDuring([server.pid], () => outlast(t, stall));
