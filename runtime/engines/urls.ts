@@ -45,7 +45,9 @@ export async function databaseAt(url: string, schema?: string): Promise<Opened> 
 export async function isSilent(url: string, withinMs: number): Promise<boolean> {
   if (!/^(postgres(ql)?|mysql|mariadb):/.test(url)) return false;
   const { pool, end } = await databaseAt(url);
-  const answer = await within(withinMs, Promise.resolve(pool?.query("select 1"))).catch(() => undefined);
+  // `pg` throws synchronously for a URL that it cannot use.
+  const ask = async (): Promise<unknown> => pool?.query("select 1");
+  const answer = await within(withinMs, ask()).catch(() => undefined);
   const ended = end();
   // A role may be limited to one connection, which the caller needs next.
   if (answer !== TIMED_OUT) await ended;

@@ -22,3 +22,10 @@ for (const scheme of ["postgres", "mysql"]) {
     t.same({ code, connections }, { code: 3, connections: 1 });
   });
 }
+
+t.test("a PostgreSQL URL that the driver cannot parse is the user's mistake", async (t) => {
+  const url = "postgres://ann:se#cret@127.0.0.1/shop";
+  const { code, out, err } = await runAyes(temporaryFolder(t), ["status", "--url", url, "--json"]);
+  t.match(out + err, /"code":"invalid".*the database cannot be used: Invalid URL/);
+  t.equal(code, 2);
+});
