@@ -2,7 +2,8 @@
 FROM node:24-slim AS build
 WORKDIR /build
 COPY . .
-RUN npm ci && npm ci --workspaces=false --ignore-scripts
+# With --workspaces=false, npm would keep the compiler and other tools of the build.
+RUN npm ci && npm pkg delete workspaces devDependencies && npm prune --ignore-scripts
 
 FROM node:24-slim
 # By default, glibc keeps freed memory in a separate arena for each thread.
