@@ -145,8 +145,8 @@ async function serveUntil(
     log({ level: "warn", event: "node-missing", says: `${node.id} ${node.state}: ${whyAway(node)}`, node: node.id });
   }
   await entrance.open(cluster);
-  // Set earlier, the flag would make the starting nodes reject the code that Node has cached.
-  setFlagsFromString(SLOW_GROWTH);
+  // Set earlier, the flag would make the starting nodes reject the code that Node has cached. Bun has no V8.
+  if (!process.versions.bun) setFlagsFromString(SLOW_GROWTH);
   log({ level: "info", event: "serving", says: `serving at ${url}`, url });
   process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;

@@ -1,16 +1,27 @@
 /** Counts what a streamed response keeps for its client against the server's memory budget. */
 
+import { ServerResponse } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { StreamingApi } from "hono/utils/stream";
 import { Semaphore } from "../../../async/semaphore.js";
 import { HEAVY_BYTES, Share } from "./memory.js";
+import type { Request } from "./request.js";
 
 const NOTHING = new Uint8Array(0);
 const turns = new Semaphore(1);
 
+/** `app.dashboard()` has no connection that it could close, so its stalled streams would keep their room for ever. They take none. */
+export function shareOf({ env }: Request): Share {
+  return new Share(env.outgoing instanceof ServerResponse);
+}
+
 /** Runs `work` with a share of the budget, which ends with the stream. */
-export async function withShare(stream: StreamingApi, work: (share: Share) => Promise<void>): Promise<void> {
-  const share = new Share();
+export async function withShare(
+  request: Request,
+  stream: StreamingApi,
+  work: (share: Share) => Promise<void>,
+): Promise<void> {
+  const share = shareOf(request);
   stream.onAbort(() => share.end());
   await work(share).finally(() => share.end());
 }

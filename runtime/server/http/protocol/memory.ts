@@ -18,6 +18,8 @@ const ANSWERS_BYTES = 0.75 * MEMORY_BYTES;
 export const REQUEST_BYTES = 0.75 * MEMORY_BYTES;
 /** A larger answer counts as a large one. */
 export const HEAVY_BYTES: number = 64 * 1024;
+/** A backlog cannot be read again later, so it gets room that other answers may not take. */
+const BACKLOGS_BYTES = 0.875 * MEMORY_BYTES;
 /** Who has read nothing for so long is cut off when others need the memory. */
 const STALLED_MS = 5000;
 /** How often the unread answers are summed up at most: there are many. */
@@ -36,12 +38,18 @@ let cutAt = Number.NEGATIVE_INFINITY;
 export class Share {
   #bytes = 0;
   #isOver = false;
+  readonly #counts: boolean;
+
+  /** Without `counts`, it waits for room like any other share, but takes none from the others. */
+  constructor(counts = true) {
+    this.#counts = counts;
+  }
 
   /** Sets how much it takes. Throws `overloaded`, and changes nothing, when too little is left. */
   hold(bytes: number, most = MEMORY_BYTES): void {
     if (this.#isOver) return;
     if (bytes > this.#bytes) requireMemory(bytes - this.#bytes, most);
-    held += bytes - this.#bytes;
+    if (this.#counts) held += bytes - this.#bytes;
     this.#bytes = bytes;
   }
 
@@ -49,12 +57,16 @@ export class Share {
    * Counts more bytes of an answer, unless the answer is large and too little is left. A stream that is already ahead of its client
    * leaves half of the room to the others.
    */
-  tryAdd(bytes: number): boolean {
+  tryAdd(bytes: number, most: number = this.#bytes > 0 ? ANSWERS_BYTES / 2 : ANSWERS_BYTES): boolean {
     const total = this.#bytes + bytes;
-    const most = this.#bytes > 0 ? ANSWERS_BYTES / 2 : ANSWERS_BYTES;
     if (total > HEAVY_BYTES && !this.#isOver && !hasRoom(Math.min(bytes, ANSWERS_BYTES / 2), most)) return false;
     this.hold(total, Number.POSITIVE_INFINITY);
     return true;
+  }
+
+  /** Counts an event that has to wait for its client. */
+  tryQueue(bytes: number): boolean {
+    return this.#bytes < ANSWERS_BYTES / 2 && this.tryAdd(bytes, BACKLOGS_BYTES);
   }
 
   /** Waits until `tryAdd` succeeds. Rejects with `closed` if the client has left, because nothing may be read for it without room. */

@@ -126,7 +126,7 @@ function linesFrom(request: Request, first: PageBody, look: ReturnType<typeof lo
   request.header("content-type", LINES);
   request.header("cache-control", "no-store");
   return stream(request, (out) =>
-    withShare(out, async (share) => {
+    withShare(request, out, async (share) => {
       for (;;) {
         share.hold(bytes, Number.POSITIVE_INFINITY);
         await handOver(out, chunks.splice(0));

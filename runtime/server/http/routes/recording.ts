@@ -5,8 +5,7 @@ import type { Cluster } from "../../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../api/cluster/recording.js";
 import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
-import { handOver } from "../protocol/counted-stream.js";
-import { Share } from "../protocol/memory.js";
+import { handOver, shareOf } from "../protocol/counted-stream.js";
 import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
@@ -30,12 +29,12 @@ export const recordingRoutes: readonly Route[] = [
 
 function linesOf(request: Request, cluster: Cluster): Response {
   const lines: string[] = [];
-  const share = new Share();
+  const share = shareOf(request);
   // A recording must have no gap, so it ends when its backlog has no room.
   let hasRoom = true;
   const take = (entry: RecordingEntry) => {
     const line = lineOf(entry);
-    hasRoom &&= share.tryAdd(line.length);
+    hasRoom &&= share.tryQueue(line.length);
     if (hasRoom) lines.push(line);
   };
   // Throws before anything is sent, so that a refusal gets a status of its own.
@@ -60,7 +59,7 @@ function linesOf(request: Request, cluster: Cluster): Response {
       await out.sleep(PAUSE_MS);
     }
     end();
-    const reason = "the client did not read the recording fast enough";
+    const reason = "the client did not read the recording fast enough, or the server had no memory left for it";
     const last = isOver ? "" : lineOf({ kind: "given-up", reason });
     if (!out.aborted) await handOver(out, [Buffer.from(lines.splice(0).join("") + last)]);
     share.end();

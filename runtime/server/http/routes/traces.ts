@@ -7,8 +7,7 @@ import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
-import { handOver } from "../protocol/counted-stream.js";
-import { Share } from "../protocol/memory.js";
+import { handOver, shareOf } from "../protocol/counted-stream.js";
 import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import { fromQuery, type Route } from "../route.js";
 
@@ -62,11 +61,11 @@ function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Respon
   let bytes = 0;
   let missed = 0;
   let isOver = false;
-  const share = new Share();
+  const share = shareOf(request);
   // Throws for a token that may not see traces, so it comes before the stream has begun with status 200.
   const end = tracing.observe((event) => {
     const size = bytes < BACKLOG_BYTES ? heapBytesOf(event) : undefined;
-    if (size === undefined || !share.tryAdd(size)) missed += 1;
+    if (size === undefined || !share.tryQueue(size)) missed += 1;
     else {
       events.push(event);
       bytes += size;

@@ -67,7 +67,7 @@ async function eventsFrom(request: Request, cluster: Cluster, options: WatchOpti
   const read = async (query: ChangesQuery): Promise<EncodedPage> =>
     first.pop() ?? encodedPage(await cluster.changes(query), query.since);
   return streamSSE(request, (stream) =>
-    withShare(stream, async (share) => {
+    withShare(request, stream, async (share) => {
       const watch = new Watcher(compact({ ...options, since }), sender(stream, share, read));
       stream.onAbort(() => void watch.return());
       noteStream(request.env.incoming, () => void watch.return());

@@ -6,7 +6,9 @@ import {
   MEMORY_BYTES,
   requireMemory,
   requireRoomToAnswer,
+  Share,
 } from "../../../../runtime/server/http/protocol/memory.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
@@ -20,8 +22,31 @@ function unreadAnswer(bytes: number): Writable {
   return answer;
 }
 
+t.test("a backlog has some room while stalled streams have taken all of theirs", async (t) => {
+  const [stalled, recording] = [new Share(), new Share()];
+  t.teardown(() => [stalled, recording].map((share) => share.end()));
+  stalled.hold(0.75 * MEMORY_BYTES);
+  t.notOk(new Share().tryAdd(MIB));
+  t.ok(recording.tryQueue(0.1 * MEMORY_BYTES));
+  t.notOk(recording.tryQueue(0.1 * MEMORY_BYTES));
+});
+
+t.test("unread streams of a mounted dashboard take no room from other requests", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+  await app.put("large", "x".repeat(500_000));
+  const [dashboard, others] = [app.dashboard(), new Share()];
+  t.teardown(() => others.end());
+  others.hold(0.75 * MEMORY_BYTES - 2 * MIB);
+  const get = (path: string, headers = {}) => dashboard(new Request(`http://localhost/v1/${path}`, { headers }));
+  const unread: Response[] = [];
+  while (unread.length < 8)
+    unread.push(await get("scan", { accept: "application/x-ndjson" }), await get("watch?since=begin"));
+  t.equal((await get("keys/large")).status, 200);
+  await Promise.all(unread.map(({ body }) => body?.cancel()));
+});
+
 t.test("unread answers", async (t) => {
-  let now = 1000;
+  let now = performance.now() + 1000;
   t.intercept(performance, "now", { value: () => now });
   const answers = Array.from({ length: 3 }, () => unreadAnswer(MEMORY_BYTES / 4));
   t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" }, "large answers have their part");
