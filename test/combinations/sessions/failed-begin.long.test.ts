@@ -20,7 +20,9 @@ t.test("after a BEGIN that Prisma has sent in vain, no statement commits by itse
     await t.test(row.name, async (t) => {
       const { app, pool, proxy, orders } = await start(t, row, 2);
       await app.close();
-      await pool.borrow((query) => query("begin").then(() => t.rejects(query("select 1 / 0"))));
+      await pool.borrow((query) =>
+        query("begin").then(() => t.rejects(query("select 1 / 0"), { message: /division/ })),
+      );
       const ended = deferred();
       t.teardown(() => ended.resolve());
       // The application waits for the failed connection and keeps it, so the statement after the BEGIN gets the sound one.
