@@ -14,6 +14,8 @@ import { FlushSignReader } from "../state/slow-disks.js";
 import { type Host, type HostEvents, type Notice, NoticeBoard, SEMI_SPACE_MIB } from "./host.js";
 import type { PipeMessage } from "./process-entry.js";
 
+/** From its default of 1 MiB, the space for new objects hardly grows. */
+const ROOMY = `--min-semi-space-size=${Math.min(SEMI_SPACE_MIB, 8)}`;
 const ENTRY = new URL("./process-entry.js", import.meta.url);
 /** How long the search for a missing module may delay the report of an exit. */
 const DIAGNOSE_WITHIN_MS = 30_000;
@@ -60,12 +62,7 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
 function forkNode(flushSign: FlushSignReader): ChildProcess {
   try {
     return fork(programOf(ENTRY), [], {
-      execArgv: [
-        ...childFlags(),
-        `--max-semi-space-size=${SEMI_SPACE_MIB}`,
-        `--min-semi-space-size=${SEMI_SPACE_MIB}`,
-        SLOW_GROWTH,
-      ],
+      execArgv: [...childFlags(), `--max-semi-space-size=${SEMI_SPACE_MIB}`, ROOMY, SLOW_GROWTH],
       env: nodeEnvironment(),
       serialization: "advanced",
       stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],
