@@ -5,12 +5,6 @@ import { getHeapStatistics } from "node:v8";
 
 export const MIB: number = 2 ** 20;
 
-/**
- * V8 lets a heap grow to four times its live objects, and this flag limits the growth. A flag applies to a whole process, so it is only
- * for processes that run no application.
- */
-export const SLOW_GROWTH = "--heap-growing-percent=30";
-
 /** Returns a share of that memory in whole MiB, within two bounds. A share of 1 / 64 also counts how many parts of 64 MiB it has. */
 export function shareOfMemory(share: number, least: number, most: number): number {
   // V8 gives the heap half of a small machine, so a lower limit of the heap counts as such a machine.

@@ -1,7 +1,6 @@
 /** `ayes up`: runs a cluster as a server, until a signal comes. */
 
 import { resolve } from "node:path";
-import { setFlagsFromString } from "node:v8";
 import { Option } from "commander";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
@@ -9,7 +8,6 @@ import type { Log } from "../../../runtime/api/log.js";
 import type { Place } from "../../../runtime/server/http/place.js";
 import type { Limits } from "../../../runtime/server/http/protocol/connection-limits.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
-import { SLOW_GROWTH } from "../../../runtime/support/machine-memory.js";
 import { whyAway } from "../../statements/families/status.js";
 import type { Command } from "../../terminal/command.js";
 import { type OpenOptions, open, printWarning } from "../../terminal/engine.js";
@@ -145,8 +143,6 @@ async function serveUntil(
     log({ level: "warn", event: "node-missing", says: `${node.id} ${node.state}: ${whyAway(node)}`, node: node.id });
   }
   await entrance.open(cluster);
-  // Set earlier, the flag would make the starting nodes reject the code that Node has cached. Bun has no V8.
-  if (!process.versions.bun) setFlagsFromString(SLOW_GROWTH);
   log({ level: "info", event: "serving", says: `serving at ${url}`, url });
   process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;

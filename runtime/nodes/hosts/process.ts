@@ -7,7 +7,6 @@ import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
 import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../support/child-programs.js";
 import { programOf } from "../../support/entry-files.js";
-import { SLOW_GROWTH } from "../../support/machine-memory.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { FlushSignReader } from "../state/slow-disks.js";
@@ -62,7 +61,7 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
 function forkNode(flushSign: FlushSignReader): ChildProcess {
   try {
     return fork(programOf(ENTRY), [], {
-      execArgv: [...childFlags(), `--max-semi-space-size=${SEMI_SPACE_MIB}`, ROOMY, SLOW_GROWTH],
+      execArgv: [...childFlags(), `--max-semi-space-size=${SEMI_SPACE_MIB}`, ROOMY],
       env: nodeEnvironment(),
       serialization: "advanced",
       stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],
