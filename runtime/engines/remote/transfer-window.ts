@@ -2,11 +2,14 @@
 
 import type { FileTraffic } from "../../api/files.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
+import { Bounded } from "../../support/bounded-map.js";
 
 /** The window has as many bytes as the link carries in this time, and at least one piece. */
 const WINDOW_MS = 1000;
 /** A piece takes 4.2 s at 2 Mbit/s. One that takes twice as long may be waiting for a disk, and must not hold up the others. */
 const SLOT_MS = 8500;
+/** An application need not close a file that it has opened. The pieces of a file whose size was dropped bypass the window. */
+const REMEMBERED_FILES = 20_000;
 
 /** The pieces of one direction. They start in the order of their arrival. */
 class TransferWindow {
@@ -54,7 +57,7 @@ class TransferWindow {
 
 export function withWindows(traffic: FileTraffic): FileTraffic {
   const [up, down] = [new TransferWindow(), new TransferWindow()];
-  const sizes = new Map<string, number>();
+  const sizes = new Bounded<number>(REMEMBERED_FILES);
   return {
     ...traffic,
     upload: (id, bytes) => up.run(bytes?.byteLength ?? 0, () => traffic.upload(id, bytes)),
@@ -68,10 +71,6 @@ export function withWindows(traffic: FileTraffic): FileTraffic {
       const read = (): Promise<Uint8Array> => traffic.readFile(id, position);
       // A read at the end is the reader's heartbeat.
       return bytes > 0 ? down.run(bytes, read) : read();
-    },
-    closeFile(id) {
-      sizes.delete(id);
-      return traffic.closeFile(id);
     },
   };
 }
