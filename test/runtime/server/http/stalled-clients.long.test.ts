@@ -81,16 +81,17 @@ const STALLS: Record<string, (index: number) => Promise<Socket>> = {
   "downloads over connect": () => link("readFile", ...eight((piece) => [file.id, piece * 2 ** 20])),
 };
 
-await t.test("a fifth backup is refused until another has ended", async (t) => {
+await t.test("a fifth backup waits until another has ended", async (t) => {
   const backups = Array.from({ length: 4 }, () => app.backup()[Symbol.asyncIterator]());
   for (const backup of backups) await backup.next();
   await using other = await connect(url.origin);
   const fifth = async () => {
     for await (const piece of other.backup()) return piece.length > 0;
   };
-  await t.rejects(fifth(), { code: "overloaded", message: /memory for 4 backups.*try again/is });
+  const waiting = fifth();
+  t.equal(await Promise.race([waiting, sleep(3000, "waits")]), "waits");
   await backups.pop()?.return?.();
-  t.equal(await fifth(), true);
+  t.equal(await waiting, true);
   for (const backup of backups) await backup.return?.();
 });
 

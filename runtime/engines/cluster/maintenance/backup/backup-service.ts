@@ -1,5 +1,6 @@
 /** Backs up a running cluster, and compacts its stores, one at a time. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
@@ -33,12 +34,17 @@ export type BackupServiceOptions = {
 const SERVING_WITHIN_MS = 60_000;
 /** Each backup has a process that reads its pages, and keeps it for as long as its reader takes. */
 const MAX_BACKUPS = shareOfMemory(1 / 128, 4, 64);
+/** Further backups wait. The wait is shorter than a client's deadline for a piece, and ends a deadlock of a reader with itself. */
+const MAX_WAITING = 64;
+const WAIT_MS = 9 * 60_000;
+const POLL_MS = 100;
 
 export class BackupService implements Keeping {
   readonly #options: BackupServiceOptions;
   readonly #contents: KeptContents;
   readonly #compactions = new Semaphore(1);
   #backups = 0;
+  #waiting = 0;
 
   constructor(options: BackupServiceOptions) {
     this.#options = options;
@@ -49,13 +55,8 @@ export class BackupService implements Keeping {
     const { tasks, checkOpen } = this.#options;
     checkOpen();
     await this.#options.repairs?.requireAgreement();
-    if (this.#backups >= MAX_BACKUPS) {
-      throw new AyesError("overloaded", `this machine has memory for ${MAX_BACKUPS} backups or exports at a time`, {
-        next: "try again when one of them has finished",
-      });
-    }
+    await this.#takeSlot();
     const task = tasks.begin({ kind: "backup" });
-    this.#backups += 1;
     const writer = new BackupWriter();
     try {
       const parts = { ...this.#options, task, contents: this.#contents };
@@ -65,6 +66,22 @@ export class BackupService implements Keeping {
       this.#backups -= 1;
       tasks.end(task);
     }
+  }
+
+  async #takeSlot(): Promise<void> {
+    const until = performance.now() + (this.#waiting < MAX_WAITING ? WAIT_MS : 0);
+    while (this.#backups >= MAX_BACKUPS) {
+      if (performance.now() >= until) {
+        throw new AyesError("overloaded", `this machine has memory for ${MAX_BACKUPS} backups or exports at a time`, {
+          next: "try again when one of them has finished",
+        });
+      }
+      this.#waiting += 1;
+      await sleep(POLL_MS);
+      this.#waiting -= 1;
+      this.#options.checkOpen();
+    }
+    this.#backups += 1;
   }
 
   async compact(node?: string): Promise<Compacted[]> {
