@@ -6,6 +6,11 @@ const DATABASES = ["postgres", "mariadb", "mysql", "sqlite", "pglite", "etcd"] a
 export const LIBRARIES_NODE = 22;
 export const RUNS_LIBRARIES = Number.parseInt(process.versions.node, 10) >= LIBRARIES_NODE;
 
+/** Returns the reason to skip a test on Windows, which lacks `what`, or false on other systems. */
+export function skipOnWindows(what: string): string | false {
+  return process.platform === "win32" && `Windows has no ${what}`;
+}
+
 const isCi = !["", "0", "false"].includes(process.env.CI ?? "");
 const onlyDatabase = process.env.AYES_TEST_DATABASE || undefined;
 

@@ -5,6 +5,7 @@ import { diagramOf } from "../diagram/diagram.js";
 import { textOf } from "../diagram/text.js";
 import type { Lab } from "../lab/lab.js";
 import type { StepResult } from "../lab/tour.js";
+import { jsonLine } from "../statements/json.js";
 import type { Command } from "../terminal/command.js";
 import { open } from "../terminal/engine.js";
 import { type OutputFlags, output } from "../terminal/options.js";
@@ -52,7 +53,7 @@ async function lab(name: string | undefined, flags: LabFlags): Promise<number> {
 function list(labs: readonly Lab[], view: View): number {
   const facts = labs.map(({ name, title, about, steps }) => ({ lab: name, title, about, steps: steps.length }));
   const text = view.json
-    ? facts.map((fact) => JSON.stringify(fact)).join("\n")
+    ? facts.map((fact) => jsonLine(fact)).join("\n")
     : table(
         view,
         // Scripts know the column by the name that it has in JSON.
@@ -72,7 +73,7 @@ async function run(lab: Lab, { hosts }: LabFlags, view: View): Promise<number> {
     await tour.start();
     for (let taken = await tour.next(); taken; taken = await tour.next()) {
       const number = tour.taken.length;
-      print(view.json ? JSON.stringify({ lab: lab.name, step: number, ...taken }) : stepText(view, taken, number));
+      print(view.json ? jsonLine({ lab: lab.name, step: number, ...taken }) : stepText(view, taken, number));
     }
     return tour.hasFailed ? 1 : 0;
   } finally {

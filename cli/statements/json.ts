@@ -6,9 +6,15 @@ import { unicodeEscape } from "../../runtime/support/text.js";
 /** JSON leaves these as they are: control characters, line ends, and marks that turn the direction of a text. */
 const MEANT_FOR_TERMINALS = /[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
-/** One line of JSON. */
+/** One line of JSON, for the standard output. */
 export function jsonLine(value: unknown): string {
-  return JSON.stringify(value, bytesAsBase64).replace(MEANT_FOR_TERMINALS, unicodeEscape);
+  return portableJson(JSON.stringify(value, bytesAsBase64).replace(MEANT_FOR_TERMINALS, unicodeEscape));
+}
+
+/** PowerShell decodes a pipe in the console's code page, so on Windows only a terminal gets characters beyond ASCII. */
+export function portableJson(json: string, stream: object = process.stdout): string {
+  if (process.platform !== "win32" || ("isTTY" in stream && stream.isTTY)) return json;
+  return json.replace(/[\u0080-\uffff]/g, unicodeEscape);
 }
 
 export function valueFacts(value: Value): object {

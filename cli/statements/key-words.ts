@@ -4,7 +4,7 @@ import type { Key, KeyPart } from "../../runtime/api/operations.js";
 import { parseJson } from "../../runtime/encoding/text/json.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { harmless, type View } from "../terminal/view.js";
-import { jsonLine } from "./json.js";
+import { jsonLine, portableJson } from "./json.js";
 
 export function keyText({ terminal, prefix }: Pick<View, "terminal" | "prefix">, key: Key): string {
   const json = jsonLine(key);
@@ -38,7 +38,9 @@ function shellQuoted(word: string): string {
  */
 export function textKeyIn(word: string): string {
   const text: unknown = word.startsWith('"') ? tryOr(undefined, () => JSON.parse(word)) : undefined;
-  return typeof text === "string" && jsonLine(text) === word && needsJson(text) ? text : word;
+  if (typeof text !== "string" || !needsJson(text)) return word;
+  // The word may have been printed to a terminal or to a pipe.
+  return portableJson(jsonLine(text), {}) === portableJson(word, {}) ? text : word;
 }
 
 function needsJson(key: string): boolean {

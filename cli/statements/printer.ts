@@ -9,7 +9,7 @@ import { colouredOnly, harmless, paint, type View, viewOf } from "../terminal/vi
 import { wrappedExceptCommands } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
-import { jsonLine } from "./json.js";
+import { jsonLine, portableJson } from "./json.js";
 import { jsonLines, type Reply, textsOf } from "./reply.js";
 import type { Ambiguous } from "./statement.js";
 
@@ -83,7 +83,8 @@ export class Printer {
 
   #remark(text: string): void {
     if (this.#remarks === this.#results) this.#endLine();
-    this.#remarks.write(`${wrappedExceptCommands(colouredOnly(text), this.view.columns)}\n`);
+    const portable = this.view.json && text.startsWith("{") ? portableJson(text, this.#remarks) : text;
+    this.#remarks.write(`${wrappedExceptCommands(colouredOnly(portable), this.view.columns)}\n`);
   }
 
   #showText(reply: Reply, tookMs: number | undefined): void {

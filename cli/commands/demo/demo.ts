@@ -13,6 +13,7 @@ import { childEnvironment, childFlags, hasKilledItself } from "../../../runtime/
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { textOf } from "../../diagram/text.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { count, type OutputFlags, output } from "../../terminal/options.js";
 import { paint, type View, viewOf } from "../../terminal/view.js";
@@ -98,7 +99,7 @@ async function checkout(view: View): Promise<number> {
         (n) => n === act.orders,
       );
       if (view.json)
-        process.stdout.write(`${JSON.stringify({ order: index + 1, killed: act.die ?? null, ...seen, agrees })}\n`);
+        process.stdout.write(`${jsonLine({ order: index + 1, killed: act.die ?? null, ...seen, agrees })}\n`);
       say(
         agrees ? `   ${paint(view, "green", "✓")} they agree\n` : `   ${paint(view, "red", "✗ they do not agree")}\n`,
       );

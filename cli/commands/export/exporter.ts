@@ -13,9 +13,7 @@ import { grouped } from "../../../runtime/validation/constraints.js";
 import { decodeStored } from "../../../storage/codec.js";
 import type { RowPage } from "../../../storage/maintenance/settled-snapshot.js";
 import { base64 } from "../../statements/json.js";
-
-/** Raised when an older `import` could not read it. */
-export const EXPORT_FORMAT = 1;
+import { headerOf } from "./header.js";
 
 type Constraint = NonNullable<ReturnType<typeof constraintIn>>;
 type Waiting = { path: string; row: FileRow };
@@ -52,7 +50,7 @@ export class Exporter {
       const { shape, takenAt, date } = entry;
       this.#date = date ?? takenAt;
       if (date === undefined) this.#expiries = new Map();
-      yield { export: { format: EXPORT_FORMAT, cluster: shape.cluster, takenAt: new Date(takenAt).toISOString() } };
+      yield headerOf(shape.cluster, takenAt);
     } else if (entry.kind === "rows") {
       for (const row of entry.rows) yield* this.#row(Buffer.from(row.key).toString(), row);
     } else if (entry.kind === "content") yield* this.#begun(entry.digest);

@@ -3,15 +3,12 @@
 import { type FileRow, pathIn } from "../../../actors/data/file.js";
 import type { Capabilities, CopiedEntry } from "../../../runtime/engines/engine.js";
 import { base64 } from "../../statements/json.js";
+import { headerOf } from "./header.js";
 
 type Source = Required<Capabilities>["export"];
 
-/** The format of `exporter.ts`, which loads the storage. */
-const FORMAT = 1;
-
 export async function* exportedFrom(store: Source): AsyncGenerator<string> {
-  const takenAt = new Date().toISOString();
-  yield line({ export: { format: FORMAT, cluster: await store.scope(), takenAt } });
+  yield line(headerOf(await store.scope(), Date.now()));
   const counts = { keys: 0, files: 0 };
   for await (const entry of store.entries()) {
     counts[entry.content ? "files" : "keys"] += 1;

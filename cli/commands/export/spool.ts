@@ -1,4 +1,4 @@
-/** Keeps records in a temporary file, for output that cannot begin before its input has ended. */
+/** Keeps records in a temporary file, for work that cannot begin before its input has ended. */
 
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, unlink } from "node:fs/promises";
@@ -44,5 +44,5 @@ export class Spool<Item> {
 
 function refuse({ message }: Error): never {
   const advice = "Free some space there, or set TMPDIR to another folder";
-  throw new Problem(`cannot write a temporary copy of the table to ${tmpdir()}: ${message}. ${advice}`);
+  throw new Problem(`cannot write a temporary copy of the data to ${tmpdir()}: ${message}. ${advice}`);
 }

@@ -3,6 +3,8 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { requirePosix } from "../../../runtime/support/posix.js";
+import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -63,6 +65,7 @@ export function addGrade(program: Command): void {
 }
 
 async function judge(named: readonly string[], flags: GradeFlags): Promise<number> {
+  requirePosix("grading");
   const folders = [...new Map(named.map((folder) => [resolve(folder), folder])).values()];
   const { grade, submissionIn } = await import("./grading.js");
   const cases = { process: await playlistCases(flags), participant: await participantCases(flags) };
@@ -156,7 +159,7 @@ function report(view: View, submissions: readonly Submission[], verdicts: readon
     const failed = own.filter(({ passed }) => !passed).map(({ script, why, mistake }) => ({ script, why, mistake }));
     return { program: name, passed: own.length - failed.length, of: own.length, failed };
   });
-  if (view.json) return void process.stdout.write(results.map((result) => `${JSON.stringify(result)}\n`).join(""));
+  if (view.json) return void process.stdout.write(results.map((result) => `${jsonLine(result)}\n`).join(""));
   const [first] = results;
   if (results.length === 1 && first) {
     return void process.stdout.write(`${first.passed} of ${counted(first.of, "script")} passed\n`);

@@ -81,7 +81,9 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
   const stream = file === "-" ? undefined : createReadStream(file);
   const source = stream ?? process.stdin;
   const objects =
-    key === undefined ? objectsIn(source) : (await import("./records.js")).recordsIn(source, { key, types });
+    key === undefined
+      ? (await import("./garbled-text.js")).unlessGarbled(objectsIn(source))
+      : (await import("./records.js")).recordsIn(source, { key, types });
   const importer = new Importer(cluster, skip);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });
   const hide = quiet ? () => undefined : showBar(isPipe(file) ? "{keys}" : "{bar} {percentage} %  {keys}", look);

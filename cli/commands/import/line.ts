@@ -11,7 +11,7 @@ import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js
 import { checkPath } from "../../../runtime/validation/file-paths.js";
 import { checkTransaction, requireFields, requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
-import { EXPORT_FORMAT } from "../export/exporter.js";
+import { EXPORT_FORMAT } from "../export/header.js";
 import type { FoundObject } from "./objects.js";
 
 /** A file whose bytes are in the lines that follow. */

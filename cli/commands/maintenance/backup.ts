@@ -2,19 +2,17 @@
 
 import { pipeline } from "node:stream/promises";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { jsonLine } from "../../statements/json.js";
-import { bytesText } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { type BackupSource, printWarning, type RegisterFlags, withBackupSource } from "../../terminal/engine.js";
+import { type BackupSource, type RegisterFlags, withBackupSource } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { localProblem } from "../../terminal/local-problem.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
+import { saveOutput } from "../../terminal/output-file.js";
 import { isUrl } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showTask } from "../../terminal/progress.js";
 import { onStopSignal } from "../../terminal/signals.js";
-import { harmless } from "../../terminal/view.js";
 
 export function addBackup(program: Command): void {
   const command = withRegister(remote(program.command("backup")))
@@ -47,25 +45,17 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
   const [file = "", place = flags.url] = [...words].reverse();
   if (isUrl(file))
     throw new Problem(`the name of the backup file is missing. For example: ayes backup ${file} monday.ayes`);
-  const { writeBackup, requireNew } = await import(
-    "../../../runtime/engines/cluster/maintenance/backup/backup-file.js"
-  );
+  const { requireNew } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-file.js");
   if (file !== "-") requireNew(file);
   else if (process.stdout.isTTY)
     throw new Problem("a backup is binary, so it was not written to the terminal. Name a file, or redirect the output");
   const save = async (source: BackupSource) => {
     const hide = showTask(source.task, "rows");
-    // The exit removes the draft, which a signal alone would leave behind.
+    // A signal ends the command at once, also while it writes to the standard output.
     const forget = onStopSignal((code) => process.exit(code));
     try {
-      if (file === "-") {
-        await pipeline(source.backup(), process.stdout, { end: false });
-        return EXIT.done;
-      }
-      const written = await writeBackup(source.backup(), file, printWarning);
-      hide();
-      const said = `${written.file}: ${bytesText(written.bytes)}, sha256 ${written.digest}`;
-      process.stdout.write(`${flags.json ? jsonLine(written) : harmless(said)}\n`);
+      if (file === "-") await pipeline(source.backup(), process.stdout, { end: false });
+      else process.stdout.write(await saveOutput(source.backup(), file, flags.json).finally(hide));
       return EXIT.done;
     } catch (error) {
       const isLost = error instanceof AyesError && error.code === "gateway-lost";

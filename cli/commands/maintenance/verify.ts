@@ -5,6 +5,7 @@ import type { NodeVerdict, Task, Verification } from "../../../runtime/api/clust
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { shown } from "../../statements/families/status.js";
+import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { folderInUse, verifyFolder, withCluster } from "../../terminal/engine.js";
@@ -40,9 +41,7 @@ async function verify(place: string | undefined, flags: RemoteFlags): Promise<nu
   try {
     const found = local ? await inFolder(place) : await withCluster(placeOf(place ?? flags.url), inCluster);
     const { view } = printer;
-    const lines = view.json
-      ? verificationLines(found).map((line) => JSON.stringify(line))
-      : [verificationText(view, found)];
+    const lines = view.json ? verificationLines(found).map((line) => jsonLine(line)) : [verificationText(view, found)];
     process.stdout.write(`${lines.join("\n")}\n`);
     return found.whole ? EXIT.done : EXIT.refused;
   } catch (error) {

@@ -3,6 +3,7 @@
 import { LIMITS } from "../../../runtime/api/limits.js";
 import { reportText } from "../../prove/bench/report.js";
 import type { BenchOptions } from "../../prove/bench/run.js";
+import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { count, fraction, notNegative, positive, protocol, type RemoteFlags, remote } from "../../terminal/options.js";
@@ -49,7 +50,7 @@ async function bench(url: string | undefined, flags: BenchFlags): Promise<number
   const report = await runBenchmark(place, { ...flags, functions }, stop.signal, (line) => printer.say(line)).finally(
     stop.forget,
   );
-  process.stdout.write(`${flags.json ? JSON.stringify(report) : reportText(printer.view, report)}\n`);
+  process.stdout.write(`${flags.json ? jsonLine(report) : reportText(printer.view, report)}\n`);
   return stop.code;
 }
 

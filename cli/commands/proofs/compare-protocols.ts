@@ -10,6 +10,7 @@ import {
   theoryOf,
 } from "../../prove/comparison/costs.js";
 import { coordinatorDies, type Death } from "../../prove/comparison/death.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { open } from "../../terminal/engine.js";
 import { count, output } from "../../terminal/options.js";
@@ -57,7 +58,7 @@ export async function compareProtocols(flags: CompareFlags): Promise<number> {
   } finally {
     hide();
   }
-  if (flags.json) for (const one of found) process.stdout.write(`${JSON.stringify(one)}\n`);
+  if (flags.json) for (const one of found) process.stdout.write(`${jsonLine(one)}\n`);
   else process.stdout.write(`${text(found, flags, view)}\n`);
   return found.every(isTheory) ? 0 : 1;
 }

@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../../prove/exploration/report.js";
 import { TooManyStates } from "../../prove/exploration/transition-system.js";
+import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { count, none, output } from "../../terminal/options.js";
@@ -247,5 +248,5 @@ function print(lines: readonly string[], violation: ExplorationReport["violation
 }
 
 function printJson(what: object, report: ExplorationReport): number {
-  return print([JSON.stringify({ ...what, ...report })], report.violation);
+  return print([jsonLine({ ...what, ...report })], report.violation);
 }

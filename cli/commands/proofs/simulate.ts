@@ -8,6 +8,7 @@ import type { RunKind, Totals } from "../../prove/simulation/many-worker.js";
 import type { Mix, Plan } from "../../prove/simulation/plan.js";
 import type { Run } from "../../prove/simulation/run.js";
 import type { Seen } from "../../prove/traces.js";
+import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { count, MEMBERSHIP, type OutputFlags, output, protocolMix, seed } from "../../terminal/options.js";
@@ -157,7 +158,7 @@ async function one(seed: number, { protocol, ...variant }: RunKind, flags: Simul
   const plan = flags.minimize ? minimize(drawn) : drawn;
   const trace = flags.trace && !flags.json ? (line: string) => process.stdout.write(`${line}\n`) : undefined;
   const result = play(plan, flags.html, trace);
-  if (flags.json) process.stdout.write(`${JSON.stringify({ seed: plan.seed, ...result, plan })}\n`);
+  if (flags.json) process.stdout.write(`${jsonLine({ seed: plan.seed, ...result, plan })}\n`);
   else process.stdout.write(`${verdict(plan, result, view)}\n`);
   return result.violations.length > 0 ? 1 : 0;
 }
@@ -189,7 +190,7 @@ async function many(flags: SimulateFlags, kind: RunKind, view: View): Promise<nu
   stop.forget();
   const seconds = Math.round(performance.now() - start) / 1000;
   const kept = totals.violations.length === 0;
-  if (flags.json) process.stdout.write(`${JSON.stringify({ ...kind, from, seconds, ...totals })}\n`);
+  if (flags.json) process.stdout.write(`${jsonLine({ ...kind, from, seconds, ...totals })}\n`);
   else {
     if (!flags.quiet) process.stdout.write(`${summary(totals, seconds, kind, view)}\n`);
     await explain(totals, kind, view, flags.html);

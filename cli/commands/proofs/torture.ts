@@ -1,9 +1,11 @@
 /** `ayes torture`: injects faults into a cluster of its own under load, and checks whether it kept its promises. */
 
 import { randomInt } from "node:crypto";
+import { requirePosix } from "../../../runtime/support/posix.js";
 import type { Mix } from "../../prove/simulation/plan.js";
 import { reportOf, reportText } from "../../prove/torture/report.js";
 import { showScreen } from "../../prove/torture/screen.js";
+import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -42,6 +44,7 @@ export function addTorture(program: Command): void {
 
 /** Runs until the time is over; Ctrl-C ends it early, with all checks. 1 means that a promise was broken. */
 async function torture(flags: TortureFlags): Promise<number> {
+  requirePosix("torture");
   const { minutes, seed = randomInt(SEEDS), replicas, coordinators, protocol } = flags;
   const protocols = protocol === "mixed" ? (["2pc", "3pc"] as const) : [protocol];
   const printer = shellPrinter(flags);
@@ -59,6 +62,6 @@ async function torture(flags: TortureFlags): Promise<number> {
   hide();
   stop.forget();
   const report = reportOf(board, { seed, protocol }, verdict);
-  process.stdout.write(`${flags.json ? JSON.stringify(report) : reportText(printer.view, report)}\n`);
+  process.stdout.write(`${flags.json ? jsonLine(report) : reportText(printer.view, report)}\n`);
   return report.ok ? stop.code : EXIT.refused;
 }

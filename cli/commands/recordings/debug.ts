@@ -134,7 +134,7 @@ function show(history: History, flags: DebugFlags): void {
 async function serve(history: History, port: number, { json }: DebugFlags): Promise<void> {
   const stopping = stopSignal();
   const served = await servePast(history, port);
-  process.stdout.write(json ? `${JSON.stringify({ ready: served.url })}\n` : `ready ${served.url}\n`);
+  process.stdout.write(json ? `${jsonLine({ ready: served.url })}\n` : `ready ${served.url}\n`);
   await stopping;
   await served.close();
 }

@@ -7,6 +7,7 @@ import type { Log } from "../../../runtime/api/log.js";
 import { isPrivate } from "../../../runtime/server/access/network.js";
 import type { Door } from "../../../runtime/server/http/room-door.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { credentialsFor } from "../../terminal/credentials.js";
 import { connect, open } from "../../terminal/engine.js";
@@ -137,7 +138,7 @@ async function doorTo(url: string, share: Address | true): Promise<Door> {
 }
 
 async function tell(url: string, link: string | undefined, { json, quiet }: RoomFlags): Promise<void> {
-  if (json) return void process.stdout.write(`${JSON.stringify({ room: url, ...(link && { share: link }) })}\n`);
+  if (json) return void process.stdout.write(`${jsonLine({ room: url, ...(link && { share: link }) })}\n`);
   process.stdout.write(`room ${url}\n${link === undefined ? "" : `share ${link}\n`}`);
   if (quiet || !process.stdout.isTTY) return;
   if (link !== undefined) {

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { etcdAddress, isEtcd } from "../../../runtime/network/etcd/address.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { withCertificates } from "../../terminal/credentials.js";
 import { optionsFor } from "../../terminal/engine.js";
@@ -75,7 +76,7 @@ async function dashboard(flags: DashboardFlags): Promise<number> {
     await requireTables(engine);
     const serving = await serveDashboard({ store, engine, readOnly, name: nameOf(url) }, { place, tokenFile, log });
     const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
-    process.stdout.write(json ? `${JSON.stringify({ ready: serving.url })}\n` : `ready ${serving.url}\n`);
+    process.stdout.write(json ? `${jsonLine({ ready: serving.url })}\n` : `ready ${serving.url}\n`);
     await stopping;
     await serving.close();
   } finally {

@@ -4,6 +4,7 @@ import { closeSync, fstatSync, openSync, readlinkSync, writeSync } from "node:fs
 import { isatty } from "node:tty";
 import type { Log } from "../../../runtime/api/log.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
+import { portableJson } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { viewOf } from "../../terminal/view.js";
 
@@ -31,12 +32,13 @@ export async function logTo(
   usual: (typeof LOG_LEVELS)[number],
 ): Promise<Log> {
   const { loggerOf } = await import("../../terminal/logger.js");
+  const format = logFormat ?? (stream.isTTY ? "text" : "json");
   return loggerOf({
     level: logLevel ?? usual,
-    format: logFormat ?? (stream.isTTY ? "text" : "json"),
+    format,
     view: viewOf(stream, {}, ""),
     write: (line) => {
-      if (stream.writableLength < BACKLOG_BYTES) stream.write(line);
+      if (stream.writableLength < BACKLOG_BYTES) stream.write(format === "json" ? portableJson(line, stream) : line);
     },
   });
 }

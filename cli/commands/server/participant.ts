@@ -5,6 +5,7 @@ import { Option } from "commander";
 import type { Log } from "../../../runtime/api/log.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
 import { endpointOf } from "../../../runtime/validation/machine-addresses.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { type OutputFlags, port } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
@@ -68,7 +69,7 @@ async function participate(flags: ParticipantFlags): Promise<number> {
   output.listen(log);
   const { startParticipant } = await import("../../../runtime/server/replica-server.js");
   const { url, close } = await startParticipant({ id, listen, data, cert, chaos, log });
-  process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
+  process.stdout.write(json ? `${jsonLine({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;
   await close();
   log({ level: "info", event: "stopped", says: "stopped cleanly" });

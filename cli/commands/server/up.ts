@@ -9,6 +9,7 @@ import type { Place } from "../../../runtime/server/http/place.js";
 import type { Limits } from "../../../runtime/server/http/protocol/connection-limits.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { whyAway } from "../../statements/families/status.js";
+import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { type OpenOptions, open, printWarning } from "../../terminal/engine.js";
 import { readOptionFile } from "../../terminal/input.js";
@@ -144,7 +145,7 @@ async function serveUntil(
   }
   await entrance.open(cluster);
   log({ level: "info", event: "serving", says: `serving at ${url}`, url });
-  process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
+  process.stdout.write(json ? `${jsonLine({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;
   log({ level: "info", event: "draining", says: "shutting down: finishing the requests in progress" });
   await entrance.close();
@@ -152,7 +153,7 @@ async function serveUntil(
 
 /** What people have typed must not control the terminal. */
 export function showRequest(text: string, { json }: { json?: boolean }): void {
-  process.stdout.write(json ? `${JSON.stringify({ request: text })}\n` : `${harmless(text)}\n\n`);
+  process.stdout.write(json ? `${jsonLine({ request: text })}\n` : `${harmless(text)}\n\n`);
 }
 
 /** Finds where to serve. A certificate is of no use without its key. */

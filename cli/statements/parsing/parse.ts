@@ -102,7 +102,8 @@ function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]):
 function lostBackslashesIn(tokens: readonly Token[]): string | undefined {
   const token = tokens.find(({ backslashed }) => backslashed !== undefined);
   if (!token) return undefined;
-  return `${token.backslashed} means ${quote(token.text)}. To keep its backslashes, put the word in single quotes`;
+  const ofFile = token.backslashed?.startsWith("@") ? " To read a file, write its path with forward slashes." : "";
+  return `${token.backslashed} means ${quote(token.text)}.${ofFile} To keep its backslashes, put the word in single quotes`;
 }
 
 function withoutPrompt(tokens: readonly Token[]): readonly Token[] {

@@ -50,6 +50,8 @@ export function tokensOf(words: readonly string[]): Token[] {
 
 /** A command that has its words in brackets: `put(a, 1)`. */
 const CALL = /[a-z]+\(/iy;
+/** An `@` and a path, which may be in quotes. */
+const FILE_WORD = /@(?:'([^'\n]*)'|"([^"\n]*)"|([^\s;'"]*[^\s;'",)]))/y;
 /** Opening quotes of a chat, each with those that may close it. */
 const CURLY: Readonly<Record<string, string>> = { "“": "”", "„": "“”", "‘": "’", "‚": "‘’" };
 const ESCAPES: Record<string, string> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
@@ -202,6 +204,8 @@ class Scanner {
     const curly = this.#curly();
     if (curly !== undefined)
       return { kind: "word", text: curly.slice(1, -1), bare: false, curly, start, end: this.#at };
+    const path = this.#windowsPath();
+    if (path !== undefined) return { kind: "word", text: `@${path}`, bare: true, start, end: this.#at };
     let text = "";
     let bare = true;
     let isPathLike = false;
@@ -214,6 +218,18 @@ class Scanner {
     }
     const token: Token = { kind: "word", text, bare, start, end: this.#at };
     return isPathLike ? { ...token, backslashed: this.#text.slice(start, this.#at) } : token;
+  }
+
+  /** On Windows, the backslashes in the path of `@FILE` separate folders, and escape nothing. */
+  #windowsPath(): string | undefined {
+    if (process.platform !== "win32") return undefined;
+    FILE_WORD.lastIndex = this.#at;
+    const [word = "", ...forms] = FILE_WORD.exec(this.#text) ?? [];
+    const path = forms.join("");
+    const end = this.#at + word.length;
+    if (!/\\[\p{L}\p{N}_.]/u.test(path) || !(this.#endsWord(end) || this.#text[end] === ",")) return undefined;
+    this.#at = end;
+    return path;
   }
 
   /** A text with its curly quotes, if they hold a whole word: an apostrophe is one of them, too. */

@@ -6,6 +6,7 @@ import type { CrashPlan } from "../../api/cluster/crash-points.js";
 import type { Disturbing, LinkStatus } from "../../api/cluster/fault-injection.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
+import { requirePosix } from "../../support/posix.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkNode, checkPlanFor } from "../../validation/requests.js";
 import type { Host } from "../hosts/host.js";
@@ -86,6 +87,7 @@ export class FaultInjector implements Disturbing {
   }
 
   #process(name: string): { host: Host; pid: number } {
+    requirePosix("pausing a node");
     this.#allow();
     const node = checkNode(name);
     const host = this.#supervisor.host(node);

@@ -63,7 +63,7 @@ export type PreparedProcess = {
 /** @deprecated Use `PreparedProcess`. */
 export type PromisingProgram = PreparedProcess;
 
-type Need = "isShared" | "fail" | "restart" | "start" | "unfit";
+type Need = "isShared" | "fail" | "restart" | "start" | "unfit" | "signals";
 
 /** Each rule by its function, with what it says and what it needs. */
 const RULES = {
@@ -77,7 +77,12 @@ const RULES = {
   endsQuietly: ["ending a finished or unknown branch does nothing"],
   outlivesProgram: ["a prepared branch survives SIGKILL of its process", "start"],
   outlivesStore: ["a prepared branch survives SIGKILL of the participant's server", "restart"],
-  ignoresStopped: ["a paused owner does not block a rollback, and cannot commit afterwards", "isShared", "start"],
+  ignoresStopped: [
+    "a paused owner does not block a rollback, and cannot commit afterwards",
+    "isShared",
+    "start",
+    "signals",
+  ],
   agrees: ["concurrent recoveries reach the same outcome"],
   takesLongNames: ["a participant name of 64 characters works"],
   leavesOthers: ["branches of other scopes are not listed, and `end` affects only the given branch"],
@@ -101,16 +106,21 @@ export function participantContract<Handle>(
   setup: ParticipantSetup<Handle, AnyParticipant<Handle>>,
 ): void {
   for (const [rule, [name, ...needs]] of Object.entries(RULES) as [Rule, readonly [string, ...Need[]]][]) {
-    const lacking = needs.find((need) => (need === "isShared" ? setup.isExclusive : setup[need] === undefined));
-    if (lacking !== undefined) skip(test, name, lacking);
+    const reason = needs.map((need) => lackOf(need, setup)).find((lack) => lack !== undefined);
+    if (reason !== undefined) skip(test, name, reason);
     else test(name, async () => (await import("./rules.js")).keep(rule, setup));
   }
 }
 
+/** Says why a test cannot have what it needs. */
+function lackOf<Handle>(need: Need, setup: ParticipantSetup<Handle, AnyParticipant<Handle>>): string | undefined {
+  if (need === "isShared") return setup.isExclusive ? "only one process at a time can open the participant" : undefined;
+  if (need === "signals") return process.platform === "win32" ? "Windows cannot pause a process; use WSL 2" : undefined;
+  return setup[need] === undefined ? `the setup has no \`${need}\`` : undefined;
+}
+
 /** TestFunctions without a `skip` report it as passed, and the name tells. */
-function skip(test: TestFunction & { skip?: unknown }, name: string, lacking: Need): void {
-  const reason =
-    lacking === "isShared" ? "only one process at a time can open the participant" : `the setup has no \`${lacking}\``;
+function skip(test: TestFunction & { skip?: unknown }, name: string, reason: string): void {
   const run = typeof test.skip === "function" ? (test.skip as TestFunction) : test;
   run(`${name} (skipped: ${reason})`, async () => undefined);
 }

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, open, type Store } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { jsonLine } from "../../../statements/json.js";
 import { Problem } from "../../../terminal/problem.js";
 import { paint, type View } from "../../../terminal/view.js";
 import { CALL_DEADLINE_MS, type Point, workCheckouts } from "./checkout.js";
@@ -114,7 +115,7 @@ async function play({ app, payments, fleet, view, say }: Stage, order: string, a
   const seen = await audit(app, payments, order);
   const { reserved, charges, shipped, refunds, restocked, verdict } = seen;
   const isRight = verdict === act.expected;
-  if (view.json) process.stdout.write(`${JSON.stringify({ order: Number(order), ...seen, agrees: isRight })}\n`);
+  if (view.json) process.stdout.write(`${jsonLine({ order: Number(order), ...seen, agrees: isRight })}\n`);
   const mark = isRight ? paint(view, "green", "✓") : paint(view, "red", "✗");
   say(
     `   ${mark} ${verdict}: reserved ${reserved}, charged ${charges}, shipped ${shipped}, refunded ${refunds}, restocked ${restocked}\n`,

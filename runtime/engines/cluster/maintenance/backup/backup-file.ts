@@ -16,7 +16,7 @@ export type Written = { file: string; bytes: number; digest: string };
 /** Throws `invalid` for a place that is taken: nothing is replaced. */
 export function requireNew(path: string): void {
   if (existsSync(path))
-    throw new AyesError("invalid", `${path} already exists, so this backup was not written`, {
+    throw new AyesError("invalid", `${path} already exists, so nothing was written`, {
       next: "choose a file name that is not in use",
     });
 }

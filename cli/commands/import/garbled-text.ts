@@ -1,0 +1,45 @@
+/** Refuses an export whose text a shell has garbled, which the sample in its first line shows. */
+
+import { tryOr } from "../../../runtime/support/thrown-values.js";
+import { Problem } from "../../terminal/problem.js";
+import { SAMPLE } from "../export/header.js";
+import { Spool } from "../export/spool.js";
+import type { FoundObject } from "./objects.js";
+
+const BEYOND_ASCII = /\P{ASCII}/u;
+
+/** After a garbled sample, the objects wait in a temporary file until it is certain that none of them has suffered. */
+export async function* unlessGarbled(objects: AsyncIterable<FoundObject>): AsyncGenerator<FoundObject> {
+  let held: { sample: string; spool: Spool<FoundObject> } | undefined;
+  try {
+    for await (const found of objects) {
+      const sample = garbledSampleIn(found);
+      if (sample !== undefined) held ??= { sample, spool: await Spool.create() };
+      else if (held && mayBeGarbled(found, held.sample)) throw refusal(found.number, held.sample);
+      if (held) await held.spool.add([found]);
+      else yield found;
+    }
+    if (held) yield* held.spool.items();
+  } finally {
+    await held?.spool.close();
+  }
+}
+
+function garbledSampleIn({ text }: FoundObject): string | undefined {
+  const sample: unknown = text?.includes('"sample"') && tryOr(undefined, () => JSON.parse(text).export.sample);
+  // Some editors save a letter and its accent as two characters.
+  return typeof sample === "string" && sample.normalize() !== SAMPLE ? sample : undefined;
+}
+
+/** A shell turns letters into others beyond ASCII, or into a substitute such as "?". Dropped letters leave no trace. */
+function mayBeGarbled({ text = "" }: FoundObject, sample: string): boolean {
+  const plain = text.includes("\\u") ? tryOr(text, () => JSON.stringify(JSON.parse(text))) : text;
+  return sample === "" || BEYOND_ASCII.test(plain) || [...sample].some((character) => plain.includes(character));
+}
+
+function refusal(line: number, sample: string): Problem {
+  return new Problem(
+    `line ${line}: a shell has garbled the text of this export: its sample "${SAMPLE}" has become ${JSON.stringify(sample)}. ` +
+      "PowerShell does that with `>` and `|`. Export again with `ayes export --output FILE`, and run `ayes import FILE`",
+  );
+}
