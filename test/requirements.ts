@@ -18,14 +18,19 @@ if (onlyDatabase !== undefined && !DATABASES.some((name) => name === onlyDatabas
   throw new Error(`AYES_TEST_DATABASE is "${onlyDatabase}", but it must be one of ${DATABASES.join(", ")}.`);
 
 /**
- * Returns the reason to skip the tests that need `what`, or false if it is installed. Under `CI` it throws instead of returning a
- * reason, because a run that passes there must have tested everything.
+ * Returns the reason to skip the tests that need `what`, or false if it is installed. Under `CI` on Linux it throws instead of
+ * returning a reason, because a run that passes there must have tested everything.
  */
 export function skipWithout(what: string, isInstalled: boolean): string | false {
   if (isInstalled) return false;
-  if (isCi)
+  if (isCi && process.platform === "linux")
     throw new Error(`${what} is not installed. Under CI this is a failure; .ci/run installs what the tests need.`);
   return `${what} is not installed`;
+}
+
+/** The same for a server. The tests start servers with the programs, users and signals of POSIX. */
+export function skipWithoutServer(what: string, isInstalled: boolean): string | false {
+  return process.platform === "win32" ? `the tests cannot start ${what} on Windows` : skipWithout(what, isInstalled);
 }
 
 /** Returns the reason to skip the tests of a database that `AYES_TEST_DATABASE` leaves out, or false. */

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { etcdAddress } from "../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../runtime/network/etcd/client.js";
 import { freePorts } from "../contract/ports.js";
-import { skipUnlessChosen, skipWithout } from "../requirements.js";
+import { skipUnlessChosen, skipWithoutServer } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const PROGRAM = "/usr/bin/etcd";
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_ETCD }, ...)`. */
-export const NO_ETCD = skipUnlessChosen("etcd") || skipWithout("etcd", existsSync(PROGRAM));
+export const NO_ETCD = skipUnlessChosen("etcd") || skipWithoutServer("etcd", existsSync(PROGRAM));
 
 type Ports = { client: number; peer: number };
 type Certificate = { certificate: string; key: string };

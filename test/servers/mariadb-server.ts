@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { skipUnlessChosen, skipWithout } from "../requirements.js";
+import { skipUnlessChosen, skipWithoutServer } from "../requirements.js";
 import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const SERVER = "/usr/sbin/mariadbd";
@@ -10,7 +10,7 @@ const INSTALLER = "/usr/bin/mariadb-install-db";
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_MARIADB }, ...)`. */
 export const NO_MARIADB =
-  skipUnlessChosen("mariadb") || skipWithout("MariaDB", existsSync(SERVER) && existsSync(INSTALLER));
+  skipUnlessChosen("mariadb") || skipWithoutServer("MariaDB", existsSync(SERVER) && existsSync(INSTALLER));
 
 type Settings = Readonly<Record<string, string | number>>;
 

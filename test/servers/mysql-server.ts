@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, delimiter, join } from "node:path";
-import { skipUnlessChosen, skipWithout } from "../requirements.js";
+import { skipUnlessChosen, skipWithoutServer } from "../requirements.js";
 import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const INSTALLED_BY_CI = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "ayes", "mysql", "bin");
@@ -19,7 +19,7 @@ const program = CANDIDATES.filter(existsSync).find((path) => {
 });
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_MYSQL }, ...)`. */
-export const NO_MYSQL = skipUnlessChosen("mysql") || skipWithout("MySQL", program !== undefined);
+export const NO_MYSQL = skipUnlessChosen("mysql") || skipWithoutServer("MySQL", program !== undefined);
 
 type Settings = Readonly<Record<string, string | number>>;
 

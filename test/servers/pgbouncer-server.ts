@@ -2,13 +2,13 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { skipUnlessChosen, skipWithout } from "../requirements.js";
+import { skipUnlessChosen, skipWithoutServer } from "../requirements.js";
 import type { PostgresServer } from "./postgres-server.js";
 import { ServerProcess } from "./server-process.js";
 
 const PROGRAM = "/usr/sbin/pgbouncer";
 
-export const NO_PGBOUNCER = skipUnlessChosen("postgres") || skipWithout("PgBouncer", existsSync(PROGRAM));
+export const NO_PGBOUNCER = skipUnlessChosen("postgres") || skipWithoutServer("PgBouncer", existsSync(PROGRAM));
 
 export class PgBouncerServer extends ServerProcess {
   private constructor() {

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { skipUnlessChosen, skipWithout } from "../requirements.js";
+import { skipUnlessChosen, skipWithoutServer } from "../requirements.js";
 import { ServerProcess, SQL_FOLDER } from "./server-process.js";
 
 const PACKAGES = "/usr/lib/postgresql";
@@ -24,7 +24,7 @@ const CANDIDATES = process.env.POSTGRES_BIN ? [process.env.POSTGRES_BIN] : INSTA
 const programs = CANDIDATES.find((folder) => existsSync(join(folder, "initdb")));
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_POSTGRES }, ...)`. */
-export const NO_POSTGRES = skipUnlessChosen("postgres") || skipWithout("PostgreSQL", programs !== undefined);
+export const NO_POSTGRES = skipUnlessChosen("postgres") || skipWithoutServer("PostgreSQL", programs !== undefined);
 
 export class PostgresServer extends ServerProcess {
   private constructor() {

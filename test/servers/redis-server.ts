@@ -3,12 +3,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../contract/ports.js";
-import { skipWithout } from "../requirements.js";
+import { skipWithoutServer } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const PROGRAM = "/usr/bin/redis-server";
 
-export const NO_REDIS = skipWithout("Redis", existsSync(PROGRAM));
+export const NO_REDIS = skipWithoutServer("Redis", existsSync(PROGRAM));
 
 export class RedisServer extends ServerProcess {
   readonly port: number;

@@ -13,7 +13,7 @@ import {
 } from "@aws-sdk/client-s3";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
-import { skipWithout } from "../requirements.js";
+import { skipWithoutServer } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const BIN = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "ayes", "s3", "bin");
@@ -21,7 +21,7 @@ const CREDENTIALS = { accessKeyId: "ayes-tests", secretAccessKey: "only-for-test
 
 export const S3_KINDS = ["MinIO", "SeaweedFS"] as const;
 export type S3Kind = (typeof S3_KINDS)[number];
-export const NO_S3 = skipWithout(
+export const NO_S3 = skipWithoutServer(
   "MinIO or SeaweedFS",
   ["minio", "weed"].every((name) => existsSync(join(BIN, name))),
 );
