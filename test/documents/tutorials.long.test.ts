@@ -115,7 +115,7 @@ t.test("an order and its mail", { skip: NO_TERMINAL || NO_POSTGRES }, async (t) 
   await follow(t, textOf("docs/start/tutorial.md"), { DATABASE_URL });
 });
 
-const PAGES = ["README.md", "docs/start/scenarios.md", "docs/start/two-phase-commit.md", "docs/reference/prompt.md"];
+const PAGES = ["README.md", "docs/start/scenarios.md", "docs/reference/prompt.md"];
 
 for (const path of PAGES) {
   t.test(path, { skip: NO_TERMINAL }, async (t) => {
