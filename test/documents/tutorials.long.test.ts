@@ -6,7 +6,6 @@ import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Pool } from "pg";
 import { PATIENCE_MS, poll, until } from "../../cli/terminal/polling.js";
-import { takeCommandLane } from "../compat/lanes.js";
 import { skipWithout } from "../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -121,10 +120,6 @@ for (const path of PAGES) {
   t.test(path, { skip: NO_TERMINAL }, async (t) => {
     // The tests in test/machines type the laboratory.
     const [page = ""] = textOf(path).split("\n## A laboratory");
-    if (page.includes("ayes grade")) await takeCommandLane(t);
-    // A busy computer starts the processes of the playlist slowly.
-    await follow(t, page.replace("$ npx ayes grade", "$ npx ayes grade --start 30000 --patience 30000"), {
-      AYES_PORT: "0",
-    });
+    await follow(t, page, { AYES_PORT: "0" });
   });
 }

@@ -39,7 +39,15 @@ const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scena
 t.test("a cluster on several machines", { skip }, async (t) => {
   const last = typed("A", "ayes start LAST 2PC SET balance 900", "committed  LAST");
   const page = setUp.replace(" --tell-delay-ms 8000", "") + textOf("docs/operations/machines.md");
-  await follow(t, [...commandsIn(page), last]);
+  const [before = "", after = ""] = page.split("## A participant crashes");
+  const start = commandsIn(setUp).filter(({ on, command }) => on === "C" && command.endsWith("&"));
+  const crash = [
+    typed("C", "kill -9 %1; wait", "..."),
+    typed("A", "ayes start TX2 2PC SET balance 900", "aborted  TX2  unavailable", "..."),
+    ...start,
+    typed("A", "ayes get balance --replica C", "1000"),
+  ];
+  await follow(t, [...commandsIn(before), ...crash, ...commandsIn(after), last]);
 });
 
 const separate = ROWS.find(({ words }) => words.includes("on separate machines"));
