@@ -11,11 +11,11 @@ import { EXIT } from "../../terminal/exit.js";
 import { openInput } from "../../terminal/input.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
-import { saveOutput } from "../../terminal/output-file.js";
 import { isFile, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
 import { harmless } from "../../terminal/view.js";
+import { saveOutput } from "../output-file.js";
 import { exportedFrom, keysFrom } from "./of-store.js";
 
 type ExportFlags = RemoteFlags & RegisterFlags & { csv?: string; semicolon?: boolean; output?: string };

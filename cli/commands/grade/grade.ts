@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { requirePosix } from "../../../runtime/support/posix.js";
+import { requirePosix } from "../../../runtime/validation/posix.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";

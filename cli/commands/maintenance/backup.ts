@@ -8,11 +8,11 @@ import { EXIT } from "../../terminal/exit.js";
 import { localProblem } from "../../terminal/local-problem.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
-import { saveOutput } from "../../terminal/output-file.js";
 import { isUrl } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showTask } from "../../terminal/progress.js";
 import { onStopSignal } from "../../terminal/signals.js";
+import { saveOutput } from "../output-file.js";
 
 export function addBackup(program: Command): void {
   const command = withRegister(remote(program.command("backup")))

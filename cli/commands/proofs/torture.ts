@@ -1,7 +1,7 @@
 /** `ayes torture`: injects faults into a cluster of its own under load, and checks whether it kept its promises. */
 
 import { randomInt } from "node:crypto";
-import { requirePosix } from "../../../runtime/support/posix.js";
+import { requirePosix } from "../../../runtime/validation/posix.js";
 import type { Mix } from "../../prove/simulation/plan.js";
 import { reportOf, reportText } from "../../prove/torture/report.js";
 import { showScreen } from "../../prove/torture/screen.js";

@@ -1,11 +1,11 @@
 /** Saves what a command produces in a new file, which appears only when it is complete and on disk. */
 
 import { jsonLine } from "../statements/json.js";
-import { bytesText } from "./amounts.js";
-import { printWarning } from "./engine.js";
-import { localProblem } from "./local-problem.js";
-import { onStopSignal } from "./signals.js";
-import { harmless } from "./view.js";
+import { bytesText } from "../terminal/amounts.js";
+import { printWarning } from "../terminal/engine.js";
+import { localProblem } from "../terminal/local-problem.js";
+import { onStopSignal } from "../terminal/signals.js";
+import { harmless } from "../terminal/view.js";
 
 /** Resolves with the line that reports the file's size and digest. */
 export async function saveOutput(pieces: AsyncIterable<Uint8Array>, file: string, isJson = false): Promise<string> {
