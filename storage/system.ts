@@ -1,10 +1,10 @@
 /**
- * Functions that differ between operating systems: locks, flushes, links and sockets. Each looks at `process.platform`
- * when it is called, so that a test can stand for another system.
+ * Functions that differ between operating systems: locks, flushes, links, renames and sockets. Each looks at
+ * `process.platform` when it is called, so that a test can stand for another system.
  */
 
 import { spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import {
   closeSync,
   constants,
@@ -19,9 +19,10 @@ import {
   rmSync,
   statSync,
 } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, rename } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const { COPYFILE_EXCL, O_NONBLOCK = 0, O_RDWR } = constants;
 
@@ -34,7 +35,10 @@ const OPEN_LOCKED: Partial<Record<NodeJS.Platform, number>> = {
 };
 /** Errors when another process has locked the file. */
 const LOCKED: readonly unknown[] = ["EAGAIN", "EWOULDBLOCK", "EBUSY"];
-const RENAME_PATIENCE_MS = 2000;
+/** Errors of Windows for a file that is open, and for a folder with such a file. */
+const HELD: readonly unknown[] = ["EPERM", "EACCES", "EBUSY", "ENOTEMPTY"];
+const HELD_PATIENCE_MS = 2000;
+const HELD_BACKOFF_MS = 20;
 
 /** An open file. `kept`: the system locks it for as long; not every system and file system can. */
 export type Locked = { file: number; kept: boolean };
@@ -58,9 +62,9 @@ export function openLocked(path: string): Locked | undefined {
 
 /** Removes a locked file, and unlocks it. */
 export function removeLocked(path: string, file: number): void {
-  // Windows removes no file that is open like that.
+  // Windows removes no locked file. If the next owner locks it in between, the file stays for that owner.
   if (process.platform === "win32") closeSync(file);
-  rmSync(path, { force: true });
+  unlessHeld(() => rmSync(path, { force: true }));
   if (process.platform !== "win32") closeSync(file);
 }
 
@@ -203,16 +207,106 @@ export function canShortenMappedFiles(): boolean {
   return process.platform !== "win32";
 }
 
-/** Renames a file over another one. Windows refuses while a process reads the other one, as scanners do for a moment. */
-export function replaceFile(source: string, target: string): void {
-  for (const until = performance.now() + RENAME_PATIENCE_MS; ; pause(20)) {
+/** Whether Windows has refused a call, as it does while a program has the file open. Missing rights give the same codes. */
+export function isHeld(error: unknown): boolean {
+  return process.platform === "win32" && HELD.includes((error as NodeJS.ErrnoException).code);
+}
+
+/** Rethrows any other error. This suits a file that may stay until a later clean-up. */
+export function ignoreHeld(error: unknown): undefined {
+  if (!isHeld(error)) throw error;
+}
+
+/** Returns undefined if Windows refuses `work` because of an open file. */
+export function unlessHeld<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    return ignoreHeld(error);
+  }
+}
+
+/** Repeats `work` for two seconds while Windows refuses it, because virus scanners hold new files for a moment. */
+export function retryHeldSync<T>(work: () => T): T {
+  for (const until = performance.now() + HELD_PATIENCE_MS; ; pause(HELD_BACKOFF_MS)) {
     try {
-      return renameSync(source, target);
+      return work();
     } catch (error) {
-      const isBusy = ["EPERM", "EACCES", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? "");
-      if (process.platform !== "win32" || !isBusy || performance.now() > until) throw error;
+      if (!isHeld(error) || performance.now() > until) throw error;
     }
   }
+}
+
+/** Like `retryHeldSync`, but this thread goes on, so that its own readers can close the file. */
+export async function retryHeld<T>(work: () => Promise<T>): Promise<T> {
+  for (const until = performance.now() + HELD_PATIENCE_MS; ; await sleep(HELD_BACKOFF_MS)) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!isHeld(error) || performance.now() > until) throw error;
+    }
+  }
+}
+
+/**
+ * Renames a file or a folder. Windows replaces no file that is open or read-only, so such a target first moves to `aside`, if
+ * that is given. The caller removes `aside`, and has to recover from a crash that leaves no file at `target`.
+ */
+export function replaceFile(source: string, target: string, aside?: string): void {
+  retryHeldSync(() => {
+    try {
+      renameSync(source, target);
+    } catch (error) {
+      replaceInTwoSteps(error, source, target, aside);
+    }
+  });
+}
+
+/** Like `replaceFile`, but does not block this thread while it waits. */
+export function fileReplaced(source: string, target: string, aside?: string): Promise<void> {
+  return retryHeld(() => rename(source, target).catch((error) => replaceInTwoSteps(error, source, target, aside)));
+}
+
+function replaceInTwoSteps(refusal: unknown, source: string, target: string, aside: string | undefined): void {
+  if (aside === undefined || !isHeld(refusal) || !statSync(target, { throwIfNoEntry: false })?.isFile()) throw refusal;
+  renameSync(target, aside);
+  try {
+    renameSync(source, target);
+  } catch (error) {
+    replaceFile(aside, target);
+    throw error;
+  }
+}
+
+/** An unused name for a file that is moved aside. */
+export function asideIn(folder: string): string {
+  return join(folder, `${randomUUID()}.removed`);
+}
+
+/** Rejects if a program keeps a file from being moved. Windows checks that even for a rename to the same name. */
+export async function requireMovable(file: string): Promise<void> {
+  if (process.platform === "win32") await fileReplaced(file, file);
+}
+
+/** Removes a file, which may be missing. */
+export function removeFile(path: string): void {
+  retryHeldSync(() => rmSync(path, { force: true }));
+}
+
+/** Removes a file, or a folder with all that is in it. It may be missing. */
+export function removePath(path: string): void {
+  retryHeldSync(() => rmSync(path, { recursive: true, force: true }));
+}
+
+/**
+ * Removes a file whose name may be needed again while a reader has it open. Windows can reserve the name of a deleted file
+ * until its last reader closes it, so the file first moves to the folder `trash`, which the caller empties after a crash.
+ */
+export function removeOpenFile(path: string, trash: string): void {
+  if (process.platform !== "win32" || !existsSync(path)) return removePath(path);
+  const aside = asideIn(trash);
+  replaceFile(path, aside);
+  unlessHeld(() => removePath(aside));
 }
 
 /** A folder for temporary files that needs no room on a disk, where the system has one. */
