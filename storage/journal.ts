@@ -13,7 +13,7 @@ import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, rmSync, wri
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
-import { flushFolder, handOver, isOutOfSpace, readDurably } from "./system.js";
+import { flushFolder, handOver, isOutOfSpace, readDurably, unlessHeld } from "./system.js";
 
 /** The last frame of an incarnation's journal that the environment holds. */
 export type JournalPlace = { epoch: number; number: number };
@@ -234,7 +234,8 @@ function journalIn(file: number, folder: string): Journal {
 function removeJournals(folder: string, upTo: number): void {
   for (const name of readdirSync(folder)) {
     const epoch = Number(NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
-    if (epoch <= upTo) rmSync(join(folder, name), { force: true });
+    // On Windows, a reader may still hold the journal. Then a later incarnation removes it.
+    if (epoch <= upTo) unlessHeld(() => rmSync(join(folder, name), { force: true }));
   }
 }
 

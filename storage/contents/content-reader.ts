@@ -4,7 +4,7 @@ import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Digest } from "../../actors/data/file.js";
-import { contentsFolder } from "./contents.js";
+import { contentsFolder, REPLACED } from "./contents.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = constants;
 const SHORTAGES: readonly unknown[] = ["EMFILE", "ENFILE", "ENOMEM"];
@@ -22,7 +22,7 @@ export class ContentReader {
   /** Undefined when it is not there, or is no file. Rejects during a shortage of descriptors or memory. */
   static async open(node: string, digest: Digest, folderIn = contentsFolder): Promise<ContentReader | undefined> {
     try {
-      const handle = await open(join(folderIn(node), digest), O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+      const handle = await openContent(join(folderIn(node), digest));
       const found = await handle.stat();
       if (found.isFile()) return new ContentReader(handle, found.size);
       await handle.close();
@@ -51,4 +51,13 @@ export class ContentReader {
   async close(): Promise<void> {
     await this.#handle.close().catch(() => undefined);
   }
+}
+
+/** Windows replaces an open content in two steps, and the content must not seem lost between them. */
+function openContent(path: string): Promise<FileHandle> {
+  const attempt = (name: string): Promise<FileHandle> => open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+  if (process.platform !== "win32") return attempt(path);
+  return attempt(path)
+    .catch(() => attempt(path + REPLACED))
+    .catch(() => attempt(path));
 }

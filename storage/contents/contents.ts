@@ -6,11 +6,11 @@
  * content any more. What is staged is removed by the upload, which may have to try again.
  */
 
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Digest } from "../../actors/data/file.js";
 import { Broken } from "../../actors/protocol.js";
-import { flushFolder, linkOrCopy } from "../system.js";
+import { flushFolder, linkOrCopy, removeOpenFile, replaceFile, unlessHeld } from "../system.js";
 
 export interface Contents {
   /** Takes over a staged content, in place of one that is here. True if the content is here then. */
@@ -42,6 +42,8 @@ export function mendingName(digest: Digest): string {
 const DIGEST = /^[0-9a-f]{64}$/;
 /** The name of a content on its way to its place. */
 export const DRAFT = "draft";
+/** On Windows, a content that is being read has this suffix for a moment while it is replaced. */
+export const REPLACED = ".replaced";
 const LINK_TRIES = 100;
 
 /** Contents in folders. Throws `Broken` (`storage-failed`) when the disk refuses. */
@@ -56,16 +58,21 @@ export class FolderContents implements Contents {
     this.#kept = contentsFolder(node);
     this.#staged = stagedFolder(node);
     for (const folder of [this.#kept, this.#staged]) mkdirSync(folder, { recursive: true, mode: 0o700 });
-    rmSync(join(this.#kept, DRAFT), { recursive: true, force: true });
+    this.#discard(DRAFT);
+    for (const name of readdirSync(this.#kept).filter((name) => name.endsWith(REPLACED))) {
+      const digest = name.slice(0, -REPLACED.length);
+      if (this.isThere(digest)) this.#discard(name);
+      else replaceFile(join(this.#kept, name), join(this.#kept, digest));
+    }
     this.#digests = new Set(readdirSync(this.#kept).filter((name) => DIGEST.test(name) && this.isThere(name)));
   }
 
   take(digest: Digest): boolean {
-    return this.#place(digest, digest) || this.#digests.has(digest);
+    return this.#place(digest, digest) ?? this.#digests.has(digest);
   }
 
   mend(digest: Digest): boolean {
-    return this.#place(digest, mendingName(digest));
+    return this.#place(digest, mendingName(digest)) ?? false;
   }
 
   flush(): void {
@@ -84,24 +91,35 @@ export class FolderContents implements Contents {
 
   remove(digest: Digest): void {
     this.#digests.delete(digest);
-    this.#guarded(() => rmSync(join(this.#kept, digest), { recursive: true, force: true }));
+    // If another program holds the file, the next start removes it.
+    this.#guarded(() => unlessHeld(() => this.#discard(digest)));
   }
 
   /**
    * Puts a staged content in its place in one step, so that a crash leaves the old one or the new one. Anything else
    * under its name is removed. The old one may be the same file: then it is not replaced, and the draft stays.
+   * Returns undefined if nothing is staged, and false if another program holds the old content.
    */
-  #place(digest: Digest, staged: string): boolean {
+  #place(digest: Digest, staged: string): boolean | undefined {
     const [kept, draft] = [join(this.#kept, digest), join(this.#kept, DRAFT)];
     return this.#guarded(() => {
-      if (!linked(join(this.#staged, staged), draft)) return false;
+      if (!linked(join(this.#staged, staged), draft)) return undefined;
       this.#flushed = false;
-      if (!this.isThere(digest)) rmSync(kept, { recursive: true, force: true });
-      renameSync(draft, kept);
-      rmSync(draft, { force: true });
+      if (!this.isThere(digest)) this.#discard(digest);
+      const isPlaced = unlessHeld(() => {
+        replaceFile(draft, kept, kept + REPLACED);
+        return true;
+      });
+      this.#discard(DRAFT);
+      if (!isPlaced) return false;
+      unlessHeld(() => this.#discard(digest + REPLACED));
       this.#digests.add(digest);
       return true;
     });
+  }
+
+  #discard(name: string): void {
+    removeOpenFile(join(this.#kept, name), this.#staged);
   }
 
   #guarded<T>(work: () => T): T {

@@ -1,8 +1,9 @@
 /** Stages contents for a node: written part by part, then made durable under the digest by which the node finds them. */
 
 import { constants, existsSync, readdirSync, rmSync } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { asideIn, fileReplaced, ignoreHeld, removeFile, removeOpenFile, unlessHeld } from "../system.js";
 import { stagedFolder } from "./contents.js";
 
 const { O_CREAT, O_EXCL, O_WRONLY, O_NOFOLLOW = 0 } = constants;
@@ -36,26 +37,30 @@ export class StagedFile {
   async seal(name: string): Promise<void> {
     await this.#handle.datasync();
     await this.#handle.close();
-    await rename(this.#path, join(this.#folder, name));
+    // An earlier upload of the same bytes may still be staged, and share its file with a download.
+    const aside = asideIn(this.#folder);
+    await fileReplaced(this.#path, join(this.#folder, name), aside);
+    unlessHeld(() => removeFile(aside));
   }
 
   /** Gives a content up, and removes what there is of it. */
   async drop(): Promise<void> {
     await this.#handle.close().catch(() => undefined);
-    await rm(this.#path, { force: true });
+    await rm(this.#path, { force: true }).catch(ignoreHeld);
   }
 }
 
 /** Removes a staged content, if the node has not taken it over. */
 export function unstage(node: string, name: string): void {
-  rmSync(join(stagedFolder(node), name), { force: true });
+  unlessHeld(() => removeOpenFile(join(stagedFolder(node), name), stagedFolder(node)));
 }
 
 /** Removes all staged contents: their uploaders have ended. The folder stays, since a full disk may have no room for another. */
 export function clearStaged(node: string): void {
   const folder = stagedFolder(node);
   if (!existsSync(folder)) return;
-  for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true, force: true });
+  for (const name of readdirSync(folder))
+    unlessHeld(() => rmSync(join(folder, name), { recursive: true, force: true }));
 }
 
 /** Whether a node can take contents: it has run, and its folder is in its place. */

@@ -126,8 +126,8 @@ export const FILE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: CONTENTS,
-        find: "            renameSync(draft, kept);\n",
-        put: "            renameSync(draft, kept);\n            rmSync(join(this.#staged, staged));\n",
+        find: "this.#digests.add(digest);",
+        put: "this.#digests.add(digest); removeOpenFile(join(this.#staged, staged), this.#staged);",
       },
     ],
   },
