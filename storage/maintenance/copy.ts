@@ -54,25 +54,31 @@ function* copyRows(
   log: Iterable<LogRow>,
   draft: StoreDraft,
 ): Generator<number, { copied: Copied; placed: number }> {
-  const copied: Copied = { keys: 0, records: 0 };
-  for (const page of pages(source.data(refuse))) {
-    draft.putData(page);
-    copied.keys += page.length;
-    yield copied.keys;
+  try {
+    const copied: Copied = { keys: 0, records: 0 };
+    for (const page of pages(source.data(refuse))) {
+      draft.putData(page);
+      copied.keys += page.length;
+      yield copied.keys;
+    }
+    for (const page of pages(log)) {
+      draft.put("log", page);
+      copied.records += page.reduce((sum, { records }) => sum + records.length, 0);
+      yield copied.keys + copied.records;
+    }
+    // All changes are in their place in the copy.
+    let placed = source.progress.placed;
+    for (const page of pages(source.changes(refuse))) {
+      draft.put("changes", page);
+      placed = page.at(-1)?.key ?? placed;
+      yield copied.keys + copied.records;
+    }
+    return { copied, placed };
+  } catch (error) {
+    // Windows cannot remove a draft that is open.
+    draft.abandon();
+    throw error;
   }
-  for (const page of pages(log)) {
-    draft.put("log", page);
-    copied.records += page.reduce((sum, { records }) => sum + records.length, 0);
-    yield copied.keys + copied.records;
-  }
-  // All changes are in their place in the copy.
-  let placed = source.progress.placed;
-  for (const page of pages(source.changes(refuse))) {
-    draft.put("changes", page);
-    placed = page.at(-1)?.key ?? placed;
-    yield copied.keys + copied.records;
-  }
-  return { copied, placed };
 }
 
 export function* participantRows(source: Snapshot): Iterable<LogRow> {

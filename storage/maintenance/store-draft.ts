@@ -3,14 +3,14 @@
  * disk.
  */
 
-import { mkdirSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { contentsFolder, stagedFolder } from "../contents/contents.js";
 import { type Identity, MARK_FILE, MarkWriter, type Progress, writeIdentity } from "../guard.js";
 import { bytesOf, type Environment, fileOf, openEnvironment, transact } from "../lmdb/environment.js";
 import { addReserve } from "../lmdb/space.js";
 import { stamped, vouchFor } from "../lmdb/untouched.js";
-import { flushFolder, replaceFile } from "../system.js";
+import { flushFolder, removePath, replaceFile } from "../system.js";
 
 /** Rows and bytes of one transaction: about what is held in memory. */
 const PAGE_ROWS = 10_000;
@@ -24,7 +24,7 @@ export class StoreDraft {
   /** Anything in the folder is a draft that was left behind. */
   constructor(folder: string) {
     this.#folder = folder;
-    rmSync(folder, { recursive: true, force: true });
+    removePath(folder);
     this.#target = openEnvironment(folder, "create");
   }
 
@@ -75,11 +75,11 @@ export function prepareStart(folder: string): void {
  * one.
  */
 export function adopt(folder: string, draft: string): void {
-  renameSync(join(draft, MARK_FILE), join(folder, MARK_FILE));
+  replaceFile(join(draft, MARK_FILE), join(folder, MARK_FILE));
   flushFolder(folder);
   // A full disk could not create the lock file again.
   replaceFile(join(draft, "lmdb", "lock.mdb"), join(folder, "lmdb", "lock.mdb"));
-  renameSync(fileOf(draft), fileOf(folder));
+  replaceFile(fileOf(draft), fileOf(folder));
   flushFolder(join(folder, "lmdb"));
   vouchFor(folder, stamped(folder));
 }

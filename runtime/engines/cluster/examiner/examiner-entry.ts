@@ -25,7 +25,7 @@ export type Order =
   | { latest: Key[] }
   | { past: Wanted }
   | { copy: Copy }
-  /** Writes the store anew into this folder, as small as it can be. */
+  /** Writes the store anew into this folder, as small as it can be. It ends the snapshot, because Windows replaces no open store. */
   | { compact: string }
   /** Lists the transactions that are promised and not decided. */
   | { promised: true }
@@ -91,7 +91,7 @@ async function obey(order: Order): Promise<unknown> {
   }
   if (!snapshot) throw new Error("nothing is open");
   if ("copy" in order) return write(order.copy.folder, copyStore(snapshot, order.copy));
-  if ("compact" in order) return write(order.compact, compactStore(snapshot, order.compact));
+  if ("compact" in order) return write(order.compact, compactStore(snapshot, order.compact)).finally(letGo);
   if ("promised" in order || "settled" in order || "remembered" in order) return settle(order, snapshot);
   if ("renew" in order) return write(order.renew.folder, renewCopy(snapshot, order.renew));
   if ("needed" in order) {

@@ -3,17 +3,19 @@
  * the other nodes it was only down for a while.
  */
 
-import { rmSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
 import { addReserve, dropReserve, reserveFor } from "../../../../storage/lmdb/space.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { adopt } from "../../../../storage/maintenance/store-draft.js";
+import { isHeld, removePath, unlessHeld } from "../../../../storage/system.js";
 import type { Compacted } from "../../../api/cluster/backups.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { heldError } from "../../../validation/held-files.js";
 import { orDiskFull, requireRoom } from "../data-folder/room-for-copy.js";
 import { storedSpecsOf } from "../data-folder/specs.js";
 import { Examiner, type Examiners } from "../examiner/examiner.js";
@@ -118,7 +120,7 @@ async function canShrink(target: Target, examiner: Examiner): Promise<boolean> {
     await examiner.compact(draft);
     return isSmaller(sizeOf(draft), sizeOf(folder));
   } finally {
-    rmSync(draft, { recursive: true, force: true });
+    unlessHeld(() => removePath(draft));
   }
 }
 
@@ -162,8 +164,9 @@ async function compact(target: Target, examiner: Examiner): Promise<Pick<Compact
     adopt(folder, draft);
     return { before, after };
   } catch (error) {
-    throw orDiskFull(error, folder, "The storage is intact, and was not compacted");
+    const state = "The storage is intact, and was not compacted";
+    throw isHeld(error) ? heldError(`the storage in ${folder}`, error, state) : orDiskFull(error, folder, state);
   } finally {
-    rmSync(draft, { recursive: true, force: true });
+    unlessHeld(() => removePath(draft));
   }
 }
