@@ -6,8 +6,10 @@
 import { spawnSync } from "node:child_process";
 import {
   closeSync,
+  constants,
   existsSync,
   fstatSync,
+  openSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -17,13 +19,21 @@ import {
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
-import { handOver, isOutOfSpace, openLocked, pause, removeLocked } from "../../../../storage/system.js";
+import {
+  handOver,
+  isOutOfSpace,
+  openLocked,
+  pause,
+  removeFile,
+  removeLocked,
+  retryHeldSync,
+} from "../../../../storage/system.js";
 import { ERRORS } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
-import { FILE, isAlive, mayBeElsewhere, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
+import { FILE, isAlive, mayBeElsewhere, NOTE_COPY, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
 
 /** The owner of a folder. */
 export type Holder = {
@@ -33,7 +43,7 @@ export type Holder = {
   isHere: boolean;
 };
 
-type Taken = { file: number; note: Note };
+type Taken = { path: string; file: number; note: Note };
 
 /**
  * How long to try: a program that only checks has the lock for a moment, and nodes take a while to notice that their
@@ -52,12 +62,12 @@ const held = new Map<string, Taken>();
 export function lockFolder(folder: string, name = FILE): () => void {
   const path = join(folder, name);
   for (;;) {
-    const found = patiently(() => writable(folder, () => takeOrMake(folder, name)));
+    const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
     if (!("file" in found)) throw inUse(folder, found);
     writeNote(found);
     if (inodeAt(path) === found.note.inode) {
       held.set(path, found);
-      return () => letGo(path, found);
+      return () => letGo(found);
     }
     // An earlier release took the old note for one that was left behind, and has removed the file.
     closeSync(found.file);
@@ -110,8 +120,9 @@ export function noteUrl(folder: string, url: string): void {
   writeNote(taken);
 }
 
-function letGo(path: string, { file, note }: Taken): void {
+function letGo({ path, file, note }: Taken): void {
   held.delete(path);
+  if (process.platform === "win32") tryOr(undefined, () => removeFile(path + NOTE_COPY));
   // The file may have been removed by hand; then the present one belongs to another owner.
   if (note.copied || inodeAt(path) !== note.inode) closeSync(file);
   else if (isNeededAgain(path, note) && tryOr(false, () => blank(path, file))) closeSync(file);
@@ -163,7 +174,7 @@ function take(folder: string, name: string, isNew: boolean): Taken | Holder {
     // The file was removed by its owner after it was opened.
     const holder =
       inode === inodeAt(path) ? left && ownerWithoutLock(left, note, name === FILE ? folder : undefined) : UNKNOWN;
-    if (!holder) return { file, note };
+    if (!holder) return { path, file, note };
     closeSync(file);
     return holder;
   } catch (error) {
@@ -210,9 +221,15 @@ function makeNote(path: string): boolean {
 }
 
 /** Writes the note in one step, padded with spaces to the length of the last one: there is always one that can be read. */
-function writeNote({ file, note }: Taken): void {
+function writeNote({ path, file, note }: Taken): void {
+  const write = (target: number): number => writeSync(target, JSON.stringify(note).padEnd(fstatSync(target).size), 0);
   try {
-    writeSync(file, JSON.stringify(note).padEnd(fstatSync(file).size), 0);
+    write(file);
+    if (process.platform !== "win32") return;
+    const copy = retryHeldSync(() => openSync(path + NOTE_COPY, constants.O_RDWR | constants.O_CREAT));
+    // Without the copy, commands do not find the server, but the lock holds.
+    tryOr(0, () => write(copy));
+    closeSync(copy);
   } catch (error) {
     // The lock holds without the note, and the folder is needed to free space.
     if (!isOutOfSpace(error) || !note.kept) throw error;
@@ -225,6 +242,8 @@ function isOneOf(error: unknown, codes: readonly string[]): boolean {
 
 function holderAt(path: string): Holder {
   const note = noteAt(path);
+  // On Windows, a virus scanner may hold the file that this process has just created.
+  if (note?.starting && note.pid === process.pid) return UNKNOWN;
   return note ? { pid: note.pid, isHere: isAlive(note) } : UNKNOWN;
 }
 

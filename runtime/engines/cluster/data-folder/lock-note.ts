@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { tryOr } from "../../../support/thrown-values.js";
 
 export const FILE = "lock";
+/** Windows lets nobody read a locked file, so the owner repeats its note in a file with this suffix. */
+export const NOTE_COPY = ".note";
 
 /** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
 export type Note = Owner & {
@@ -23,8 +25,14 @@ export type Note = Owner & {
 };
 
 export function noteAt(path: string): Note | undefined {
-  // It may just have been removed, or the system lets no other process read it.
-  return tryOr(undefined, () => parsed(readFileSync(path, "utf8")));
+  try {
+    return parsed(readFileSync(path, "utf8"));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EBUSY") return undefined;
+    // Releases up to 0.8.0 write no copy, so this one may be left from a process that was killed.
+    const copy = noteAt(path + NOTE_COPY);
+    return copy && isAlive(copy) ? copy : undefined;
+  }
 }
 
 export function parsed(text: string): Note | undefined {
