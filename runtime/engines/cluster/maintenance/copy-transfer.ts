@@ -3,11 +3,11 @@
  * participant is away nothing is written, so a copy that is made meanwhile holds all that was committed.
  */
 
-import { closeSync, createReadStream, fsyncSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, createReadStream, fsyncSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
-import { flushFolder } from "../../../../storage/system.js";
+import { flushFolder, removePath } from "../../../../storage/system.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Line } from "../../../network/connection.js";
 import { tryOr } from "../../../support/thrown-values.js";
@@ -31,7 +31,7 @@ export function offerCopy(line: Line, target: Target, copy: Copy): { hear(): voi
     if (value) line.send(value);
   };
   // A failure here would end the process. The next copy for the same node removes what is left.
-  const clean = (): void => tryOr(undefined, () => rmSync(copy.folder, { recursive: true, force: true }));
+  const clean = (): void => tryOr(undefined, () => removePath(copy.folder));
   return {
     hear: () => void send().catch((error: unknown) => line.refuse(asAyesError(error))),
     end: () => void pieces.return(undefined).then(clean, clean),
@@ -57,7 +57,7 @@ export async function fetchCopy(line: Line, folder: string): Promise<void> {
   const files = new Map<string, number>();
   try {
     requireDisk(folder);
-    rmSync(draft, { recursive: true, force: true });
+    removePath(draft);
     await new Promise<void>((resolve, reject) => {
       const lost = (reason: string) =>
         reject(new AyesError("unavailable", `the transfer of the replica's storage was interrupted: ${reason}`));

@@ -5,10 +5,10 @@
  * A majority is never stopped. The single replica with the latest value may have it from a wrong heuristic decision.
  */
 
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile } from "../../../../storage/guard.js";
+import { removeFile } from "../../../../storage/system.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
 import type { Verification } from "../../../api/cluster/repair.js";
 import { AyesError } from "../../../api/errors.js";
@@ -57,7 +57,7 @@ export async function condemn(child: Child, reason: string): Promise<void> {
 }
 
 export function endDispute(folder: string): void {
-  rmSync(join(folder, DISPUTE_FILE), { force: true });
+  removeFile(join(folder, DISPUTE_FILE));
 }
 
 /** Whether the replicas must be compared before one of them is copied. */

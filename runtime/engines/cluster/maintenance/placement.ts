@@ -9,16 +9,25 @@
  * and arrives last, so no node opens a mixture of both.
  */
 
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { closeSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { basename, dirname, join, sep } from "node:path";
 import type { Became } from "../../../../actors/changes/steps.js";
 import { isPlacedAtRestart } from "../../../../actors/changes/work.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { IDENTITY_FILE } from "../../../../storage/guard.js";
 import { prepareStart } from "../../../../storage/maintenance/store-draft.js";
-import { flushFolder, isOutOfSpace } from "../../../../storage/system.js";
+import {
+  flushFolder,
+  isHeld,
+  isOutOfSpace,
+  openLocked,
+  removePath,
+  replaceFile,
+  retryHeldSync,
+} from "../../../../storage/system.js";
 import { AyesError } from "../../../api/errors.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
+import { heldError } from "../../../validation/held-files.js";
 import { hasOwnDisk } from "../data-folder/own-disk.js";
 import { orDiskFull } from "../data-folder/room-for-copy.js";
 
@@ -45,10 +54,11 @@ export function prepareDraft(folder: string): void {
 export function place(folder: string, became: Became): string | undefined {
   try {
     if (!hasOwnDisk(folder)) return exchangeFolder(folder, became);
-    for (const name of [PLACING, COMPLETE]) remove(join(folder, name));
+    for (const name of [PLACING, COMPLETE]) removePath(join(folder, name));
     move(draftOf(folder), join(folder, COMPLETE));
     return exchangeEntries(folder, became);
   } catch (error) {
+    if (isHeld(error)) throw heldError(`a file in ${folder}`, error, "The new storage is not in use");
     const code = isOutOfSpace(error) ? "disk-full" : "not-writable";
     throw new AyesError(code, `cannot move the new storage into ${folder}: ${messageOf(error)}`);
   }
@@ -63,7 +73,7 @@ export function finishPlacements(folder: string, members: readonly NodeId[]): vo
     const hasStorage = lstatSync(join(parent, node), MAYBE) !== undefined;
     if (isPlacedAtRestart({ isComplete: rest === "new", isMember: members.includes(node), hasStorage }))
       move(join(parent, name), join(parent, node));
-    else if (rest === "new" || rest === "draft") remove(join(parent, name));
+    else if (rest === "new" || rest === "draft") removePath(join(parent, name));
   }
   // One failed disk must not keep the cluster from opening. Its node reports the failure when it starts.
   for (const node of members) tryOr(undefined, () => finishEntries(join(parent, node)));
@@ -71,9 +81,9 @@ export function finishPlacements(folder: string, members: readonly NodeId[]): vo
 
 function exchangeFolder(folder: string, became: Became): string | undefined {
   const kept = existsSync(folder) ? `${folder}.${stamped(became)}` : undefined;
-  remove(folder + COMPLETE);
+  removePath(folder + COMPLETE);
   move(draftOf(folder), folder + COMPLETE);
-  if (kept !== undefined) renameSync(folder, kept);
+  if (kept !== undefined) moveOld(folder, kept);
   move(folder + COMPLETE, folder);
   return kept;
 }
@@ -82,7 +92,10 @@ function exchangeEntries(folder: string, became: Became): string | undefined {
   const old = entriesOf(folder);
   const kept = join(folder, stamped(became));
   if (old.length > 0) mkdirSync(kept, { mode: 0o700 });
-  for (const name of old) move(join(folder, name), join(kept, name));
+  for (const name of old) {
+    moveOld(join(folder, name), join(kept, name));
+    for (const parent of [kept, folder]) flushFolder(parent);
+  }
   move(join(folder, COMPLETE), join(folder, PLACING));
   moveIn(folder);
   return old.length > 0 ? kept : undefined;
@@ -91,16 +104,16 @@ function exchangeEntries(folder: string, became: Became): string | undefined {
 function moveIn(folder: string): void {
   const source = join(folder, PLACING);
   for (const name of entriesOf(source).reverse()) move(join(source, name), join(folder, name));
-  remove(source);
+  removePath(source);
 }
 
 function finishEntries(folder: string): void {
   if (!hasOwnDisk(folder)) return;
   const has = (name: string): boolean => existsSync(join(folder, name));
-  if (has(IDENTITY_FILE)) for (const name of [PLACING, COMPLETE]) remove(join(folder, name));
+  if (has(IDENTITY_FILE)) for (const name of [PLACING, COMPLETE]) removePath(join(folder, name));
   else if (has(PLACING)) moveIn(folder);
   else if (has(COMPLETE)) exchangeEntries(folder, "replaced");
-  remove(draftOf(folder));
+  removePath(draftOf(folder));
 }
 
 /** The entries of a node's storage, beginning with its identity. */
@@ -110,12 +123,47 @@ function entriesOf(folder: string): string[] {
 }
 
 function move(from: string, to: string): void {
-  renameSync(from, to);
+  replaceFile(from, to);
   for (const parent of new Set([dirname(to), dirname(from)])) flushFolder(parent);
 }
 
-function remove(path: string): void {
-  rmSync(path, { recursive: true, force: true });
+function moveOld(from: string, to: string): void {
+  retryHeldSync(() => {
+    try {
+      renameSync(from, to);
+    } catch (error) {
+      if (!isHeld(error) || !lstatSync(from).isDirectory()) throw error;
+      moveWithOpenContents(from, to);
+    }
+  });
+}
+
+/**
+ * Windows renames no folder with an open file, so the contents that downloads and uploads use make a detour through `TO.open`. A
+ * crash leaves them there, and the node fetches missing contents from the other replicas.
+ */
+function moveWithOpenContents(from: string, to: string): void {
+  const open = readdirSync(from, { recursive: true, encoding: "utf8" }).filter((name) =>
+    isOpenContent(join(from, name)),
+  );
+  const detour = (name: string): string => join(`${to}.open`, name.replaceAll(sep, "-"));
+  mkdirSync(`${to}.open`, { recursive: true });
+  try {
+    for (const name of open) replaceFile(join(from, name), detour(name));
+    renameSync(from, to);
+  } finally {
+    const home = existsSync(from) ? from : to;
+    for (const name of open) if (existsSync(detour(name))) replaceFile(detour(name), join(home, name));
+    removePath(`${to}.open`);
+  }
+}
+
+/** Windows locks only a file that nobody has open. */
+function isOpenContent(path: string): boolean {
+  if (!/^(contents|staged)$/.test(basename(dirname(path)))) return false;
+  const locked = openLocked(path);
+  if (locked) closeSync(locked.file);
+  return !locked;
 }
 
 function stamped(became: Became): string {

@@ -1,10 +1,10 @@
 /** Writes a backup to a file. It gets its name only when all of it is on disk, and is removed if that fails. */
 
 import { createHash } from "node:crypto";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, resolve as resolvePath } from "node:path";
-import { flushFolder, publishFile } from "../../../../../storage/system.js";
+import { flushFolder, publishFile, removeFile, unlessHeld } from "../../../../../storage/system.js";
 import { AyesError } from "../../../../api/errors.js";
 import { onExit } from "../../../../support/on-exit.js";
 import { messageOf } from "../../../../support/thrown-values.js";
@@ -31,7 +31,7 @@ export async function writeBackup(
   const draft = ownDraft(file);
   const hash = createHash("sha256");
   let bytes = 0;
-  const remove = (): void => rmSync(draft, { force: true });
+  const remove = (): void => unlessHeld(() => removeFile(draft));
   const handle = await open(draft, "wx", 0o600);
   const forget = onExit(remove);
   try {

@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { constants, existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { copyFile, type FileHandle, mkdir, open } from "node:fs/promises";
 import { join, resolve as resolvePath } from "node:path";
 import type { Concluded, Forced } from "../../../../../actors/record.js";
@@ -12,7 +12,7 @@ import type { NodeId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { writeDurably } from "../../../../../storage/guard.js";
 import { prepareStart, StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
-import { fileFlushed, flushFolder } from "../../../../../storage/system.js";
+import { fileFlushed, flushFolder, removePath, replaceFile, unlessHeld } from "../../../../../storage/system.js";
 import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
 import type { Task } from "../../../../api/cluster/repair.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
@@ -20,6 +20,7 @@ import { AyesError } from "../../../../api/errors.js";
 import { VERSION } from "../../../../support/version.js";
 import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { lockFolder } from "../../data-folder/lock-file.js";
+import { NOTE_COPY } from "../../data-folder/lock-note.js";
 import { orDiskFull } from "../../data-folder/room-for-copy.js";
 import { markRequired } from "../../data-folder/token-file.js";
 import { writeRules } from "../../validators/validators.js";
@@ -28,7 +29,7 @@ import type { BackupEntry, Beginning } from "./backup-format.js";
 import { entriesOf, verifyBackup } from "./verified-backup.js";
 
 /** Names that an empty folder may have. */
-const NOTHING = new Set(["lock", "lost+found"]);
+const NOTHING = new Set(["lock", `lock${NOTE_COPY}`, "lost+found"]);
 /** Names of what an interrupted restore leaves. */
 const DRAFTS = /^(nodes|tokens-required|(validators|restoring)\.json(\.draft)?)$/;
 
@@ -56,13 +57,13 @@ export async function restore(file: string, target: string, options: RestoreOpti
     writeDurably(folder, RESTORING_FILE, `${JSON.stringify(shape, undefined, 2)}\n`);
     await build(file, folder, shape, task);
     // From here on it is a cluster.
-    renameSync(join(folder, RESTORING_FILE), join(folder, SHAPE_FILE));
+    replaceFile(join(folder, RESTORING_FILE), join(folder, SHAPE_FILE));
     flushFolder(folder);
   } catch (error) {
     const named = orDiskFull(error, folder, "Nothing was restored");
     clear(folder);
     unlock();
-    if (isNew) rmdirSync(folder);
+    if (isNew) unlessHeld(() => rmdirSync(folder));
     throw named;
   }
   unlock();
@@ -83,7 +84,7 @@ function requireFree(folder: string): void {
 
 function clear(folder: string): void {
   for (const name of readdirSync(folder)) {
-    if (DRAFTS.test(name)) rmSync(join(folder, name), { recursive: true, force: true });
+    if (DRAFTS.test(name)) removePath(join(folder, name));
   }
 }
 
@@ -108,8 +109,9 @@ async function build(file: string, folder: string, shape: Shape, task: Task): Pr
   const names = [...new Set([...coordinators, ...replicas])];
   const drafts = names.map((node) => ({ node, draft: new StoreDraft(folderOf(node)) }));
   const contents = new ContentWriter(replicas.map(folderOf));
-  const beginning = await fill(entriesOf(file, task), shape, drafts, contents).catch((error: unknown) => {
+  const beginning = await fill(entriesOf(file, task), shape, drafts, contents).catch(async (error: unknown) => {
     for (const { draft } of drafts) draft.abandon();
+    await contents.abandon();
     throw error;
   });
   const { clock, epoch } = beginning;
@@ -169,13 +171,17 @@ class ContentWriter {
     this.#file = { handle: await open(join(first, entry.digest), "wx", 0o600), name: entry.digest };
   }
 
+  /** Windows cannot remove the folder of an open file. */
+  async abandon(): Promise<void> {
+    await this.#file?.handle.close().catch(() => undefined);
+  }
+
   /** Copies the file to the other replicas, which takes no space where the file system can share it. */
   async #finish(): Promise<void> {
     if (!this.#file) return;
     const { handle, name } = this.#file;
     this.#file = undefined;
-    await handle.sync();
-    await handle.close();
+    await handle.sync().finally(() => handle.close());
     const [first = "", ...others] = this.#folders;
     flushFolder(first);
     for (const folder of others) {
