@@ -54,7 +54,7 @@ export const FOLDERS: readonly Mutant[] = [
     patches: [
       {
         file: PUBLICATION,
-        find: "return rename(found, place);",
+        find: "return fileReplaced(found, place);",
         put: "return rm(found, { recursive: true, force: true });",
       },
     ],

@@ -18,8 +18,9 @@
 import { readdir } from "node:fs/promises";
 import { sep } from "node:path";
 import type { Check, ClientOperation } from "../../../actors/transaction.js";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError, asAyesError, sentences } from "../../api/errors.js";
 import type { FolderStatus } from "../../api/folders.js";
+import type { Log } from "../../api/log.js";
 import type { Result } from "../../api/operations.js";
 import type { PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
@@ -51,6 +52,9 @@ export class AttachedFolder {
   readonly original: string | undefined;
   readonly order = new CommitOrder();
   readonly #row: FolderRow;
+  readonly #log: Log | undefined;
+  /** The last transaction whose failed publication was logged. The retries of each second add no entries. */
+  #logged: string | undefined;
   /** The version of the row; `null` without a row, undefined when it must be read first. */
   #version: string | null | undefined;
   /** The transaction that changes it. */
@@ -67,7 +71,14 @@ export class AttachedFolder {
   });
   #isClosed = false;
 
-  constructor(name: string, layout: Layout, mark: Mark, ground: RowGround, original?: string) {
+  constructor(
+    name: string,
+    layout: Layout,
+    mark: Mark,
+    ground: RowGround & { log?: Log | undefined },
+    original?: string,
+  ) {
+    this.#log = ground.log;
     this.name = name;
     this.layout = layout;
     this.mark = mark;
@@ -234,7 +245,7 @@ export class AttachedFolder {
     if (!known && this.#isClosed) throw new AyesError("closed");
     const end = known ?? (await this.#row.decide(intent));
     if (!end) throw new AyesError("unavailable", `the outcome of transaction ${intent.txn} is not known yet`);
-    if (end.committed) await publish(this.layout, intent);
+    if (end.committed) await publish(this.layout, intent).catch((error) => this.#failToPublish(intent, error));
     else await dropIntent(this.layout);
     // Otherwise a function may still want what it has staged.
     if (!known) await this.layout.sweep(intent.steps);
@@ -242,6 +253,18 @@ export class AttachedFolder {
     this.#version = end.version;
     this.#promised = undefined;
     this.#reason = undefined;
+  }
+
+  #failToPublish({ txn }: Intent, error: unknown): never {
+    const state = `transaction ${txn} has committed, but folder ${JSON.stringify(this.name)} may still have old files`;
+    const says = sentences(
+      `${state}: ${asAyesError(error).message}`,
+      "Remove the cause. Ayes tries again every second",
+    );
+    if (this.#logged !== txn)
+      this.#log?.({ level: "error", event: "folder-not-published", says, folder: this.name, txn });
+    this.#logged = txn;
+    throw error;
   }
 
   /** Notes why it cannot be used now, and tries again soon. */

@@ -5,6 +5,7 @@
 
 import { lstat, mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { retryHeld } from "../../../storage/system.js";
 import { missing, TRIAL_PREFIX } from "./layout.js";
 
 /** `place` is a path within the folder, as the disk would spell it. */
@@ -51,7 +52,9 @@ export async function uncreatable(scratch: string, places: readonly string[]): P
     const doubtful = doubtfulAmong(names);
     if (doubtful.length === 0) continue;
     const trial = await mkdtemp(join(scratch, TRIAL_PREFIX));
-    const found = await tryNames(trial, doubtful).finally(() => rm(trial, { recursive: true, force: true }));
+    const found = await tryNames(trial, doubtful).finally(() =>
+      retryHeld(() => rm(trial, { recursive: true, force: true })),
+    );
     for (const { place, why } of found) problems.push({ place: folder + place, why });
   }
   return problems;

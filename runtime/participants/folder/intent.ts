@@ -3,9 +3,9 @@
  * promise the folder has voted yes, and only the end of the transaction decides whether the staged files are published.
  */
 
-import { rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { flushFolder } from "../../../storage/system.js";
+import { fileReplaced, flushFolder, retryHeld } from "../../../storage/system.js";
 import { type Layout, onDisk } from "./layout.js";
 
 /** One file: the digest of what was there and of what shall be. `null`: none. What shall be is staged under a name. */
@@ -44,12 +44,12 @@ export function writeIntent(layout: Layout, intent: Intent): void {
 
 /** Drops a promise that was aborted. If a crash undoes that, the cluster answers again that it was aborted. */
 export async function dropIntent(layout: Layout): Promise<void> {
-  await rm(join(layout.own, INTENT_FILE), { force: true });
+  await retryHeld(() => rm(join(layout.own, INTENT_FILE), { force: true }));
 }
 
 /** Turns a promise whose files are all on disk into the one that can be undone, in one step. */
 export async function retireIntent(layout: Layout): Promise<void> {
-  await rename(join(layout.own, INTENT_FILE), join(layout.own, UNDO_FILE));
+  await fileReplaced(join(layout.own, INTENT_FILE), join(layout.own, UNDO_FILE));
   flushFolder(layout.own);
 }
 

@@ -4,6 +4,7 @@ import { lstat, mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { sealText, unsealText } from "../../../storage/codec.js";
 import { writeDurably } from "../../../storage/guard.js";
+import { ignoreHeld } from "../../../storage/system.js";
 import { AyesError } from "../../api/errors.js";
 
 export const OWN_FOLDER = ".ayes";
@@ -64,17 +65,18 @@ export class Layout {
 
   /** Removes staged files that are not needed. */
   async sweep(steps: readonly { staged: string | null }[]): Promise<void> {
-    for (const { staged } of steps) if (staged !== null) await rm(join(this.staged, staged), { force: true });
+    for (const { staged } of steps)
+      if (staged !== null) await rm(join(this.staged, staged), { force: true }).catch(ignoreHeld);
   }
 
   /** Removes after a crash what is not needed: drafts, and staged files that no promise names. */
   async clear(wanted: ReadonlySet<string | null>): Promise<void> {
     for (const name of await readdir(this.staged)) {
-      if (!wanted.has(name)) await rm(join(this.staged, name), { force: true });
+      if (!wanted.has(name)) await rm(join(this.staged, name), { force: true }).catch(ignoreHeld);
     }
     for (const name of await readdir(this.own)) {
       if (name.endsWith(".draft") || name.startsWith(TRIAL_PREFIX))
-        await rm(join(this.own, name), { recursive: true, force: true });
+        await rm(join(this.own, name), { recursive: true, force: true }).catch(ignoreHeld);
     }
   }
 }

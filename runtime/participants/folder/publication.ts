@@ -4,10 +4,12 @@
  */
 
 import type { Stats } from "node:fs";
-import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
-import { basename, join } from "node:path";
-import { folderFlushed } from "../../../storage/system.js";
+import { lstat, mkdir, readdir, rm, rmdir } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { asideIn, fileReplaced, folderFlushed, ignoreHeld, removeOpenFile } from "../../../storage/system.js";
+import { AyesError } from "../../api/errors.js";
 import { eachOf } from "../../async/each-of.js";
+import { messageOf } from "../../support/thrown-values.js";
 import { giveSecondName, takeOver } from "./attributes.js";
 import { type Intent, keptFile, retireIntent, type Step } from "./intent.js";
 import { type Layout, missing } from "./layout.js";
@@ -25,10 +27,10 @@ export async function publish(layout: Layout, intent: Intent): Promise<void> {
   await forget(layout, intent.undoes === undefined ? [intent.txn] : []);
 }
 
-/** Removes what earlier transactions have kept, except for these. */
+/** Removes what earlier transactions have kept, except for these. What a reader on Windows holds stays until the next call. */
 export async function forget({ kept }: Layout, but: readonly (string | undefined)[]): Promise<void> {
   for (const txn of await readdir(kept)) {
-    if (!but.includes(txn)) await rm(join(kept, txn), { recursive: true, force: true });
+    if (!but.includes(txn)) await rm(join(kept, txn), { recursive: true, force: true }).catch(ignoreHeld);
   }
 }
 
@@ -50,11 +52,11 @@ class Publication {
     const numbered = steps.map((step, index): Numbered => ({ ...step, index }));
     const removed = numbered.filter(({ after }) => after === null);
     const replaced = numbered.filter(({ after }) => after !== null);
-    await eachOf(replaced, AT_ONCE, (step) => this.#prepare(step));
-    await eachOf(removed, AT_ONCE, (step) => this.#remove(step));
+    await forSteps(replaced, (step) => this.#prepare(step));
+    await forSteps(removed, (step) => this.#remove(step));
     await this.#makeFolders(replaced);
-    await eachOf(replaced, AT_ONCE, (step) => this.#replace(step));
-    await eachOf(removed, AT_ONCE, (step) => this.#compareKept(step));
+    await forSteps(replaced, (step) => this.#replace(step));
+    await forSteps(removed, (step) => this.#compareKept(step));
     for (const step of removed) await this.#prune(step.path);
   }
 
@@ -73,7 +75,10 @@ class Publication {
     if (fresh.nlink === 1) await takeOver(source, found);
   }
 
-  /** A reader sees the old file or the new one, and never none. */
+  /**
+   * A reader sees the old file or the new one. On Windows, an open or read-only file moves aside first, so its name is missing for a
+   * moment. After a crash in that moment the old file is still kept, and the new one is still staged.
+   */
   async #replace(step: Numbered): Promise<void> {
     const { path, staged, index } = step;
     if (!this.#ready.has(index)) return;
@@ -82,7 +87,7 @@ class Publication {
     if (!isSame(found, this.#ready.get(index))) await this.#prepare(step);
     if (found?.isDirectory()) await removeEmpty(target);
     if (found && !found.isFile() && (await lstat(target).catch(missing))) await this.#set(target, index);
-    await rename(join(this.#layout.staged, staged ?? ""), target);
+    await fileReplaced(join(this.#layout.staged, staged ?? ""), target, asideIn(join(this.#layout.kept, this.#txn)));
   }
 
   /** Done once the old file is kept: what stands there then comes from another program. A folder is no file. */
@@ -92,13 +97,13 @@ class Publication {
     if (await lstat(kept).catch(missing)) return;
     const found = await lstat(target).catch(missing);
     if (!found || found.isDirectory()) return;
-    if (found.isFile()) await rename(target, kept);
+    if (found.isFile()) await fileReplaced(target, kept);
     else await this.#set(target, index);
   }
 
   async #keep(file: string, index: number): Promise<void> {
     const kept = keptFile(this.#layout, this.#txn, index);
-    await rm(kept, { force: true });
+    removeOpenFile(kept, dirname(kept));
     await giveSecondName(file, kept);
   }
 
@@ -133,7 +138,7 @@ class Publication {
     for (let copy = 0; ; copy += 1) {
       const place = join(folder, `${index}.${copy}-${basename(found)}`);
       if (await lstat(place).catch(missing)) continue;
-      return rename(found, place);
+      return fileReplaced(found, place);
     }
   }
 
@@ -147,6 +152,15 @@ class Publication {
       if (!pruned) return;
     }
   }
+}
+
+/** An error of the system may name only a file in `.ayes`, so this adds the user's name for it. */
+async function forSteps(steps: readonly Numbered[], work: (step: Numbered) => Promise<void>): Promise<void> {
+  await eachOf(steps, AT_ONCE, (step) =>
+    work(step).catch((error: unknown) => {
+      throw new AyesError("unavailable", `cannot publish ${JSON.stringify(step.path)}: ${messageOf(error)}`);
+    }),
+  );
 }
 
 /** Whether it is the file that it was. To give it a second name changes its ctime. */

@@ -1,6 +1,9 @@
 /** Checks before an attached folder votes yes: all files are as they were read, and the new ones can be written. */
 
+import { join } from "node:path";
+import { isHeld, requireMovable } from "../../../storage/system.js";
 import { AyesError } from "../../api/errors.js";
+import { heldError } from "../../validation/held-files.js";
 import { aliasesIn, uncreatable } from "./disk-names.js";
 import type { FolderDraft } from "./draft.js";
 import type { Intent, Step } from "./intent.js";
@@ -34,6 +37,11 @@ export async function examine(draft: FolderDraft, version: string | null): Promi
   for (const [path, after] of draft.writes) {
     await requireWay(layout.dir, draft.placeOf(path), emptied).catch(onDisk);
     if (after) requireNoFileAbove(draft, path);
+    if (!draft.seen.get(path)) continue;
+    await requireMovable(join(layout.dir, draft.placeOf(path))).catch((error: NodeJS.ErrnoException) => {
+      const what = `the file ${JSON.stringify(path)} in folder ${JSON.stringify(name)}`;
+      throw isHeld(error) ? heldError(what, error, "Nothing was written", { file: path }) : onDisk(error);
+    });
   }
   await requireEmptied(draft);
 }

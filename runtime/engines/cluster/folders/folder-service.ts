@@ -3,6 +3,7 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ProtocolName } from "../../../../actors/transaction.js";
+import { ignoreHeld, retryHeld } from "../../../../storage/system.js";
 import { AyesError, sentences } from "../../../api/errors.js";
 import type { FolderStatus, Folders } from "../../../api/folders.js";
 import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
@@ -281,9 +282,12 @@ function asConflict(result: Result, drafts: readonly FolderDraft[]): Result {
 
 /** Makes it an ordinary folder again. Files in `.ayes/conflicts` stay for a person to look at. */
 async function clean({ own, conflicts }: Layout): Promise<void> {
+  // On Windows, a reader of a replaced file keeps an empty folder from being removed.
+  const remove = (path: string): Promise<void> =>
+    retryHeld(() => rm(path, { recursive: true, force: true })).catch(ignoreHeld);
   const kept = await readdir(conflicts).catch(() => []);
   for (const name of await readdir(own)) {
-    if (name !== "conflicts" || kept.length === 0) await rm(join(own, name), { recursive: true, force: true });
+    if (name !== "conflicts" || kept.length === 0) await remove(join(own, name));
   }
-  if (kept.length === 0) await rm(own, { recursive: true, force: true });
+  if (kept.length === 0) await remove(own);
 }
