@@ -15,6 +15,9 @@ const MAYBE = { throwIfNoEntry: false } as const;
 export const rights: Check = {
   name: "rights",
   look: ({ folder, ground }) => {
+    // Node reports the same mode and owner for all writable files there, and `access` ignores the access lists.
+    if (process.platform === "win32")
+      return [{ says: `not checked: Ayes cannot read the access lists of Windows. \`icacls "${ground}"\` shows them` }];
     if (!allows(ground, constants.W_OK | constants.X_OK)) {
       return [
         {

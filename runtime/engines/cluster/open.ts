@@ -10,6 +10,7 @@ import type { RegisterPlace } from "../../nodes/node-spec.js";
 import { makeSocketFolder, removeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
+import { TEMPORARY_VARIABLE } from "../../support/system-advice.js";
 import { messageOf } from "../../support/thrown-values.js";
 import {
   checkRegister,
@@ -133,7 +134,7 @@ function temporaryFolder(): string {
     return mkdtempSync(join(tmpdir(), "ayes-"));
   } catch (error) {
     throw new AyesError("not-writable", `cannot create a temporary cluster in ${tmpdir()}: ${messageOf(error)}`, {
-      next: "set the environment variable TMPDIR to a folder that is writable and has free space",
+      next: `set the environment variable ${TEMPORARY_VARIABLE} to a folder that is writable and has free space`,
     });
   }
 }

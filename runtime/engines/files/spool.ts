@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AyesError } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
+import { TEMPORARY_VARIABLE } from "../../support/system-advice.js";
 
 const MEMORY_BYTES = 4 * 1024 * 1024;
 
@@ -56,6 +57,6 @@ async function createFile(): Promise<FileHandle> {
 
 function refuse({ code, message }: NodeJS.ErrnoException): never {
   const detail = `t.files.write() could not use a temporary file in ${tmpdir()}: ${message}. Nothing was written`;
-  const next = "set TMPDIR to a folder with enough space, or upload with files.stage() before the transaction";
+  const next = `set ${TEMPORARY_VARIABLE} to a folder with enough space, or upload with files.stage() before the transaction`;
   throw new AyesError(code === "ENOSPC" ? "disk-full" : "storage-failed", detail, { next });
 }

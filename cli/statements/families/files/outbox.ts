@@ -137,7 +137,9 @@ export class Outbox {
 /** Compares content, type and mode. A file without a mode counts as an ordinary one. */
 function isSame(file: Outgoing, digest: string | undefined, there: FileStat | undefined): boolean {
   if (!there || digest !== there.digest) return false;
-  const hasMode = there.mode === undefined ? (file.mode & ~0o022) === 0o644 : there.mode === file.mode;
+  // Windows knows only whether a file is writable, and must not strip the other permissions from an unchanged file.
+  const known = process.platform === "win32" ? 0o200 : there.mode === undefined ? ~0o022 : ~0;
+  const hasMode = (file.mode & known) === ((there.mode ?? 0o644) & known);
   return hasMode && (file.type === undefined || file.type === there.type);
 }
 

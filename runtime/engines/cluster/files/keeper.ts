@@ -71,7 +71,8 @@ export class FolderKeeper implements Keeper {
   open(name: Digest | string, place: Place = "kept"): Promise<Reading | undefined> {
     return ContentReader.open(this.#folder, name, place === "kept" ? contentsFolder : stagedFolder).catch(
       (error: Error) => {
-        const next = "try again when the process has free descriptors and memory (see `ulimit -n`)";
+        const hint = process.platform === "win32" ? "" : " (see `ulimit -n`)";
+        const next = `try again when the process has free descriptors and memory${hint}`;
         throw new AyesError("unavailable", `${this.node} could not open a file: ${error.message}`, {
           node: this.node,
           next,

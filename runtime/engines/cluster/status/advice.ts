@@ -1,6 +1,7 @@
 /** Advice for an operator whose node does not come back by itself. Following it must never lose what was committed. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
+import { OWNER_COMMAND } from "../../../support/system-advice.js";
 
 export type Helpers = {
   /** Whether another replica has all data. */
@@ -12,8 +13,7 @@ export type Helpers = {
 };
 
 /** For a store that may not be read. Nothing says that it is damaged. */
-export const ADVICE_FOR_RIGHTS =
-  "make the user that runs Ayes the owner of the node's folder (chown -R), then restart the node";
+export const ADVICE_FOR_RIGHTS: string = `make the user that runs Ayes the owner of the node's folder (${OWNER_COMMAND}), then restart the node`;
 
 export function adviceFor(
   node: NodeId,

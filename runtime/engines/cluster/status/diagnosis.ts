@@ -9,6 +9,7 @@ import { LIMITS } from "../../../api/limits.js";
 import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { compact } from "../../../support/defined-properties.js";
+import { killCommand } from "../../../support/system-advice.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { brokenLinkOf } from "../data-folder/own-disk.js";
 import { isDecision } from "../decisions/decision-log.js";
@@ -61,7 +62,7 @@ function ofSilent(child: Child, seen: Seen): Diagnosis {
   const excuse = control?.excuse;
   if (excuse !== undefined && !control?.isHungInFlush) return { state: "up", reason: excuse };
   const cures = {
-    process: `restart its process with \`kill -9 ${pid}\``,
+    process: `restart its process with \`${killCommand(pid)}\``,
     thread: "restart the process that hosts its thread",
     machine: "restart the participant on its machine",
   };
