@@ -1,11 +1,11 @@
 /** The folder in which compat processes keep what survives a restart, and how all of it is ended. */
 
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { newId } from "../../runtime/encoding/ids.js";
 import { lockFolder, ownerOf } from "../../runtime/engines/cluster/data-folder/lock-file.js";
 import { messageOf, tryOr } from "../../runtime/support/thrown-values.js";
-import { linkOrCopy } from "../../storage/system.js";
+import { linkOrCopy, removeFile, replaceFile } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";
 
 /** Says that the folder is one of ours, and for how many processes. */
@@ -54,7 +54,7 @@ function agree(data: string, shape: Shape, cluster: string | undefined): Shape {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   } finally {
-    rmSync(beside, { force: true });
+    removeFile(beside);
   }
   const known = shapeOf(data);
   const isOurs = cluster === undefined || known?.cluster === cluster;
@@ -81,14 +81,19 @@ export function cleanState(given: string): { stopped: number } {
   if (names.length === 0) return { stopped: 0 };
   if (!shapeOf(data)) throw new Problem(`${given} is not a data folder of \`ayes compat\`. Nothing was removed`);
   const away = `${data}.${process.pid}.removed`;
-  renameSync(data, away);
-  let stopped = 0;
-  for (const name of names.filter((name) => PROCESS.test(name))) {
-    const owner = ownerOf(join(away, name));
-    if (owner?.pid === undefined || !owner.isHere) continue;
-    process.kill(owner.pid, "SIGKILL");
-    stopped += 1;
-  }
+  const stopped = new Set<number>();
+  const stopAll = (parent: string): void => {
+    for (const name of names.filter((name) => PROCESS.test(name))) {
+      const owner = ownerOf(join(parent, name));
+      if (owner?.pid === undefined || !owner.isHere) continue;
+      process.kill(owner.pid, "SIGKILL");
+      stopped.add(owner.pid);
+    }
+  };
+  // Windows moves no folder in which a process has a file open.
+  if (process.platform === "win32") stopAll(data);
+  replaceFile(data, away);
+  stopAll(away);
   rmSync(away, { recursive: true, force: true, maxRetries: 5 });
-  return { stopped };
+  return { stopped: stopped.size };
 }

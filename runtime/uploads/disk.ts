@@ -1,10 +1,10 @@
 /** Keeps uploads in a folder. A file is written under another name, flushed and renamed, so that a key never names half a file. */
 
 import { createHash } from "node:crypto";
-import { lstatSync, mkdirSync, type Stats } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, type Stats } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile } from "../../storage/system.js";
+import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile, retryHeld } from "../../storage/system.js";
 import { AyesError } from "../api/errors.js";
 import type { UploadStorage } from "../api/uploads.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
@@ -18,8 +18,12 @@ export function disk(folder: string): UploadStorage {
   if (typeof folder !== "string" || folder === "") throw mustBe("the folder of disk()", "a path", folder);
   const root = resolve(folder);
   try {
-    const first = mkdirSync(root, { recursive: true });
-    for (let made = root; first && made.length >= first.length; made = dirname(made)) flushFolder(dirname(made));
+    // The result of `mkdirSync` cannot say what was made, because Windows spells it differently.
+    const parents: string[] = [];
+    for (let path = root; path !== dirname(path) && !existsSync(path); path = dirname(path))
+      parents.push(dirname(path));
+    mkdirSync(root, { recursive: true });
+    for (const parent of parents) flushFolder(parent);
   } catch (error) {
     explainDeniedAccess("disk()", error);
     throw new AyesError("not-writable", `disk() cannot create the folder ${root}: ${messageOf(error)}`);
@@ -114,8 +118,8 @@ class DiskStorage extends Storage {
   async delete(key: string): Promise<void> {
     const { file, partial, folders } = this.#placeOf(key);
     this.#mark.requireVolume(folders);
-    await unlink(partial).catch(unlessMissing);
-    await unlink(file).catch(unlessMissing);
+    await retryHeld(() => unlink(partial)).catch(unlessMissing);
+    await retryHeld(() => unlink(file)).catch(unlessMissing);
     await folderFlushed(dirname(file)).catch(unlessMissing);
     this.#mark.requireVolume(folders);
   }

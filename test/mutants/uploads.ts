@@ -37,7 +37,7 @@ const BY_TEST: Record<string, Row[]> = {
     ["a key may have two dots", "uploads/storage", ' || segment === ".."', ""],
     ["a key may pass a link", "uploads/disk", "entryAt(folder)?.isSymbolicLink()", "false"],
     ["a file is renamed before its flush", "uploads/disk", "await fileFlushed(partial);", ""],
-    ["a partial file stays", "uploads/disk", "await unlink(partial).catch(unlessMissing);", ""],
+    ["a partial file stays", "uploads/disk", "await retryHeld(() => unlink(partial)).catch(unlessMissing);", ""],
     ["a missing folder counts as deleted", "uploads/folder-mark", "!isSame(this.#inode, inodeOf(this.#root))", "false"],
     ["a deletion is dead-lettered", "uploads/sweeper", "maxAttempts: Number.POSITIVE_INFINITY", "maxAttempts: 20"],
     ["any job deletes a file", "uploads/deletions", " && idOf(deletion) === id", ""],

@@ -1,20 +1,12 @@
 /** The folder of `ayes cert`: an authority, and a folder for each machine. Only a renewal overwrites a file. */
 
 import { X509Certificate } from "node:crypto";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { ownDraft } from "../../../runtime/engines/cluster/data-folder/own-draft.js";
 import { parseCertificates, readCertificates } from "../../../runtime/network/certificates.js";
+import { removePath, replaceFile } from "../../../storage/system.js";
 import { Problem } from "../../terminal/problem.js";
 import { reason } from "../../terminal/values.js";
 import { certify, type Machine, newAuthority, type Signed } from "./authority.js";
@@ -69,7 +61,7 @@ export function renewAll(out: string, machines: readonly Machine[], holdsMs = HO
       writeFileSync(draft, signed.cert, { flush: true });
       // The command may run as another user, or with a stricter umask, than the process that reads the file.
       chmodSync(draft, 0o644);
-      renameSync(draft, path);
+      replaceFile(draft, path);
     }
     return { ...machine, folder, expiresAt: until, isNew: true };
   });
@@ -167,9 +159,9 @@ function writeWhole(folder: string, files: Record<string, string>): void {
     for (const [name, text] of Object.entries(files)) {
       writeFileSync(join(draft, name), text, { mode: name === "key.pem" ? 0o600 : 0o644 });
     }
-    renameSync(draft, folder);
+    replaceFile(draft, folder);
   } catch (error) {
-    rmSync(draft, { recursive: true, force: true });
+    removePath(draft);
     throw error;
   }
 }

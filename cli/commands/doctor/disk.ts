@@ -7,7 +7,6 @@ import {
   linkSync,
   mkdtempSync,
   openSync,
-  rmSync,
   statfsSync,
   statSync,
   writeFileSync,
@@ -19,6 +18,7 @@ import { networkFlaw } from "../../../runtime/engines/cluster/data-folder/folder
 import { storedSpecsOf } from "../../../runtime/engines/cluster/data-folder/specs.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { fileSystemOf } from "../../../storage/file-system.js";
+import { removePath } from "../../../storage/system.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult, Deployment } from "./check.js";
 
@@ -72,7 +72,7 @@ export const links: Check = {
         { says, fix: "move the data folder to another file system, or accept that large files take twice as long" },
       ];
     } finally {
-      rmSync(folder, { recursive: true, force: true });
+      removePath(folder);
     }
   },
 };
@@ -94,7 +94,7 @@ function fastestFlush(ground: string): number {
     return fastest;
   } finally {
     closeSync(file);
-    rmSync(folder, { recursive: true, force: true });
+    removePath(folder);
   }
 }
 

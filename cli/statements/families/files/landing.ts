@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { constants } from "node:fs";
-import { access, lstat, mkdir, mkdtemp, open, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { access, lstat, mkdir, mkdtemp, open, readdir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading } from "../../../../runtime/api/files.js";
@@ -15,6 +15,7 @@ import {
 } from "../../../../runtime/participants/folder/disk-names.js";
 import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
 import { Spellings } from "../../../../runtime/participants/folder/spellings.js";
+import { asideIn, fileReplaced, ignoreHeld, retryHeld } from "../../../../storage/system.js";
 import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { requireNoLiveData } from "./data-folders.js";
@@ -136,7 +137,10 @@ export class Landing {
     let done = 0;
     try {
       for (const place of this.#replaced) {
-        await onDisk(place, rm(place, { recursive: true, force: true }));
+        await onDisk(
+          place,
+          retryHeld(() => rm(place, { recursive: true, force: true })),
+        );
         done += 1;
       }
       for (const arrival of arrivals) {
@@ -149,7 +153,7 @@ export class Landing {
       }
       for (const { existing, place } of aliases) {
         const target = join(this.#root, place);
-        await onDisk(target, rename(join(this.#root, existing), target));
+        await onDisk(target, fileReplaced(join(this.#root, existing), target));
         done += 1;
       }
     } catch (error) {
@@ -159,7 +163,8 @@ export class Landing {
 
   /** Deletes files that were not moved to their places. */
   async end(): Promise<void> {
-    await rm(this.#folder, { recursive: true, force: true });
+    // On Windows, the reader of a replaced file keeps this folder there. A later copy removes it.
+    await retryHeld(() => rm(this.#folder, { recursive: true, force: true })).catch(ignoreHeld);
     // `rmdir` fails if files were put there, and so keeps the root.
     if (this.#isNew) await rmdir(this.#root).catch(() => undefined);
   }
@@ -201,14 +206,18 @@ export class Landing {
   async #put({ waiting, path }: Arrival): Promise<void> {
     const target = await this.placeOf(path);
     await onDisk(target, mkdir(dirname(target), { recursive: true }));
-    await onDisk(target, rename(waiting, target));
+    await onDisk(target, fileReplaced(waiting, target, asideIn(this.#folder)));
   }
 
   /** Removes a file, and the folders that it leaves empty. */
   async #remove(path: string): Promise<void> {
     const target = join(this.#root, path);
     // The file may already have made way for a new file or folder.
-    if ((await lookAt(target))?.kind === "file") await onDisk(target, rm(target, { force: true }));
+    if ((await lookAt(target))?.kind === "file")
+      await onDisk(
+        target,
+        retryHeld(() => rm(target, { force: true })),
+      );
     for (let folder = dirname(path); folder !== "."; folder = dirname(folder)) {
       const isGone = await rmdir(join(this.#root, folder)).then(
         () => true,
@@ -252,6 +261,6 @@ async function clear(root: string): Promise<void> {
       ({ mtimeMs }) => mtimeMs,
       () => Date.now(),
     );
-    if (madeAt < Date.now() - ABANDONED_MS) await rm(place, { recursive: true, force: true });
+    if (madeAt < Date.now() - ABANDONED_MS) await rm(place, { recursive: true, force: true }).catch(ignoreHeld);
   }
 }

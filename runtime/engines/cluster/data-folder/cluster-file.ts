@@ -1,12 +1,12 @@
 /** The shape of a cluster, as its data folder remembers it. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Members } from "../../../../actors/changes/steps.js";
 import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
-import { flushFolder, isOutOfSpace } from "../../../../storage/system.js";
+import { flushFolder, isOutOfSpace, removeFile } from "../../../../storage/system.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { compact } from "../../../support/defined-properties.js";
@@ -224,7 +224,7 @@ export function writeRenamed(folder: string, name: string, text: string): void {
   const [, former] = bothPaths(folder, name);
   if (!isFile(former)) return;
   writable(folder, () => {
-    rmSync(former);
+    removeFile(former);
     flushFolder(folder);
   });
 }

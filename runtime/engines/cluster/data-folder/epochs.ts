@@ -1,8 +1,8 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
-import { rmSync } from "node:fs";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { readText } from "../../../../storage/guard.js";
+import { removeFile } from "../../../../storage/system.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { bothPaths, laterPath, readEpochs, writeEpochs, writeRenamed } from "./cluster-file.js";
@@ -78,6 +78,6 @@ export class Epochs {
   }
 
   #forgetCleanStop(): void {
-    for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => rmSync(path, { force: true }));
+    for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => removeFile(path));
   }
 }

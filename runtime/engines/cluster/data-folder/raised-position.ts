@@ -3,9 +3,10 @@
  * position is in the name of an empty file, which a full disk can still take.
  */
 
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Position } from "../../../../actors/transaction.js";
+import { removeFile } from "../../../../storage/system.js";
 import { writeBeside } from "./cluster-file.js";
 
 const NAME = /^raised-(\d+)$/;
@@ -16,7 +17,8 @@ export function readRaised(folder: string): Position {
 
 export function writeRaised(folder: string, position: Position): void {
   writeBeside(folder, `raised-${position}`, "");
-  for (const lower of positionsIn(folder).filter((other) => other < position)) rmSync(join(folder, `raised-${lower}`));
+  for (const lower of positionsIn(folder).filter((other) => other < position))
+    removeFile(join(folder, `raised-${lower}`));
 }
 
 function positionsIn(folder: string): Position[] {

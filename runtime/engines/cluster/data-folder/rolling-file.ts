@@ -4,6 +4,7 @@
  */
 
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+import { unlessHeld } from "../../../../storage/system.js";
 import { tryOr } from "../../../support/thrown-values.js";
 
 export class RollingFile {
@@ -22,7 +23,8 @@ export class RollingFile {
   append(lines: readonly string[]): void {
     if (this.#file !== undefined && this.#size > this.#mostBytes) {
       this.close();
-      renameSync(this.#path, this.#older);
+      // While a reader on Windows holds one of the files, the present file grows, and the next call tries again.
+      unlessHeld(() => renameSync(this.#path, this.#older));
     }
     if (this.#file === undefined) {
       this.#file = openSync(this.#path, "a", 0o600);

@@ -1,8 +1,9 @@
 /** The file of tokens in the data folder: readable by its owner only, and replaced as a whole. */
 
-import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
+import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { removeFile } from "../../../../storage/system.js";
 import type { Key } from "../../../api/composite-keys.js";
 import { AyesError } from "../../../api/errors.js";
 import { tryOr } from "../../../support/thrown-values.js";
@@ -98,7 +99,7 @@ export async function changeTokens(
 export function markRequired(folder: string, isRequired: boolean): void {
   if (isRequired === existsSync(join(folder, MARK))) return;
   if (isRequired) writeBeside(folder, MARK, "");
-  else rmSync(join(folder, MARK), { force: true });
+  else removeFile(join(folder, MARK));
 }
 
 async function lock(folder: string): Promise<() => void> {

@@ -3,7 +3,8 @@
  * have no server, or may require a token. The file exists only while a node fails.
  */
 
-import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { fileReplaced, retryHeld } from "../../../../storage/system.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import type { Log } from "../../../api/log.js";
 import { messageOf } from "../../../support/thrown-values.js";
@@ -61,8 +62,9 @@ export class FailureFile {
     const draft = `${this.#path}.draft`;
     try {
       await rm(this.#formerPath, { force: true });
-      if (text === NONE) await Promise.all([draft, this.#path].map((path) => rm(path, { force: true })));
-      else await writeFile(draft, text, { mode: 0o600 }).then(() => rename(draft, this.#path));
+      if (text === NONE)
+        await Promise.all([draft, this.#path].map((path) => retryHeld(() => rm(path, { force: true }))));
+      else await writeFile(draft, text, { mode: 0o600 }).then(() => fileReplaced(draft, this.#path));
     } catch (error) {
       const says = `cannot update ${this.#path}, so \`ayes doctor\` may miss a failing node: ${messageOf(error)}`;
       this.#log?.({ level: "warn", event: "failures-not-saved", says });
