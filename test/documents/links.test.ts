@@ -1,7 +1,7 @@
 /** Links and pictures of all pages lead somewhere: to a file that exists, and to a heading that it has. */
 
 import { existsSync, readdirSync } from "node:fs";
-import { dirname, extname, join, normalize } from "node:path";
+import { dirname, join, normalize } from "node:path";
 import { t } from "../tap.js";
 import { filesBelow } from "../tree.js";
 import { allPages, linksIn, ROOT, textOf, withoutBlocks } from "./pages.js";
@@ -43,7 +43,7 @@ t.test("every relative link", async (t) => {
 });
 
 t.test("the manual's index lists every page, and docs/ holds only pages and their pictures", async (t) => {
-  const files = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).filter((name) => extname(name));
+  const files = filesBelow(join(ROOT, "docs"));
   const pages = files.filter((name) => name.endsWith(".md") && name !== "README.md");
   t.same(linksIn("docs/README.md").sort(), pages.sort());
   const linked = new Set(allPages().flatMap((page) => linksIn(page).map((target) => join(dirname(page), target))));

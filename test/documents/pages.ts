@@ -15,7 +15,7 @@ export function allPages(): string[] {
     if (top.isFile()) return [top.name];
     return filesBelow(join(ROOT, top.name))
       .filter((name) => name.endsWith(".md"))
-      .map((name) => join(top.name, name));
+      .map((name) => `${top.name}/${name}`);
   });
 }
 

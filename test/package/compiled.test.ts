@@ -14,7 +14,7 @@ t.test("it is kept in the package alone", async (t) => {
   const kept = join(folder, "dist", "compiled");
   cpSync(join(ROOT, "dist", "bundled"), join(folder, "dist", "bundled"), { recursive: true });
   cpSync(join(ROOT, "package.json"), join(folder, "package.json"));
-  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
   const run = () => execFileSync(process.execPath, [join(folder, "dist", "bundled", "cli-main.cjs"), "--version"]);
   t.equal(run().toString().trim(), VERSION);
   t.equal(existsSync(kept), "enableCompileCache" in nodeModule, "Node 20 keeps nothing");

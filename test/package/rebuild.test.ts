@@ -9,6 +9,11 @@ import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+const BUILD = `
+  const { existsSync, mkdirSync } = require("node:fs");
+  console.log("built");
+  mkdirSync("dist/.build", { recursive: true });
+  process.exitCode = Number(existsSync("cli/broken.ts"));`;
 
 t.test("npm start leaves a current build alone", async (t) => {
   const built = ["dist/bundled/cli-main.cjs", "dist/cli/dashboard-page/index.html"];
@@ -37,7 +42,8 @@ t.test("npm start runs the build after any change, and only then", async (t) => 
     appendFileSync(join(cwd, path), text);
   };
   const { prestart } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).scripts;
-  const scripts = { "build:package": "echo built && mkdir -p dist/.build && test ! -e cli/broken.ts" };
+  const scripts = { "build:package": "node build.cjs" };
+  write("build.cjs", BUILD);
   write("package.json", JSON.stringify({ type: "module", scripts }));
   cpSync(join(ROOT, "cli/build"), join(cwd, "cli/build"), { recursive: true });
   const start = (): string => {

@@ -1,12 +1,14 @@
 /** Which test files `--changed` selects in a small repository, and in which order. */
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { skipWithout } from "../requirements.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { affectedTests, BUILD_FILES } from "./changes.js";
 
+const withGit = { skip: skipWithout("git", spawnSync("git", ["--version"]).status === 0) };
 const imports = (...paths: string[]): string => paths.map((path) => `import '${path}';`).join("\n");
 const locates = (path: string): string => `new URL(${JSON.stringify(path)}, import.meta.url);`;
 const FILES: Record<string, string> = {
@@ -48,7 +50,7 @@ function selected(t: Test, changes: Record<string, string | undefined>, revision
   return affectedTests(root, revision ?? "HEAD", TESTS).map(({ file }) => file.replace(/^test\/|\..*/g, ""));
 }
 
-t.test("a test is selected if it imports, starts or reads a changed file", async (t) => {
+t.test("a test is selected if it imports, starts or reads a changed file", withGit, async (t) => {
   t.same(selected(t, {}), []);
   t.same(selected(t, { "test/scene.ts": "" }), ["b"]);
   t.same(selected(t, { "test/child.ts": undefined }), ["starts"], "a deleted file");
@@ -57,7 +59,7 @@ t.test("a test is selected if it imports, starts or reads a changed file", async
   t.equal(selected(t, { "package-lock.json": "{}" }).length, TESTS.length);
 });
 
-t.test("a change to the bundler selects every test, and each file of the build exists", async (t) => {
+t.test("a change to the bundler selects every test, and each file of the build exists", withGit, async (t) => {
   t.equal(selected(t, { "cli/build/bundle.ts": "" }).length, TESTS.length);
   t.same(
     BUILD_FILES.filter((path) => !existsSync(new URL(`../../../${path}`, import.meta.url))),
@@ -65,7 +67,7 @@ t.test("a change to the bundler selects every test, and each file of the build e
   );
 });
 
-t.test("the most closely related tests come first", async (t) => {
+t.test("the most closely related tests come first", withGit, async (t) => {
   t.same(selected(t, { "runtime/queue.ts": "1;" }), ["direct", "a", "b"]);
   t.same(selected(t, { "runtime/queue.ts": "sendHeartbeats();" }), ["direct", "b", "a"], "by the words of its imports");
   t.same(selected(t, { "runtime/queue.ts": "1;", "test/starts.test.ts": "" }).slice(0, 2), ["starts", "direct"]);

@@ -8,6 +8,7 @@ import { runAyes } from "../cli/ayes.js";
 import { Shell } from "../cli/shell.js";
 import { ROOT } from "../documents/pages.js";
 import { answeredStatus, settled } from "../fixture.js";
+import { skipOnWindows } from "../requirements.js";
 import { afflict, compileFaultyDisk } from "../runtime/nodes/faulty-disk.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { killProcesses } from "../servers/kill-processes.js";
@@ -47,6 +48,8 @@ async function untilPrepared({ cluster }: Served, count: number): Promise<void> 
   await until(`n1 has prepared ${count}`, async () => (await prepared()).length === count);
 }
 
+const withPauses = { skip: skipOnWindows("signal that pauses a process") };
+
 /** Pauses n3 until n1 has prepared so many transactions, which are then all undecided at once. */
 async function heldUntil<T>(on: Served, prepared: number, action: () => Promise<T>): Promise<T> {
   await settled(on.cluster);
@@ -56,43 +59,51 @@ async function heldUntil<T>(on: Served, prepared: number, action: () => Promise<
   return running;
 }
 
-requirement("Each node runs", async (t, next) => {
-  const command = next();
-  const [[inThreads], [inProcesses]] = await Promise.all([threads.type(command), processes.type(command)]);
-  t.match(inThreads?.nodes, Array(4).fill({ host: "thread", state: "up" }));
-  t.match(inProcesses?.nodes, Array(4).fill({ host: "process", state: "up" }));
-  const pids = inProcesses?.nodes.map(({ pid }: Answer) => pid);
-  t.equal(new Set([...pids, processes.server.pid]).size, 5);
-  const put = (key: string) => processes.cluster.put(key, 1, { protocol: "2pc", retry: false });
-  // The second request waits for the first one, so that they reach n3 in two envelopes.
-  const second = () => untilPrepared(processes, 1).then(() => put("parcel"));
-  const results = await heldUntil(processes, 2, () => Promise.all([put("letter"), second()]));
-  t.match(results, [COMMITTED, COMMITTED], "the other nodes run while one is paused, and both messages wait for it");
-});
+requirement(
+  "Each node runs",
+  async (t, next) => {
+    const command = next();
+    const [[inThreads], [inProcesses]] = await Promise.all([threads.type(command), processes.type(command)]);
+    t.match(inThreads?.nodes, Array(4).fill({ host: "thread", state: "up" }));
+    t.match(inProcesses?.nodes, Array(4).fill({ host: "process", state: "up" }));
+    const pids = inProcesses?.nodes.map(({ pid }: Answer) => pid);
+    t.equal(new Set([...pids, processes.server.pid]).size, 5);
+    const put = (key: string) => processes.cluster.put(key, 1, { protocol: "2pc", retry: false });
+    // The second request waits for the first one, so that they reach n3 in two envelopes.
+    const second = () => untilPrepared(processes, 1).then(() => put("parcel"));
+    const results = await heldUntil(processes, 2, () => Promise.all([put("letter"), second()]));
+    t.match(results, [COMMITTED, COMMITTED], "the other nodes run while one is paused, and both messages wait for it");
+  },
+  withPauses,
+);
 
-requirement("A node's data", async (t, next) => {
-  const [put, , , ...log] = await processes.type(next());
-  t.match(
-    log.filter(({ txn }) => txn === put?.txn),
-    [{ kind: String }],
-    "the log has survived the crash",
-  );
-  t.same(await processes.copies("tea"), [1, 1, 1]);
-  await settled(processes.cluster);
-  await processes.server.stop();
-  const path = join(folder, "processes/nodes/n1/lmdb");
-  const lmdb = createRequire(import.meta.url)("lmdb").open({ path, readOnly: true, noSubdir: false });
-  const rowsOf = (name: string) => [...lmdb.openDB({ name, encoding: "binary", keyEncoding: "binary" }).getRange()];
-  t.match(String(rowsOf("data").find(({ key }) => String(key) === "tea")?.value), contains(put?.txn));
-  t.match(
-    rowsOf("log")
-      .map(({ value }) => value)
-      .join(),
-    contains(put?.txn),
-  );
-  await lmdb.close();
-  processes = await startProcesses();
-});
+requirement(
+  "A node's data",
+  async (t, next) => {
+    const [put, , , ...log] = await processes.type(next());
+    t.match(
+      log.filter(({ txn }) => txn === put?.txn),
+      [{ kind: String }],
+      "the log has survived the crash",
+    );
+    t.same(await processes.copies("tea"), [1, 1, 1]);
+    await settled(processes.cluster);
+    await processes.server.stop();
+    const path = join(folder, "processes/nodes/n1/lmdb");
+    const lmdb = createRequire(import.meta.url)("lmdb").open({ path, readOnly: true, noSubdir: false });
+    const rowsOf = (name: string) => [...lmdb.openDB({ name, encoding: "binary", keyEncoding: "binary" }).getRange()];
+    t.match(String(rowsOf("data").find(({ key }) => String(key) === "tea")?.value), contains(put?.txn));
+    t.match(
+      rowsOf("log")
+        .map(({ value }) => value)
+        .join(),
+      contains(put?.txn),
+    );
+    await lmdb.close();
+    processes = await startProcesses();
+  },
+  { skip: skipOnWindows("signal that stops a server cleanly") },
+);
 
 requirement("A supervisor restarts", async (t, next) => {
   const before = processes.server.log().length;
@@ -166,13 +177,17 @@ requirement("A replica that is chosen", async (t, next) => {
   }
 });
 
-requirement("Writes to different keys", async (t, next) => {
-  const together = await heldUntil(processes, 2, () => processes.type(next()));
-  t.match(together, [COMMITTED, COMMITTED], "both have held their locks at once");
-  const [winner, loser] = await threads.type(next());
-  t.match([winner, loser], [COMMITTED, { outcome: "aborted", why: { code: "conflict", winner: winner?.txn } }]);
-  t.same(await threads.copies("f"), [1, 1, 1]);
-});
+requirement(
+  "Writes to different keys",
+  async (t, next) => {
+    const together = await heldUntil(processes, 2, () => processes.type(next()));
+    t.match(together, [COMMITTED, COMMITTED], "both have held their locks at once");
+    const [winner, loser] = await threads.type(next());
+    t.match([winner, loser], [COMMITTED, { outcome: "aborted", why: { code: "conflict", winner: winner?.txn } }]);
+    t.same(await threads.copies("f"), [1, 1, 1]);
+  },
+  withPauses,
+);
 
 requirement("Several clients", async (t, next) => {
   // The delay makes the statements last much longer than the pauses between them.

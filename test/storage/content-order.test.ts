@@ -64,7 +64,10 @@ t.test("what is taken over has its place on disk when that is flushed, once for 
     "in one step each",
   );
   contents.flush();
-  t.same(calls.splice(0), [`openSync ${contentsFolder(node)} r`, "fsyncSync"]);
+  t.same(calls.splice(0), [
+    `openSync ${contentsFolder(node)} ${process.platform === "win32" ? "r+" : "r"}`,
+    "fsyncSync",
+  ]);
   contents.flush();
   t.same(calls, [], "it is on disk already");
 });

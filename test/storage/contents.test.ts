@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { contentsFolder, FolderContents, mendingName, stagedFolder } from "../../storage/contents/contents.js";
+import { skipOnWindows } from "../requirements.js";
 import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
@@ -52,30 +53,34 @@ t.test("an upload and a mend of the same bytes are no business of each other", a
   t.ok(existsSync(join(stagedFolder(node), mendingName(DIGEST))), "whoever staged it removes it");
 });
 
-t.test("whatever else has its name is not held, and makes room", async (t) => {
-  const ways: Record<string, (path: string, elsewhere: string) => void> = {
-    link: (path, elsewhere) => symlinkSync(elsewhere, path),
-    fifo: (path) => void execFileSync("mkfifo", [path]),
-    folder: (path) => mkdirSync(join(path, "deeper"), { recursive: true }),
-  };
-  for (const [name, put] of Object.entries(ways)) {
-    const { node, kept, stage } = fixture(t);
-    const elsewhere = join(node, "elsewhere");
-    writeFileSync(elsewhere, "bytes");
-    put(kept, elsewhere);
-    const contents = new FolderContents(node);
-    t.notOk(contents.take(DIGEST), name);
-    t.same([...contents.all()], [], name);
-    stage("bytes");
-    t.ok(contents.take(DIGEST), name);
-    t.ok(contents.isThere(DIGEST), name);
-    rmSync(kept);
-    put(kept, elsewhere);
-    contents.remove(DIGEST);
-    t.notOk(contents.isThere(DIGEST), name);
-    t.equal(readFileSync(elsewhere, "utf8"), "bytes", "what it leads to is left alone");
-  }
-});
+t.test(
+  "whatever else has its name is not held, and makes room",
+  { skip: skipOnWindows("FIFOs, and no symbolic links for ordinary users") },
+  async (t) => {
+    const ways: Record<string, (path: string, elsewhere: string) => void> = {
+      link: (path, elsewhere) => symlinkSync(elsewhere, path),
+      fifo: (path) => void execFileSync("mkfifo", [path]),
+      folder: (path) => mkdirSync(join(path, "deeper"), { recursive: true }),
+    };
+    for (const [name, put] of Object.entries(ways)) {
+      const { node, kept, stage } = fixture(t);
+      const elsewhere = join(node, "elsewhere");
+      writeFileSync(elsewhere, "bytes");
+      put(kept, elsewhere);
+      const contents = new FolderContents(node);
+      t.notOk(contents.take(DIGEST), name);
+      t.same([...contents.all()], [], name);
+      stage("bytes");
+      t.ok(contents.take(DIGEST), name);
+      t.ok(contents.isThere(DIGEST), name);
+      rmSync(kept);
+      put(kept, elsewhere);
+      contents.remove(DIGEST);
+      t.notOk(contents.isThere(DIGEST), name);
+      t.equal(readFileSync(elsewhere, "utf8"), "bytes", "what it leads to is left alone");
+    }
+  },
+);
 
 t.test("a draft that a crash has left is gone at the start", async (t) => {
   const { node } = fixture(t);

@@ -27,6 +27,10 @@ t.test("by number", async (t) => {
   for (const local of [0xef53, 0x58465342, 0x794c7630]) t.equal(kindOf(local, DISK), undefined);
 });
 
-t.test("of a folder", { skip: !existsSync("/dev/shm") && "needs Linux" }, async (t) => {
-  t.same(fileSystemOf("/dev/shm"), { kind: "memory", name: "tmpfs" });
-});
+t.test(
+  "of a folder",
+  { skip: (process.platform !== "linux" || !existsSync("/dev/shm")) && "needs Linux" },
+  async (t) => {
+    t.same(fileSystemOf("/dev/shm"), { kind: "memory", name: "tmpfs" });
+  },
+);

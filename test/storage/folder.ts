@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isHeld } from "../../storage/system.js";
 import type { Test } from "../tap.js";
 
 /** A new empty folder, removed when the test is over. */
@@ -19,7 +20,9 @@ async function remove(folder: string): Promise<void> {
     try {
       return rmSync(folder, { recursive: true, force: true });
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOTEMPTY" || attempt === 50) throw error;
+      // Windows keeps the files that this process has open, such as those of a storage whose start has failed.
+      if (isHeld(error) && attempt === 10) return;
+      if ((!isHeld(error) && (error as NodeJS.ErrnoException).code !== "ENOTEMPTY") || attempt === 50) throw error;
       await sleep(100);
     }
   }

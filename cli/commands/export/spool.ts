@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { type FileHandle, open, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { TEMPORARY_VARIABLE } from "../../../runtime/support/system-advice.js";
 import { Problem } from "../../terminal/problem.js";
 
 export class Spool<Item> {
@@ -43,6 +44,6 @@ export class Spool<Item> {
 }
 
 function refuse({ message }: Error): never {
-  const advice = "Free some space there, or set TMPDIR to another folder";
+  const advice = `Free some space there, or set ${TEMPORARY_VARIABLE} to another folder`;
   throw new Problem(`cannot write a temporary copy of the data to ${tmpdir()}: ${message}. ${advice}`);
 }

@@ -1,6 +1,7 @@
 /** A store that keeps the contract of participants passes it, and each rule fails for a store that breaks it. */
 
 import { type ParticipantSetup, participantContract } from "../../../runtime/client.js";
+import { skipOnWindows } from "../../requirements.js";
 import { t } from "../../tap.js";
 import { type Fault, FaultyStore, type Handle } from "./faulty-store.js";
 
@@ -31,6 +32,8 @@ const FAULTS: Record<Fault, RegExp> = {
   "waits for ever": /ends by the deadline/,
 };
 
+const NO_PAUSES = skipOnWindows("signal that pauses a process");
+
 /** The tests that fail, with why, and all. */
 async function prove(setup: ParticipantSetup<Handle>): Promise<{ names: string[]; failed: Map<string, string> }> {
   const tests = new Map<string, () => Promise<void>>();
@@ -43,7 +46,7 @@ async function prove(setup: ParticipantSetup<Handle>): Promise<{ names: string[]
 t.test("a store that keeps it passes", async (t) => {
   const { names, failed } = await prove(new FaultyStore().setup);
   t.same([...failed], []);
-  t.notMatch(names.join(), /skipped/);
+  t.equal(names.filter((name) => name.includes("skipped")).length, NO_PAUSES ? 1 : 0);
   for (const fault of Object.values(FAULTS)) t.ok(names.some((name) => fault.test(name)));
   t.ok(
     names.every((name) => Object.values(FAULTS).some((fault) => fault.test(name))),
@@ -52,7 +55,7 @@ t.test("a store that keeps it passes", async (t) => {
 });
 
 for (const [fault, rule] of Object.entries(FAULTS) as [Fault, RegExp][]) {
-  t.test(`it finds a store that ${fault}`, async (t) => {
+  t.test(`it finds a store that ${fault}`, { skip: /stopped|wakes/.test(fault) && NO_PAUSES }, async (t) => {
     const { failed } = await prove(new FaultyStore(fault).setup);
     t.match([...failed.keys()].join("\n"), rule);
   });

@@ -11,6 +11,7 @@ import { Readable } from "node:stream";
 import { until } from "../../../cli/terminal/polling.js";
 import { disk } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
+import { skipOnWindows } from "../../requirements.js";
 import { NO_SQLITE } from "../../servers/sqlite-file.js";
 import { contains, type Test, t } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";
@@ -18,8 +19,8 @@ import { gated, inSqlite, jobsOf, NOT_KEPT, png, Scene, temporaryFolder } from "
 
 const INVALID = { code: "invalid" };
 
-function test(name: string, run: (t: Test, scene: Scene) => Promise<void>): void {
-  t.test(name, { skip: NO_SQLITE }, async (t) => run(t, new Scene((await inSqlite(t)).app)));
+function test(name: string, run: (t: Test, scene: Scene) => Promise<void>, skip: string | false = false): void {
+  t.test(name, { skip: NO_SQLITE || skip }, async (t) => run(t, new Scene((await inSqlite(t)).app)));
 }
 
 test("a write takes every kind of source, and its file appears as a whole", async (t, scene) => {
@@ -62,51 +63,59 @@ test("a write reads at most two chunks ahead of the disk", async (t, scene) => {
   t.ok(lead <= 2 * chunk.length, `the source was ${lead} bytes ahead`);
 });
 
-test("write and keep flush the file and its folders", async (t, scene) => {
-  const handle = await open(scene.folder);
-  const handles: { sync(): Promise<void> } = Object.getPrototypeOf(handle);
-  const [{ sync }, flushed] = [handles, [] as string[]];
-  await handle.close();
-  handles.sync = async function (this: typeof handle) {
-    const kind = (await this.stat()).isFile() ? "file" : "folder";
-    flushed.push(scene.files().some((name) => name.endsWith(".partial")) ? `partial ${kind}` : kind);
-    return sync.call(this);
-  };
-  t.teardown(() => void Object.assign(handles, { sync }));
-  const key = await scene.write();
-  t.same(flushed.splice(0), ["partial file", "folder", "folder"]);
-  await scene.uploads.keep(key);
-  t.same(flushed.splice(0).sort(), ["file", "folder", "folder"]);
-  await scene.uploads.delete(key).then(() => scene.uploads.sweep());
-  t.same(flushed, ["folder"]);
-});
+test(
+  "write and keep flush the file and its folders",
+  async (t, scene) => {
+    const handle = await open(scene.folder);
+    const handles: { sync(): Promise<void> } = Object.getPrototypeOf(handle);
+    const [{ sync }, flushed] = [handles, [] as string[]];
+    await handle.close();
+    handles.sync = async function (this: typeof handle) {
+      const kind = (await this.stat()).isFile() ? "file" : "folder";
+      flushed.push(scene.files().some((name) => name.endsWith(".partial")) ? `partial ${kind}` : kind);
+      return sync.call(this);
+    };
+    t.teardown(() => void Object.assign(handles, { sync }));
+    const key = await scene.write();
+    t.same(flushed.splice(0), ["partial file", "folder", "folder"]);
+    await scene.uploads.keep(key);
+    t.same(flushed.splice(0).sort(), ["file", "folder", "folder"]);
+    await scene.uploads.delete(key).then(() => scene.uploads.sweep());
+    t.same(flushed, ["folder"]);
+  },
+  skipOnWindows("flush of a folder that this test can observe"),
+);
 
-test("no key leaves the folder, and a new key has its id", async (t, scene) => {
-  const { uploads, folder } = scene;
-  const outside = temporaryFolder();
-  writeFileSync(join(outside, "secret"), "");
-  symlinkSync(outside, join(folder, "link"));
-  for (const start of ["../", "a/../../", "/", "./", "a//", "..\\", "a\0", "link/", "x".repeat(256)]) {
+test(
+  "no key leaves the folder, and a new key has its id",
+  async (t, scene) => {
+    const { uploads, folder } = scene;
+    const outside = temporaryFolder();
+    writeFileSync(join(outside, "secret"), "");
+    symlinkSync(outside, join(folder, "link"));
+    for (const start of ["../", "a/../../", "/", "./", "a//", "..\\", "a\0", "link/", "x".repeat(256)]) {
+      await t.rejects(
+        uploads.write((id) => start + id, ""),
+        INVALID,
+        JSON.stringify(start),
+      );
+      await t.rejects(uploads.delete(`${start}secret`), INVALID);
+      await t.rejects(uploads.keep(`${start}secret`), NOT_KEPT);
+    }
+    for (const key of [".ayes-uploads", 7]) await t.rejects(uploads.delete(key as string), INVALID);
     await t.rejects(
-      uploads.write((id) => start + id, ""),
-      INVALID,
-      JSON.stringify(start),
+      uploads.reserve(() => "avatar.png"),
+      { code: "invalid", message: /made from the id/ },
     );
-    await t.rejects(uploads.delete(`${start}secret`), INVALID);
-    await t.rejects(uploads.keep(`${start}secret`), NOT_KEPT);
-  }
-  for (const key of [".ayes-uploads", 7]) await t.rejects(uploads.delete(key as string), INVALID);
-  await t.rejects(
-    uploads.reserve(() => "avatar.png"),
-    { code: "invalid", message: /made from the id/ },
-  );
-  await t.rejects(uploads.reserve(png, { expiresMs: 999 }), INVALID);
-  const { key } = await uploads.reserve((id) => id);
-  symlinkSync(join(outside, "secret"), join(folder, key));
-  await t.rejects(uploads.keep(key), NOT_KEPT, "a link is not a file");
-  await scene.expire();
-  t.ok(existsSync(join(outside, "secret")));
-});
+    await t.rejects(uploads.reserve(png, { expiresMs: 999 }), INVALID);
+    const { key } = await uploads.reserve((id) => id);
+    symlinkSync(join(outside, "secret"), join(folder, key));
+    await t.rejects(uploads.keep(key), NOT_KEPT, "a link is not a file");
+    await scene.expire();
+    t.ok(existsSync(join(outside, "secret")));
+  },
+  skipOnWindows("symbolic links for ordinary users"),
+);
 
 test("a write that fails, is aborted or stalls leaves nothing", async (t, scene) => {
   const { uploads } = scene;

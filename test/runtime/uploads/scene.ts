@@ -2,7 +2,7 @@
 
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join, relative, sep } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
 import { disk, type JobInfo, type Store, sqlite, type Uploads } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
@@ -84,7 +84,7 @@ export class Scene {
   files(): string[] {
     const entries = readdirSync(this.folder, { recursive: true, withFileTypes: true });
     const files = entries.filter((entry) => entry.isFile() && entry.name !== ".ayes-uploads");
-    return files.map((entry) => relative(this.folder, join(entry.parentPath, entry.name))).sort();
+    return files.map((entry) => relative(this.folder, join(entry.parentPath, entry.name)).replaceAll(sep, "/")).sort();
   }
 
   expire(...reasons: Deletion["reason"][]): Promise<void> {

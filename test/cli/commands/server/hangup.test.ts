@@ -5,11 +5,13 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
+import { skipOnWindows } from "../../../requirements.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { MAIN } from "../../ayes.js";
 
 const UP = [MAIN, "up", "--data", "data", "--port", "0", "--replicas", "1"];
+const withSignals = { skip: skipOnWindows("SIGHUP") };
 
 /** Starts a server whose log goes there. */
 async function started(t: Test, cwd: string, log: number | "pipe") {
@@ -19,7 +21,7 @@ async function started(t: Test, cwd: string, log: number | "pipe") {
   return server;
 }
 
-t.test("a log that was moved away is opened anew, as often as it is moved", async (t) => {
+t.test("a log that was moved away is opened anew, as often as it is moved", withSignals, async (t) => {
   const cwd = temporaryFolder(t);
   const path = join(cwd, "ayes.log");
   const eventsIn = (name: string) => {
@@ -40,7 +42,7 @@ t.test("a log that was moved away is opened anew, as often as it is moved", asyn
   t.same(eventsIn("ayes.log"), ["log-reopened", "draining", "stopped"]);
 });
 
-t.test("a server whose log goes to a pipe ignores it", async (t) => {
+t.test("a server whose log goes to a pipe ignores it", withSignals, async (t) => {
   const server = await started(t, temporaryFolder(t), "pipe");
   server.kill("SIGHUP");
   await new Promise((resolve) => setTimeout(resolve, 300));

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/client.js";
 import { join, open } from "../../../fixture.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../memory-participant.js";
 
@@ -88,7 +89,7 @@ t.test("a store that decides is logged, too", async (t) => {
 });
 
 t.test("a store with a new name, and one that is gone", async (t) => {
-  const data = t.testdir();
+  const data = temporaryFolder(t);
   const stock = new PlainStore();
   const first = await open({ data, replicas: 1, stores: { stock } });
   const sell = async () => {

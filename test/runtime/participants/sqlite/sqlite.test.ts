@@ -7,13 +7,14 @@ import { type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { join } from "../../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
 const skip = NO_SQLITE;
 
 async function shopIn(t: Test) {
-  const file = pathOf(t.testdir(), "shop.db");
+  const file = pathOf(temporaryFolder(t), "shop.db");
   const beside = openSqlite(file);
   beside.exec("create table orders (id text primary key, item text)");
   const stock = new PlainStore();
@@ -164,7 +165,7 @@ t.test("what is no file is refused", async (t) => {
   t.throws(() => sqlite(wrong), { code: "invalid", message: /takes a file path.*its own connection/ });
   t.throws(() => sqlite(":memory:"), { code: "invalid", message: /does not survive a crash/ });
   t.throws(() => sqlite(7 as never), { code: "invalid", message: /not 7/ });
-  const nowhere = sqlite(pathOf(t.testdir(), "no", "folder", "shop.db"));
+  const nowhere = sqlite(pathOf(temporaryFolder(t), "no", "folder", "shop.db"));
   await t.rejects(join({ nowhere }), { code: "invalid", message: /database "nowhere"/ });
 });
 

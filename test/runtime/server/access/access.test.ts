@@ -5,11 +5,14 @@ import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { connect, serve } from "../../../fixture.js";
+import { skipOnWindows } from "../../../requirements.js";
 import { t } from "../../../tap.js";
 import { codeIn, GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();
 const { secrets, folder } = guarded;
+
+const withModes = { skip: skipOnWindows("permission bits") };
 
 t.test("requests without a valid token are refused", async (t) => {
   const nobody = await guarded.ask(undefined, "/v1/status");
@@ -47,7 +50,7 @@ t.test("an expired token is refused, and says so", async (t) => {
   await removeToken(folder, "brief");
 });
 
-t.test("a file of tokens that others may read makes all tokens invalid", async (t) => {
+t.test("a file of tokens that others may read makes all tokens invalid", withModes, async (t) => {
   const path = join(folder, "tokens.json");
   chmodSync(path, 0o640);
   t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401);
@@ -55,18 +58,22 @@ t.test("a file of tokens that others may read makes all tokens invalid", async (
   t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 200);
 });
 
-t.test("a file of tokens that Kubernetes has opened to the volume's group is made private again", async (t) => {
-  const path = join(folder, "tokens.json");
-  chmodSync(path, 0o660);
-  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not in an ordinary folder");
-  chmodSync(folder, 0o2770);
-  t.teardown(() => chmodSync(folder, 0o700));
-  chmodSync(path, 0o664);
-  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not if everybody may read it");
-  chmodSync(path, 0o660);
-  t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 200);
-  t.equal(statSync(path).mode & 0o777, 0o600);
-});
+t.test(
+  "a file of tokens that Kubernetes has opened to the volume's group is made private again",
+  withModes,
+  async (t) => {
+    const path = join(folder, "tokens.json");
+    chmodSync(path, 0o660);
+    t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not in an ordinary folder");
+    chmodSync(folder, 0o2770);
+    t.teardown(() => chmodSync(folder, 0o700));
+    chmodSync(path, 0o664);
+    t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 401, "not if everybody may read it");
+    chmodSync(path, 0o660);
+    t.equal((await guarded.ask(secrets.admin, "/v1/status")).status, 200);
+    t.equal(statSync(path).mode & 0o777, 0o600);
+  },
+);
 
 t.test("too many wrong tokens are answered with 429, and right ones are served meanwhile", async (t) => {
   const answers = [];
