@@ -14,6 +14,7 @@ import { describeFormats } from "./description.js";
 import { expectExport } from "./exports.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 import { expectGuards } from "./guards.js";
+import { expectRequests } from "./requests.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
 t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
@@ -58,6 +59,11 @@ for (const version of versions) {
   // The guards against copies have existed since 0.8.0.
   const guards = join(FORMATS, version, "guards.json.gz");
   if (existsSync(guards)) t.test(`the guards that ayes ${version} has left`, (t) => expectGuards(t, guards));
+
+  // The header `Idempotency-Key` has counted since 0.8.0.
+  const requests = join(FORMATS, version, "requests.json.gz");
+  if (existsSync(requests))
+    t.test(`the requests that ayes ${version} has committed`, (t) => expectRequests(t, requests, version));
 
   t.test(`the recordings of ayes ${version} replay`, async (t) => {
     const names = readdirSync(join(FORMATS, version)).filter((name) => name.startsWith("recording"));
