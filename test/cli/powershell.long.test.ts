@@ -61,7 +61,9 @@ t.test("an export with garbled text is refused, and nothing is written", withIco
     t.match(await imported(redirected(text, codePage)), GARBLED, codePage);
   }
   t.match(await imported(piped(textExport)), GARBLED, "question marks");
-  t.match(await imported(textExport.replace(/\P{ASCII}/gu, "")), GARBLED, "dropped letters");
+  const dropped = await imported(textExport.replace(/\P{ASCII}/gu, ""));
+  t.match(dropped, GARBLED, "dropped letters");
+  t.match(dropped.err, /on purpose, remove "sample"/);
   t.match(await imported(piped(textExport), "--skip", "5"), { code: 2, keys: 0, err: /garbled/ }, "with --skip");
 });
 
@@ -72,6 +74,7 @@ t.test("an export imports if no shell has harmed its data", withIconv, async (t)
   const forms = {
     edited: textExport.replace('"plain"', '"geändert?"'),
     "without a sample, as 0.8.0 writes it": textExport.replace(/,"sample":"[^"]*"/, ""),
+    "with one letter replaced everywhere": textExport.replaceAll("ü", "ue"),
     "with decomposed accents in the sample": textExport.replace("éü", "éü".normalize("NFD")),
   };
   for (const [name, text] of Object.entries(forms)) {

@@ -27,8 +27,9 @@ export async function* unlessGarbled(objects: AsyncIterable<FoundObject>): Async
 
 function garbledSampleIn({ text }: FoundObject): string | undefined {
   const sample: unknown = text?.includes('"sample"') && tryOr(undefined, () => JSON.parse(text).export.sample);
-  // Some editors save a letter and its accent as two characters.
-  return typeof sample === "string" && sample.normalize() !== SAMPLE ? sample : undefined;
+  if (typeof sample !== "string") return undefined;
+  // A shell garbles both letters, and an edit may replace one. Some editors save a letter and its accent as two characters.
+  return [...SAMPLE].some((letter) => sample.normalize().includes(letter)) ? undefined : sample;
 }
 
 /** A shell turns letters into others beyond ASCII, or into a substitute such as "?". Dropped letters leave no trace. */
@@ -40,6 +41,7 @@ function mayBeGarbled({ text = "" }: FoundObject, sample: string): boolean {
 function refusal(line: number, sample: string): Problem {
   return new Problem(
     `line ${line}: a shell has garbled the text of this export: its sample "${SAMPLE}" has become ${JSON.stringify(sample)}. ` +
-      "PowerShell does that with `>` and `|`. Export again with `ayes export --output FILE`, and run `ayes import FILE`",
+      "PowerShell does that with `>` and `|`. Export again with `ayes export --output FILE`, and run `ayes import FILE`. " +
+      'If you have changed these letters on purpose, remove "sample" from the first line',
   );
 }
