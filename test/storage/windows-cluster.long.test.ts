@@ -13,6 +13,7 @@ import { restore } from "../../runtime/engines/cluster/maintenance/backup/restor
 import { compactFolder } from "../../runtime/engines/cluster/maintenance/compaction.js";
 import { ContentReader } from "../../storage/contents/content-reader.js";
 import { contentsFolder, FolderContents, REPLACED, stagedFolder } from "../../storage/contents/contents.js";
+import { openLocked } from "../../storage/system.js";
 import { open, settled } from "../fixture.js";
 import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
@@ -128,6 +129,29 @@ t.test("commands find the owner of a locked folder, and no owner that has left",
   t.throws(() => lockFolder(data), { code: "in-use", message: /already open in this process/ });
   unlock();
   t.same(fs.readdirSync(data), []);
+});
+
+t.test("a folder is locked and unlocked although the copy of its note cannot be written", { skip }, async (t) => {
+  const data = newFolder();
+  fs.writeFileSync(join(data, "lock.note"), "");
+  const holder = openLocked(join(data, "lock.note"));
+  t.teardown(() => holder && fs.closeSync(holder.file));
+  lockFolder(data)();
+  t.same(fs.readdirSync(data), ["lock.note"]);
+});
+
+t.test("a Node that cannot delete paths beyond ASCII gets no such data folder", { skip }, async (t) => {
+  const [plain, accented] = [newFolder(), fs.mkdtempSync(join(root, "Jörg-"))];
+  const lock = (node: string, data: string): void => {
+    t.intercept(process.versions, "node", { value: node });
+    lockFolder(data)();
+  };
+  for (const node of ["23.0.0", "24.0.0", "24.13.0", "25.3.0"]) {
+    t.throws(() => lock(node, accented), { code: "invalid", message: /cannot delete files.*24\.13\.1/ }, node);
+    lock(node, plain);
+  }
+  t.same(fs.readdirSync(accented), []);
+  for (const node of ["22.22.0", "24.13.1", "24.14.0", "25.4.0", "26.0.0"]) lock(node, accented);
 });
 
 t.test("tokens change, and a trace loses no line while another program reads it", { skip }, async (t) => {

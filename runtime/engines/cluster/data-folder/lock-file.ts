@@ -33,6 +33,7 @@ import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
+import { requireDeletable } from "../../../validation/deletable-paths.js";
 import { FILE, isAlive, mayBeElsewhere, NOTE_COPY, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
 
 /** The owner of a folder. */
@@ -61,6 +62,7 @@ const held = new Map<string, Taken>();
  */
 export function lockFolder(folder: string, name = FILE): () => void {
   const path = join(folder, name);
+  requireDeletable(folder);
   for (;;) {
     const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
     if (!("file" in found)) throw inUse(folder, found);
@@ -226,8 +228,10 @@ function writeNote({ path, file, note }: Taken): void {
   try {
     write(file);
     if (process.platform !== "win32") return;
-    const copy = retryHeldSync(() => openSync(path + NOTE_COPY, constants.O_RDWR | constants.O_CREAT));
     // Without the copy, commands do not find the server, but the lock holds.
+    const openCopy = (): number => openSync(path + NOTE_COPY, constants.O_RDWR | constants.O_CREAT);
+    const copy = tryOr(undefined, () => retryHeldSync(openCopy));
+    if (copy === undefined) return;
     tryOr(0, () => write(copy));
     closeSync(copy);
   } catch (error) {
