@@ -9,11 +9,11 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, rmSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
-import { flushFolder, handOver, isOutOfSpace, readDurably, unlessHeld } from "./system.js";
+import { flushFolder, handOver, isOutOfSpace, readDurably, removeSync, unlessHeld } from "./system.js";
 
 /** The last frame of an incarnation's journal that the environment holds. */
 export type JournalPlace = { epoch: number; number: number };
@@ -235,7 +235,7 @@ function removeJournals(folder: string, upTo: number): void {
   for (const name of readdirSync(folder)) {
     const epoch = Number(NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
     // On Windows, a reader may still hold the journal. Then a later incarnation removes it.
-    if (epoch <= upTo) unlessHeld(() => rmSync(join(folder, name), { force: true }));
+    if (epoch <= upTo) unlessHeld(() => removeSync(join(folder, name), { force: true }));
   }
 }
 

@@ -1,12 +1,12 @@
 /** Run or imported, puts all programs that we ship into few files, unless they are made of what is here. */
 
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
 import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/support/entry-files.js";
 import { VERSION } from "../../runtime/support/version.js";
-import { removePath, replaceFile } from "../../storage/system.js";
+import { removePath, removeSync, replaceFile } from "../../storage/system.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
 import { chunksLoadedOnce, requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
@@ -103,7 +103,7 @@ async function bundleAll(): Promise<void> {
   writeFileSync(join(made, "licenses.txt"), includedLicences());
   selectDeclarations(COMPILED, CLIENT);
   writeFileSync(join(made, MADE_OF), digest);
-  rmSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
+  removeSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
   // Whoever begins a node meanwhile finds the bundles whole.
   removePath(place);
   replaceFile(made, place);

@@ -4,10 +4,11 @@
  */
 
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { digestOf, MADE_OF } from "../../runtime/support/entry-files.js";
+import { removeSync, replaceFile } from "../../storage/system.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 const DIST = fileURLToPath(COMPILED);
@@ -45,9 +46,9 @@ export async function bundleTests(): Promise<void> {
   await bundleProduct(copyTests(made), made);
   writeFileSync(join(made, MADE_OF), digest);
   // Another run may be loading modules, so the folder is missing only between two renames.
-  if (existsSync(BUNDLED)) renameSync(BUNDLED, `${made}-old`);
-  renameSync(made, BUNDLED);
-  rmSync(`${made}-old`, { recursive: true, force: true });
+  if (existsSync(BUNDLED)) replaceFile(BUNDLED, `${made}-old`);
+  replaceFile(made, BUNDLED);
+  removeSync(`${made}-old`, { recursive: true, force: true });
 }
 
 /** Returns the modules of the product that the tests import. */

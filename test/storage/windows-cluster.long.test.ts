@@ -19,7 +19,7 @@ import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 import { playWindows, NO_WINDOWS_RULES as skip, UNMOVABLE } from "./windows-rules.js";
 
-const root = join(temporaryFolder(t), "windows");
+const root = join(temporaryFolder(t), "Jörg");
 if (!skip) playWindows(root);
 
 const BYTES = Buffer.alloc(1_500_000, "tea");
@@ -138,20 +138,6 @@ t.test("a folder is locked and unlocked although the copy of its note cannot be 
   t.teardown(() => holder && fs.closeSync(holder.file));
   lockFolder(data)();
   t.same(fs.readdirSync(data), ["lock.note"]);
-});
-
-t.test("a Node that cannot delete paths beyond ASCII gets no such data folder", { skip }, async (t) => {
-  const [plain, accented] = [newFolder(), fs.mkdtempSync(join(root, "Jörg-"))];
-  const lock = (node: string, data: string): void => {
-    t.intercept(process.versions, "node", { value: node });
-    lockFolder(data)();
-  };
-  for (const node of ["23.0.0", "24.0.0", "24.13.0", "25.3.0"]) {
-    t.throws(() => lock(node, accented), { code: "invalid", message: /cannot delete files.*24\.13\.1/ }, node);
-    lock(node, plain);
-  }
-  t.same(fs.readdirSync(accented), []);
-  for (const node of ["22.22.0", "24.13.1", "24.14.0", "25.4.0", "26.0.0"]) lock(node, accented);
 });
 
 t.test("tokens change, and a trace loses no line while another program reads it", { skip }, async (t) => {

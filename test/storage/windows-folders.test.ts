@@ -14,7 +14,7 @@ import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 import { playWindows, NO_WINDOWS_RULES as skip, UNMOVABLE } from "./windows-rules.js";
 
-const root = join(temporaryFolder(t), "windows");
+const root = join(temporaryFolder(t), "Jörg");
 if (!skip) playWindows(root);
 
 const NAMES = ["index.html", "style.css"];

@@ -7,19 +7,23 @@ import { Spool } from "../export/spool.js";
 import type { FoundObject } from "./objects.js";
 
 const BEYOND_ASCII = /\P{ASCII}/u;
+/** The objects of one write to the temporary file. A line of a large file has more than 1 MiB. */
+const BATCH = 32;
 
 /** After a garbled sample, the objects wait in a temporary file until it is certain that none of them has suffered. */
 export async function* unlessGarbled(objects: AsyncIterable<FoundObject>): AsyncGenerator<FoundObject> {
   let held: { sample: string; spool: Spool<FoundObject> } | undefined;
+  const batch: FoundObject[] = [];
   try {
     for await (const found of objects) {
       const sample = garbledSampleIn(found);
       if (sample !== undefined) held ??= { sample, spool: await Spool.create() };
       else if (held && mayBeGarbled(found, held.sample)) throw refusal(found.number, held.sample);
-      if (held) await held.spool.add([found]);
-      else yield found;
+      if (!held) yield found;
+      else if (batch.push(found) === BATCH) await held.spool.add(batch.splice(0));
     }
     if (held) yield* held.spool.items();
+    yield* batch;
   } finally {
     await held?.spool.close();
   }

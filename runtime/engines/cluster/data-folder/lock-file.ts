@@ -33,7 +33,6 @@ import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
-import { requireDeletable } from "../../../validation/deletable-paths.js";
 import { FILE, isAlive, mayBeElsewhere, NOTE_COPY, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
 
 /** The owner of a folder. */
@@ -62,7 +61,6 @@ const held = new Map<string, Taken>();
  */
 export function lockFolder(folder: string, name = FILE): () => void {
   const path = join(folder, name);
-  requireDeletable(folder);
   for (;;) {
     const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
     if (!("file" in found)) throw inUse(folder, found);
