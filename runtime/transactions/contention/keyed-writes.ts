@@ -68,7 +68,7 @@ export class KeyedWrites {
     const { id, deadline } = write;
     // An engine can lose or drop an abort before the record expires, and would then run the first attempt again.
     const earlier = await this.#earlier(write);
-    if (earlier) return earlier;
+    if (earlier) return withPosition(write, earlier);
     if (!this.#aborted.get(id)) {
       const first = await this.#first(write);
       if (!(await this.#leavesKeyUnused(first))) return first;
@@ -118,6 +118,14 @@ export class KeyedWrites {
       return { outcome: "unknown", txn: id, why: error.why };
     }
   }
+}
+
+/** The record has no position, but the cluster repeats the whole result as long as it keeps the outcome. */
+async function withPosition(write: Write, recorded: Result): Promise<Result> {
+  if (recorded.outcome !== "committed" || recorded.txn !== write.id) return recorded;
+  // The check of the record prevents a second commit.
+  const repeated = await withRecord(write, write.id).catch(() => undefined);
+  return repeated?.outcome === "committed" ? repeated : recorded;
 }
 
 function withoutRecord({ operations, options, deadline, send }: Write): Promise<Result> {
