@@ -264,7 +264,8 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 }
 
 /** Causes that Ayes treats differently from others with the same code. They are internal, and never leave the process. */
-export type Reason = "standby" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads" | "statement-timeout";
+export type Reason =
+  "standby" | "open-transaction" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads" | "statement-timeout";
 
 /**
  * How long a transient failure usually lasts. Each caller retries up to the duration that it can wait for.
@@ -299,6 +300,8 @@ export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorC
   standby: { lasts: "seconds" },
   // A database usually stays read-only for longer than any deadline.
   "read-only": { lasts: "minutes" },
+  // A call fails at once, because its caller may hold that transaction open. Watches and workers wait for its end.
+  "open-transaction": { lasts: "minutes" },
   // SQL that slips its own COMMIT past an adapter commits what came before it. A retry would commit that again.
   "ended-early": { mayHaveWritten: true },
   // This is our own limit. When the limit was the application's, its error is thrown as it is.

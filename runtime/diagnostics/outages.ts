@@ -1,6 +1,6 @@
 /** Reports the failures of background loops: once for each outage, however many loops it affects and however often they retry. */
 
-import { type AyesError, asAyesError, causeOf } from "../api/errors.js";
+import { type AyesError, asAyesError, causeOf, reasonOf } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 
@@ -10,8 +10,8 @@ const TRANSIENT_BACKOFF: Backoff = { firstMs: 250, maxMs: 5000 };
 const REFUSED_BACKOFF: Backoff = { firstMs: 250, maxMs: 30_000 };
 
 /** Whether a request was refused for a reason that lasts until an administrator acts, such as a missing privilege. */
-export function isRefusal({ kind }: AyesError): boolean {
-  return kind === "request" || kind === "rule";
+export function isRefusal({ kind, why }: AyesError): boolean {
+  return (kind === "request" || kind === "rule") && reasonOf(why) !== "open-transaction";
 }
 
 export class Outages {

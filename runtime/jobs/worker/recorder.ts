@@ -78,7 +78,7 @@ export class Recorder {
     this.#health.failed(error, startedAt);
     const delayMs = backoffMs(BACKOFF, failures);
     const isOverdue = this.mayGiveUp && performance.now() + delayMs >= startedAt + PATIENCE_MS;
-    if (error.kind === "request" || error.code === "closed" || isOverdue) {
+    if ((error.kind === "request" && isRefusal(error)) || error.code === "closed" || isOverdue) {
       for (const { resolve } of batch) resolve("failed");
       return;
     }

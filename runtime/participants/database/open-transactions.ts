@@ -3,7 +3,7 @@
  * Ayes, because a script may send BEGIN and COMMIT through the pool, and closing the connection would lose its rows.
  */
 
-import { AyesError, sentences } from "../../api/errors.js";
+import { AyesError, because, sentences } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { warnOnce } from "../../diagnostics/warnings.js";
 
@@ -47,7 +47,10 @@ export class OpenTransactions {
         skipped.push(connection);
         this.#heldCount += 1;
         if (isShared || (poolSize > 0 && this.#heldCount >= poolSize))
-          throw new AyesError("invalid", `${FOUND}, and the pool has no other. Nothing was written`, { next: END_IT });
+          throw new AyesError("invalid", `${FOUND}, and the pool has no other. Nothing was written`, {
+            next: END_IT,
+            ...because("open-transaction"),
+          });
         if (!this.#reported.has(key)) this.warn(sentences(`${FOUND}, so Ayes does not use that connection`, END_IT));
         this.#reported.add(key);
         connection = await takeUntil(take, until);
