@@ -100,18 +100,21 @@ export const stores: Check = {
     const { requireMounted } = await import("../../../runtime/engines/cluster/maintenance/folder-checks.js");
     const options = openOptionsIn({ ...flags, record: undefined });
     checkSettings(options);
-    if (flags.record !== undefined && (existsSync(flags.record) || !allows(dirname(flags.record), constants.W_OK)))
+    // A running cluster has passed the checks of a start, and has created its recording.
+    const record = owner ? undefined : flags.record;
+    if (record !== undefined && (existsSync(record) || !allows(dirname(record), constants.W_OK)))
       return [
         {
-          says: `the recording ${flags.record} cannot be created`,
+          says: `the recording ${record} cannot be created`,
           fix: "pass a new file in a writable folder to --record",
         },
       ];
     if (existsSync(join(folder, PARTICIPANT_FILE))) return ofParticipant(folder);
     if (options.mustExist) requireMounted(folder);
     if (!holdsShape(folder)) return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
-    requireStartable(folder, readShape(folder, options), options);
+    const shape = readShape(folder, options);
     if (owner) return failingNodes(folder);
+    requireStartable(folder, shape, options);
     const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
