@@ -64,9 +64,9 @@ export class Share {
     return true;
   }
 
-  /** Counts an event that has to wait for its client. */
+  /** Counts an event that has to wait for its client. One backlog can take half of the budget, which is at most 128 MiB. */
   tryQueue(bytes: number): boolean {
-    return this.#bytes < ANSWERS_BYTES / 2 && this.tryAdd(bytes, BACKLOGS_BYTES);
+    return this.#bytes < MEMORY_BYTES / 2 && this.tryAdd(bytes, BACKLOGS_BYTES);
   }
 
   /** Waits until `tryAdd` succeeds. Rejects with `closed` if the client has left, because nothing may be read for it without room. */

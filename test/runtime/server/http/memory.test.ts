@@ -31,6 +31,14 @@ t.test("a backlog has some room while stalled streams have taken all of theirs",
   t.notOk(recording.tryQueue(0.1 * MEMORY_BYTES));
 });
 
+t.test("a backlog can take half of the budget", async (t) => {
+  const recording = new Share();
+  t.teardown(() => recording.end());
+  let bytes = 0;
+  while (recording.tryQueue(MIB)) bytes += MIB;
+  t.equal(bytes / MIB, Math.ceil(MEMORY_BYTES / MIB / 2));
+});
+
 t.test("unread streams of a mounted dashboard take no room from other requests", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   await app.put("large", "x".repeat(500_000));
