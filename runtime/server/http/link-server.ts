@@ -166,6 +166,8 @@ export class ServedLink {
     this.#cost += cost;
     const piece = PIECES.has(method) ? new Share() : undefined;
     const room = piece?.add(CHUNK_BYTES, () => this.#socket.destroyed);
+    // Backups that wait for their turn must not keep the room that the running backups need.
+    if (method === "readBackup") room?.then(() => piece?.end()).catch(() => undefined);
     void (room ? room.then(() => this.#run(method, args)) : this.#run(method, args))
       .then(
         (ok): Reply => ({ id, ok }),

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
-import { AyesError } from "../../../../api/errors.js";
 import { Semaphore } from "../../../../async/semaphore.js";
 import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
 import { shareOfMemory } from "../../../../support/machine-memory.js";
@@ -34,9 +33,11 @@ export type BackupServiceOptions = {
 const SERVING_WITHIN_MS = 60_000;
 /** Each backup has a process that reads its pages, and keeps it for as long as its reader takes. */
 const MAX_BACKUPS = shareOfMemory(1 / 128, 4, 64);
-/** Further backups wait. The wait is shorter than a client's deadline for a piece, and ends a deadlock of a reader with itself. */
-const MAX_WAITING = 64;
-const WAIT_MS = 9 * 60_000;
+/**
+ * Further backups wait, but one of them starts whenever all running backups have stood still for this long. Their readers may have
+ * abandoned them, or may be waiting for the next backup.
+ */
+const STALLED_MS = 60_000;
 const POLL_MS = 100;
 
 export class BackupService implements Keeping {
@@ -44,7 +45,8 @@ export class BackupService implements Keeping {
   readonly #contents: KeptContents;
   readonly #compactions = new Semaphore(1);
   #backups = 0;
-  #waiting = 0;
+  /** When a backup last started or produced a piece. */
+  #advancedAt = 0;
 
   constructor(options: BackupServiceOptions) {
     this.#options = options;
@@ -60,7 +62,10 @@ export class BackupService implements Keeping {
     const writer = new BackupWriter();
     try {
       const parts = { ...this.#options, task, contents: this.#contents };
-      for await (const entry of backupOf(parts)) yield writer.encode(entry);
+      for await (const entry of backupOf(parts)) {
+        this.#advancedAt = performance.now();
+        yield writer.encode(entry);
+      }
       yield writer.end();
     } finally {
       this.#backups -= 1;
@@ -69,19 +74,12 @@ export class BackupService implements Keeping {
   }
 
   async #takeSlot(): Promise<void> {
-    const until = performance.now() + (this.#waiting < MAX_WAITING ? WAIT_MS : 0);
-    while (this.#backups >= MAX_BACKUPS) {
-      if (performance.now() >= until) {
-        throw new AyesError("overloaded", `this machine has memory for ${MAX_BACKUPS} backups or exports at a time`, {
-          next: "try again when one of them has finished",
-        });
-      }
-      this.#waiting += 1;
+    while (this.#backups >= MAX_BACKUPS && performance.now() - this.#advancedAt < STALLED_MS) {
       await sleep(POLL_MS);
-      this.#waiting -= 1;
       this.#options.checkOpen();
     }
     this.#backups += 1;
+    this.#advancedAt = performance.now();
   }
 
   async compact(node?: string): Promise<Compacted[]> {
