@@ -28,6 +28,8 @@ export type Program = {
   rows?: string;
   /** Whether the runtime may end the process before the program has finished. */
   mayCrash?: true;
+  /** Whether the program takes seconds of processor time, so that it runs in turns with the other such programs. */
+  isCostly?: true;
   run(scene: Scene): Promise<unknown>;
 };
 

@@ -9,7 +9,7 @@ import { HAS_LIBRARIES } from "../combinations/client.js";
 import { ROOT, textOf } from "../documents/pages.js";
 import { skipWithout } from "../requirements.js";
 import { NO_HISTORY, type Release, releasedPackage } from "../runtime/released.js";
-import { takesAll } from "../sample.js";
+import { sample, takesAll } from "../sample.js";
 import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../servers/pgbouncer-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
@@ -22,7 +22,7 @@ import { PROGRAMS, type ProgramName } from "./programs.js";
 const ENTRY = fileURLToPath(new URL("./program-entry.js", import.meta.url));
 const NO_LIBRARIES = skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 const skip = NO_HISTORY || NO_LIBRARIES || NO_POSTGRES || NO_PGBOUNCER || NO_MARIADB;
-const PROGRAM_LIMIT_MS = 150_000;
+const PROGRAM_LIMIT_MS = takesAll ? 600_000 : 150_000;
 
 type Servers = { postgres: PostgresServer; pooler: PgBouncerServer; mariadb: MariadbServer };
 type Run = { observed: string[]; hasFinished: boolean; stderr: string };
@@ -87,7 +87,9 @@ t.test("programs", { skip }, async (t) => {
   const [postgres, mariadb] = await Promise.all([PostgresServer.start(), MariadbServer.start()]);
   const servers = { postgres, mariadb, pooler: await PgBouncerServer.start(postgres, "transaction", 4) };
   t.teardown(() => Promise.all(Object.values(servers).map((server) => server.stop())));
-  for (const name of Object.keys(PROGRAMS) as ProgramName[]) {
+  const names = Object.keys(PROGRAMS) as ProgramName[];
+  const costly = names.filter((name) => "isCostly" in PROGRAMS[name]);
+  for (const name of [...names.filter((one) => !costly.includes(one)), ...sample(costly, { stride: 4 })]) {
     await t.test(name, async (t) => {
       const observeWith = async (release: Release) =>
         (await runWith(t, servers, name, await releasedPackage(release))).observed;

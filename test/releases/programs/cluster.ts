@@ -1,15 +1,8 @@
 /** Programs that use a cluster: through `connect`, in their own process, and from the command line. */
 
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { createInterface } from "node:readline";
+import { command, withServer } from "../commands.js";
 import { onPostgres, outcomeOf, type Program, QUIET, type Scene, SLOW, type Untyped } from "../program.js";
-
-const AYES = "node_modules/ayes/dist/bundled/cli-main.cjs";
-
-/** Of these fields, only the type is compared. They hold generated ids, times, or the wording of a message. */
-const VARYING = /^(txn|version|position|cluster|message|detail|next|says|waited|ms|\w+Ms|\w+At)$/;
 
 const COMMANDS = [
   "put stock 10",
@@ -29,21 +22,6 @@ const COMMANDS = [
   "jobs remove mails --group ann",
   "put stock",
 ];
-
-async function withServer(use: (url: string) => Promise<unknown>) {
-  const words = "up --data data --replicas 1 --port 0 --json --log-level silent".split(" ");
-  const server = spawn(process.execPath, [AYES, ...words], { stdio: ["ignore", "pipe", "inherit"] });
-  process.once("exit", () => server.kill()).once("SIGTERM", () => process.exit(1));
-  const [line] = await once(createInterface(server.stdout), "line");
-  await use(JSON.parse(line).ready);
-  server.kill();
-  await once(server, "exit");
-}
-
-function factsIn(output: string): unknown[] {
-  const lines = output.split("\n").filter((line) => line.startsWith("{"));
-  return lines.map((line) => JSON.parse(line, (name, value) => (VARYING.test(name) ? typeof value : value)));
-}
 
 async function useKeys({ see }: Scene, app: Untyped) {
   const watch = app.watch({ prefix: "stock/" });
@@ -105,11 +83,7 @@ export const CLUSTER_PROGRAMS = {
         for (const group of ["ann", "bob"]) await app.send("mails", null, { group });
         await app.put("sold", true, { ...SLOW, id: "sale" });
         await app.close();
-        for (const command of COMMANDS) {
-          const words = [AYES, ...command.split(" "), "--json", "--url", url];
-          const { status, stdout, stderr } = spawnSync(process.execPath, words, { encoding: "utf8" });
-          see(command, [status, factsIn(stdout), factsIn(stderr)]);
-        }
+        for (const line of COMMANDS) see(line, command(`${line} --url ${url}`));
       }),
   },
 } satisfies Record<string, Program>;
