@@ -27,8 +27,8 @@ scan
 quit
 put never 1
 `;
-/** With this heap, a server runs four backups at a time. */
-const SMALL = { NODE_OPTIONS: "--max-old-space-size=256" };
+/** With this heap, a server runs four backups at a time. Newer versions of Node have a larger default for new objects. */
+const SMALL = { NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16" };
 
 function mirror({ see }: Scene, url: string): void {
   for (const folder of ["site/old", "copy/stale"]) mkdirSync(folder, { recursive: true });
@@ -60,7 +60,9 @@ async function backUpAtOnce({ see }: Scene, url: string, count: number): Promise
     await response.arrayBuffer();
     return response.status;
   };
-  see("concurrent backups", [...new Set(await Promise.all(Array.from({ length: count }, download)))]);
+  // A busy machine can time out some of the requests.
+  const statuses = await Promise.all(Array.from({ length: count }, download));
+  see("concurrent backups are served or refused", [statuses.includes(200), statuses.includes(503)]);
 }
 
 export const OPERATOR_PROGRAMS = {

@@ -36,6 +36,7 @@ async function pourBackup(
   pieces: AsyncIterator<Uint8Array>,
   patienceMs: number,
 ): Promise<Response> {
+  outgoing.once("close", () => pieces.return?.().catch(() => undefined));
   try {
     const headers = { "content-type": "application/octet-stream", "cache-control": "no-store" };
     await sendPieces(outgoing, { status: 200, headers }, pieces, patienceMs);

@@ -24,7 +24,8 @@ const skip = process.platform !== "linux" && "it reads the server's memory from 
 
 const limits = ["--max-connections-per-source", "5000", "--max-streams", "5000"];
 const server = await startAyes(temporaryFolder(t), ["up", "--port", "0", "--replicas", "1", ...limits], {
-  NODE_OPTIONS: "--max-old-space-size=256",
+  // Newer versions of Node have more room for new objects, and the server would take that for a larger machine.
+  NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16",
 });
 const url = new URL(server.ready.trim().replace("ready ", ""));
 const app = await connect(url.origin, { aborts: "throw" });

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
+import { AyesError } from "../../../../api/errors.js";
 import { Semaphore } from "../../../../async/semaphore.js";
 import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
 import { shareOfMemory } from "../../../../support/machine-memory.js";
@@ -53,11 +54,23 @@ export class BackupService implements Keeping {
     this.#contents = new KeptContents(options.supervisor);
   }
 
-  async *backup(): AsyncGenerator<Uint8Array> {
+  /** A generator runs `return` only after a pending `next`, so a reader that leaves would otherwise wait for its turn and use it. */
+  backup(): AsyncGenerator<Uint8Array> {
+    let hasLeft = false;
+    const pieces = this.#pieces(() => hasLeft);
+    const end = pieces.return.bind(pieces);
+    pieces.return = (value) => {
+      hasLeft = true;
+      return end(value);
+    };
+    return pieces;
+  }
+
+  async *#pieces(hasLeft: () => boolean): AsyncGenerator<Uint8Array> {
     const { tasks, checkOpen } = this.#options;
     checkOpen();
     await this.#options.repairs?.requireAgreement();
-    await this.#takeSlot();
+    await this.#takeSlot(hasLeft);
     const task = tasks.begin({ kind: "backup" });
     const writer = new BackupWriter();
     try {
@@ -73,10 +86,11 @@ export class BackupService implements Keeping {
     }
   }
 
-  async #takeSlot(): Promise<void> {
+  async #takeSlot(hasLeft: () => boolean): Promise<void> {
     while (this.#backups >= MAX_BACKUPS && performance.now() - this.#advancedAt < STALLED_MS) {
       await sleep(POLL_MS);
       this.#options.checkOpen();
+      if (hasLeft()) throw new AyesError("closed", "the backup was closed before it started");
     }
     this.#backups += 1;
     this.#advancedAt = performance.now();
