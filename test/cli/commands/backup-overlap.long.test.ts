@@ -81,6 +81,13 @@ t.test("a cancelled or killed run harms no other run, and its draft does not sta
   t.same(readdirSync(folder).sort(), [recent, "nightly", "other"]);
 });
 
+t.test("a backup replaces a symbolic link that leads nowhere", async (t) => {
+  const file = join(temporaryFolder(t), "latest");
+  fs.symlinkSync("deleted", file);
+  await writeBackup(pieces("a"), file);
+  t.equal(readFileSync(file, "utf8"), "aa");
+});
+
 t.test("a folder that cannot be flushed causes a warning", async (t) => {
   const file = join(temporaryFolder(t), "nightly");
   refuse(t, "fsyncSync", "EINVAL");

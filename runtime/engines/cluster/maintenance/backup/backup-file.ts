@@ -1,7 +1,7 @@
 /** Writes a backup to a file. It gets its name only when all of it is on disk, and is removed if that fails. */
 
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, resolve as resolvePath } from "node:path";
 import { flushFolder, publishFile, removeFile, unlessHeld } from "../../../../../storage/system.js";
@@ -42,6 +42,8 @@ export async function writeBackup(
     }
     await handle.sync();
     await handle.close();
+    // A symbolic link to a backup that was deleted holds no data, and gives way.
+    if (!existsSync(file) && lstatSync(file, { throwIfNoEntry: false })?.isSymbolicLink()) removeFile(file);
     publishFile(draft, file);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") requireNew(path);
