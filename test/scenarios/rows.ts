@@ -21,6 +21,6 @@ export const ROWS: readonly Row[] = [...textOf(PAGE).matchAll(/^\|[^|]*\| (.+\.)
 export function testsOf({ words }: Row): string[] {
   const files = readdirSync(join(ROOT, "test/scenarios")).map((name) => `test/scenarios/${name}`);
   return files.filter((file) =>
-    [...textOf(file).matchAll(/^requirement\("(.+?)"/gm)].some(([, beginning = ""]) => words.startsWith(beginning)),
+    [...textOf(file).matchAll(/^requirement\(\s*"(.+?)"/gm)].some(([, beginning = ""]) => words.startsWith(beginning)),
   );
 }

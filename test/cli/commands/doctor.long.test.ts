@@ -45,6 +45,8 @@ async function look(check: Check, about: Partial<Deployment> = {}): Promise<Chec
 function copyFor(t: Test): string {
   const copy = join(temporaryFolder(t), "copy");
   cpSync(data, copy, { recursive: true });
+  // Since Node 22, `cpSync` does not copy the mode of a folder.
+  chmodSync(copy, 0o700);
   return copy;
 }
 

@@ -18,7 +18,7 @@ let overlooked = 0;
 process.removeAllListeners("warning").on("warning", (warning: NodeJS.ErrnoException) => {
   if (warning.code === "AYES_OVERLOOKED") overlooked += 1;
   // The calls close the server and crash nodes. A worker reports such an outage once it has lasted for five seconds.
-  else if (warning.code !== "AYES_JOB" || !/cannot connect to|did not respond within/.test(warning.message))
+  else if (warning.code !== "AYES_JOB" || !/cannot connect to|did not respond within|is down/.test(warning.message))
     heard.push(warning);
 });
 process.on("unhandledRejection", (reason) => heard.push(reason));
