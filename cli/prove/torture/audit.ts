@@ -1,6 +1,7 @@
 /** Checks what a cluster that has stopped leaves behind: its stores, strange files, and processes that still have it open. */
 
 import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { isEnd, type LogRecord } from "../../../actors/record.js";
 import { homeOf } from "../../../actors/transaction.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
@@ -78,7 +79,9 @@ const KNOWN =
 /** Files and folders that do not belong in the data folder of a closed cluster. */
 export function strayFiles(data: string): string[] {
   const names = readdirSync(data, { recursive: true, encoding: "utf8" });
-  return names.map((name) => name.replaceAll("\\", "/")).filter((name) => !KNOWN.test(name));
+  // A cluster that has stopped cleanly leaves its lock file blank.
+  const isReleased = (name: string): boolean => name === "lock" && readFileSync(join(data, name), "utf8").trim() === "";
+  return names.map((name) => name.replaceAll("\\", "/")).filter((name) => !KNOWN.test(name) && !isReleased(name));
 }
 
 /** Other processes that have a file of this folder open (where the system tells). */

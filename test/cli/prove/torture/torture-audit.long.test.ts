@@ -70,6 +70,8 @@ t.test("an honest cluster, then a row of one replica that differs", async (t) =>
   t.match(check(), [/^n2 and n1 hold different data: list\/7 is \["\[1\]","somebody"\] and absent$/]);
   writeFileSync(join(run.data, "nodes", "n1", "mark.draft"), "");
   t.same(strayFiles(run.data), ["nodes/n1/mark.draft"]);
+  writeFileSync(join(run.data, "lock"), '{"pid":1}');
+  t.same(strayFiles(run.data).sort(), ["lock", "nodes/n1/mark.draft"], "a lock that was not released");
 });
 
 t.test("money that appears, and a transfer that never was, on all replicas alike", async (t) => {
