@@ -47,9 +47,10 @@ export class IdleConnections {
   /** Without `autocommit`, each query of the application leaves a transaction, so skipping those would exhaust the pool. */
   async #isLeftOpen(connection: DriverConnection): Promise<boolean> {
     await connection.ask("do 0");
-    const status = connection.status() ?? 0;
-    if (!(status & IN_TRANSACTION)) return false;
-    if (status & AUTOCOMMIT) return true;
+    if (!((connection.status() ?? 0) & IN_TRANSACTION)) return false;
+    // MySQL sets the flag for autocommit even in a session that has inherited the global value 0.
+    const [[autocommit] = []] = await connection.ask("select @@autocommit limit 1");
+    if (Number(autocommit) === 1) return true;
     if (!this.#hasReported) this.#open.reportRollback("the connection has no autocommit");
     this.#hasReported = true;
     await connection.ask("rollback and no chain no release");
