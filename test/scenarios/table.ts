@@ -14,7 +14,8 @@ export function requirement(
 ): void {
   const [row, another] = ROWS.filter(({ words }) => words.startsWith(beginning));
   if (!row || another) throw new Error(`Exactly one row of ${PAGE} must begin with "${beginning}".`);
-  t.test(`requirement: ${row.words}`, options, async (t) => {
+  // A filter of tap writes `skip` into the options, which several rows may share.
+  t.test(`requirement: ${row.words}`, { ...options }, async (t) => {
     const left = [...row.commands];
     await check(t, () => {
       const command = left.shift();
