@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 
 export const TURN_FILE = ".ci/turn";
-/** An expensive file runs in one of this many consecutive gates. */
+/** A file that takes turns runs in one of this many consecutive gates. */
 export const TURNS = 3;
 
 /** Vitest runs this file from its source, and everything else runs it from `dist`. */

@@ -8,7 +8,7 @@ import type { Ended } from "./test-file.js";
 export type Cost = Pick<Ended, "file" | "workedMs" | "tookMs">;
 
 const FILES_NAMED = 20;
-const SHORT_LIST = readList("short-suite.txt");
+const SHORT_LIST = readFileSync(new URL("../../../test/runner/short-suite.txt", import.meta.url), "utf8");
 /** The median of fewer files says too little about the speed of the machine. */
 const FEWEST_COMPARED = 20;
 /** A file has outgrown the short suite if it takes this much longer than its line says. Smaller differences are noise. */
@@ -16,9 +16,6 @@ const TOLERANCE = { factor: 1.5, seconds: 2 };
 
 /** The files of `npm test`, each with its measured processor time in seconds. */
 export const SHORT_SUITE: ReadonlyMap<string, number> = costsIn(SHORT_LIST);
-
-/** The files that take turns in the gate although their names do not mark them as long, in the same form. */
-export const EXPENSIVE_FILES: ReadonlyMap<string, number> = costsIn(readList("expensive.txt"));
 
 /** The files of the short suite that start a cluster. The gate runs them a second time, with late commits. */
 export const SHORT_CLUSTER_FILES: readonly string[] = SHORT_LIST.match(/\S+(?= cluster$)/gm) ?? [];
@@ -64,10 +61,6 @@ export function costLines(costs: readonly Cost[]): string[] {
     `the ${files.length} most expensive files, with their processor time and their elapsed time:`,
     ...files.map(({ file, workedMs, tookMs }) => `${column(workedMs)}${column(tookMs)}  ${file}`),
   ];
-}
-
-function readList(name: string): string {
-  return readFileSync(new URL(`../../../test/runner/${name}`, import.meta.url), "utf8");
 }
 
 function costsIn(list: string): Map<string, number> {

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
 import { seedOf } from "../turn.js";
-import { EXPENSIVE_FILES, SHORT_SUITE } from "./costs.js";
+import { SHORT_SUITE } from "./costs.js";
 import { changedSinceRaise, NODES, type Pass, passesOf } from "./gate.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -34,10 +34,11 @@ t.test("any three consecutive numbers reach every file, and no single number doe
   }
 });
 
-t.test("each file of expensive.txt exists, and runs in one turn of three", async (t) => {
+t.test("a file runs in every gate or in one turn of three, whatever its name", async (t) => {
   const turns = [0, 1, 2].map((turn) => filesOf(gate(turn)));
-  const counts = [...EXPENSIVE_FILES.keys()].map((file) => turns.filter((files) => files.includes(file)).length);
-  t.same([...new Set(counts)], [1]);
+  const countOf = (file: string) => turns.filter((files) => files.includes(file)).length;
+  t.same([...new Set(FILES.map(countOf))].sort(), [1, 3]);
+  t.same(["test/contract/store.test.ts", "test/failover/moving.long.test.ts"].map(countOf), [1, 1]);
 });
 
 t.test("a file that takes turns meets consecutive seeds, so its samples reach every case", async (t) => {
@@ -55,7 +56,7 @@ t.test("every gate has the files that guard most, and runs the short suite's clu
     "formats/",
   ];
   places.push("machines/advice/", "workload/cluster.", "workload/postgres.", "runtime/server/access/");
-  places.push("compat/solutions.");
+  places.push("compat/solutions.", "documents/reference.", "documents/security.");
   for (const place of places) {
     const wanted = FILES.filter((file) => file.startsWith(`test/${place}`));
     const missing = NUMBERS.flatMap((turn) => wanted.filter((file) => !nodesOf(gate(turn), file).length));

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { LIBRARIES_NODE } from "../requirements.js";
 import { TURN_FILE, TURNS } from "../turn.js";
-import { EXPENSIVE_FILES, SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
+import { SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
 
 /** The supported major versions, oldest first. Their count must share no factor with `TURNS`, so that each meets every turn. */
 export const NODES: readonly number[] = [20, 22, 24, 26];
@@ -17,8 +17,8 @@ const ALWAYS = [
   /^test\/workload\/(cluster|postgres)\./,
   /^test\/compat\/solutions\./,
   /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
+  /^test\/documents\/(?!.*\.long\.)/,
 ];
-const LONG = /\.long\.test\.ts$|^test\/examples\/projects\//;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
 /** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */
@@ -63,8 +63,7 @@ export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }
 
 /** A hash of the path keeps a file in its turn when other files are added, so any `TURNS` consecutive numbers reach it. */
 function isDue(file: string, turn: number): boolean {
-  const isExpensive = LONG.test(file) || EXPENSIVE_FILES.has(file);
-  if (SHORT_SUITE.has(file) || !isExpensive || ALWAYS.some((pattern) => pattern.test(file))) return true;
+  if (SHORT_SUITE.has(file) || ALWAYS.some((pattern) => pattern.test(file))) return true;
   return createHash("sha256").update(file).digest().readUInt32BE(HASH_OFFSET) % TURNS === turn % TURNS;
 }
 
