@@ -44,14 +44,19 @@ export class IdleConnections {
     };
   }
 
-  /** Without `autocommit`, each query of the application leaves a transaction, so skipping those would exhaust the pool. */
+  /**
+   * Without `autocommit`, each query of the application leaves a transaction, and with a `completion_type` of CHAIN each COMMIT does.
+   * Skipping those connections would exhaust the pool.
+   */
   async #isLeftOpen(connection: DriverConnection): Promise<boolean> {
     await connection.ask("do 0");
     if (!((connection.status() ?? 0) & IN_TRANSACTION)) return false;
     // MySQL sets the flag for autocommit even in a session that has inherited the global value 0.
-    const [[autocommit] = []] = await connection.ask("select @@autocommit limit 1");
-    if (Number(autocommit) === 1) return true;
-    if (!this.#hasReported) this.#open.reportRollback("the connection has no autocommit");
+    const [[autocommit, completion] = []] = await connection.ask("select @@autocommit, @@completion_type limit 1");
+    const hasAutocommit = Number(autocommit) === 1;
+    if (hasAutocommit && String(completion) !== "CHAIN") return true;
+    const why = hasAutocommit ? "completion_type makes each COMMIT begin one" : "the connection has no autocommit";
+    if (!this.#hasReported) this.#open.reportRollback(why);
     this.#hasReported = true;
     await connection.ask("rollback and no chain no release");
     return false;

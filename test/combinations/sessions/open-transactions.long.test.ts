@@ -300,6 +300,15 @@ t.test("without autocommit, what the application has left is rolled back with on
   t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
 });
 
+t.test("the transaction that a chained COMMIT begins does not exhaust the pool", { skip }, async (t) => {
+  const scene = await start(t, latest("mysql2"), 1);
+  await scene.pool.borrow(async (query) => {
+    for (const text of ["set completion_type = 'CHAIN'", "begin", "commit"]) await query(text);
+  });
+  await useAyes(t, scene);
+  t.match(scene.warnings, [/rolled it back, because completion_type/]);
+});
+
 t.test("the hooks of a library learn the outcome of a prepared transaction", { skip }, async (t) => {
   for (const row of ROWS.filter(({ library }) => /Knex|TypeORM/.test(library))) {
     await t.test(row.name, async (t) => {
