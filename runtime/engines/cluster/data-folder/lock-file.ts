@@ -136,7 +136,8 @@ function isNeededAgain(path: string, { kept }: Note): boolean {
 
 /** Spaces name no owner, and keep the block for the next note. */
 function blank(path: string, file: number): boolean {
-  handOver(file, dirname(path));
+  // A volume can belong to root and admit the service through its group, so the nodes show who the service is.
+  handOver(file, join(dirname(path), "nodes"));
   const { size } = fstatSync(file);
   return writeSync(file, " ".repeat(size), 0) === size;
 }

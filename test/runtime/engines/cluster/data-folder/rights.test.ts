@@ -3,11 +3,12 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { chmodSync, chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
+import { lockFolder } from "../../../../../runtime/engines/cluster/data-folder/lock-file.js";
 import { MAIN } from "../../../../cli/ayes.js";
 import { open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
@@ -68,3 +69,15 @@ t.test("a folder that others may look into is told about", { skip: process.platf
     { level: "warn", says },
   );
 });
+
+t.test(
+  "root leaves the lock file to the service, also in a folder of root",
+  { skip: process.getuid?.() !== 0 },
+  async (t) => {
+    const [volume, service] = [join(place, "volume"), 65534];
+    mkdirSync(join(volume, "nodes"), { recursive: true });
+    chownSync(join(volume, "nodes"), service, service);
+    lockFolder(volume)();
+    t.equal(lstatSync(join(volume, "lock")).uid, service);
+  },
+);
