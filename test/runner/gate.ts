@@ -63,7 +63,8 @@ export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }
 
 /** A hash of the path keeps a file in its turn when other files are added, so any `TURNS` consecutive numbers reach it. */
 function isDue(file: string, turn: number): boolean {
-  if (SHORT_SUITE.has(file) || ALWAYS.some((pattern) => pattern.test(file))) return true;
+  if (SHORT_SUITE.has(file) || file === ON_OLDEST_AND_NEWEST || ALWAYS.some((pattern) => pattern.test(file)))
+    return true;
   return createHash("sha256").update(file).digest().readUInt32BE(HASH_OFFSET) % TURNS === turn % TURNS;
 }
 
