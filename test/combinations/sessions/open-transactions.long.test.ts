@@ -12,7 +12,7 @@ import { newPglite } from "../../servers/pglite-folder.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 import { ignore, insert, runWorker, type Scene, servers, start, useAyes, usePool } from "./shared-pool-scene.js";
-import { NO_LIMIT_MS, ROWS, type Untyped } from "./shared-pools.js";
+import { latest, NO_LIMIT_MS, ROWS, type Untyped } from "./shared-pools.js";
 
 const TIMEOUT_MS = 300;
 const POOL_SIZE = 5;
@@ -112,7 +112,6 @@ for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
   });
 }
 
-const latest = (library: string) => ROWS.findLast((row) => row.library === library) as (typeof ROWS)[number];
 const leaveOpen = ({ pool }: Pick<Scene, "pool">, id: string) =>
   pool.borrow((query) => query("begin").then(() => query(insert(id))));
 
@@ -281,32 +280,6 @@ t.test("the application's wrappers of a library still apply to the transactions 
     await app.transaction(async (tx: Untyped) => void (await pool.run(await tx.join("db"), order)));
     t.same(await orders(), ["ann"], library);
   }
-});
-
-t.test("without autocommit, what the application has left is rolled back with one warning", { skip }, async (t) => {
-  const row = latest("mysql2");
-  const open: typeof row.open = async (...given) => {
-    const pool = await row.open(...given);
-    pool.db.on("connection", (connection: Untyped) => connection.query("set autocommit = 0"));
-    return pool;
-  };
-  const scene = await start(t, { ...row, open }, 1);
-  await runWorker(t, scene, "others", 1);
-  t.same(scene.warnings, [], "Ayes itself leaves no transaction");
-  await scene.pool.borrow((query) => query(insert("lost")));
-  await useAyes(t, scene);
-  await scene.pool.borrow((query) => query("select * from orders"));
-  await runWorker(t, scene, "mails", 3);
-  t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
-});
-
-t.test("the transaction that a chained COMMIT begins does not exhaust the pool", { skip }, async (t) => {
-  const scene = await start(t, latest("mysql2"), 1);
-  await scene.pool.borrow(async (query) => {
-    for (const text of ["set completion_type = 'CHAIN'", "begin", "commit"]) await query(text);
-  });
-  await useAyes(t, scene);
-  t.match(scene.warnings, [/rolled it back, because completion_type/]);
 });
 
 t.test("the hooks of a library learn the outcome of a prepared transaction", { skip }, async (t) => {

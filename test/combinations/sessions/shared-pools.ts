@@ -173,3 +173,5 @@ export const ROWS = Object.entries({ oldest: "test/oldest", latest: "test/exampl
     }));
   },
 );
+
+export const latest = (library: string) => ROWS.findLast((row) => row.library === library) as (typeof ROWS)[number];
