@@ -81,6 +81,12 @@ export class SettlingCoordinator extends CarefulCoordinator {
       : giveUpBoth(state, source, question.attempt);
   }
 
+  /** VOTE13. A crash could lose an abort that was not forced, and the votes for the client could then still add up to a commit. */
+  protected override tell(state: CoordinatorState, target: Address, attempt: number, env: Env): Step {
+    if (attempt !== COUNTED || state.phase !== "aborted") return super.tell(state, target, attempt, env);
+    return still(state, { ...say.answer(state, target, attempt), rests: true });
+  }
+
   /** VOTE3. Begins to ask all replicas, since one is in doubt about this promise. */
   #settle(state: CoordinatorState, { position = 0 }: Promised, env: Env): Step {
     return this.askAgain(changed(this.asking(state, env), { position }), UNCOUNTED, env);
