@@ -6,7 +6,7 @@
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { sample } from "../../sample.js";
-import type { Test } from "../../tap.js";
+import { contains, type Test } from "../../tap.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../client.js";
 import { casesOf, nameOf } from "./cases.js";
 import { type Case, PREPARED_PATHS, type Stage, type Subject } from "./subject.js";
@@ -47,8 +47,10 @@ async function compare(t: Test, ground: Ground): Promise<void> {
   );
   if (isRefused && refusal) return void t.match(ayes.failure, refusal.message, "the refusal names its cause");
   t.strictSame(ayes.errors, plain.errors, "the same statements fail");
-  if (plain.failure !== undefined && !aborts && plain.errors.length === 0)
-    t.ok(ayes.failure?.includes(plain.failure), "the commit fails with the server's message");
+  if (plain.failure === undefined || aborts || plain.errors.length > 0) return;
+  // Knex puts its own statement before the server's message.
+  const message = plain.failure.replace(/^COMMIT; - /, "");
+  t.match(ayes.failure, contains(message), "the commit fails with the server's message");
 }
 
 async function observe<Ran extends Report>(
