@@ -15,6 +15,7 @@ import { Journal } from "../../../runtime/nodes/instrumentation/journal.js";
 import { Loop } from "../../../runtime/nodes/loop.js";
 import { NodeContents } from "../../../runtime/nodes/state/node-contents.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
+import { RETENTION } from "../../../storage/changes.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
 import { MemoryDisk } from "../../../storage/memory-disk.js";
 import type { Batch } from "../../../storage/storage.js";
@@ -110,7 +111,7 @@ export class Actor {
     const { coordinators } = this.members;
     const { kind: _, ...members } = { ...orderOf(this.members), floor: this.#around.floor() };
     const founders = isUpSet ? members.replicas : undefined;
-    const storage = new ObservedStorage(this.disk, {
+    const storage = new ObservedStorage(this.disk, settings.retainedChanges ?? RETENTION.changes, {
       done: (batch) => durable(this.self, batch, storage),
       failed: (batch) => {
         this.#attempted = batch;
@@ -279,8 +280,8 @@ class ObservedStorage extends MemoryStorage {
   #taken: Batch = NOTHING;
   readonly #on: { done(batch: Batch): void; failed(batch: Batch): void };
 
-  constructor(disk: MemoryDisk, on: { done(batch: Batch): void; failed(batch: Batch): void }) {
-    super(disk);
+  constructor(disk: MemoryDisk, changes: number, on: { done(batch: Batch): void; failed(batch: Batch): void }) {
+    super(disk, { ...RETENTION, changes });
     this.#on = on;
   }
 

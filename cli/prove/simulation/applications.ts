@@ -10,9 +10,8 @@ const RIVALS = 4;
 const ATTEMPTS_MOST = 5;
 const MARKS = ["mark/1", "mark/2", "mark/3"];
 
-/** None where ids have an order in time and are forgotten: an attempt has an id of another form. */
 export function drawApplications(random: Random, setting: Setting, spanMs: Millis): Clients {
-  if (setting.forgetful || random.chance(0.4)) return [];
+  if (random.chance(0.4)) return [];
   return new Draw(random, setting, spanMs).clients();
 }
 

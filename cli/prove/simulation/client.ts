@@ -102,11 +102,16 @@ export class SimulatedClient {
   }
 
   #perform(request: Request): void {
-    if (request.kind === "transact" && request.send) this.#serve(request);
-    else if (request.kind === "transact") this.#upload(request);
+    if (request.kind === "transact" && request.send) this.#serve(this.#named(request));
+    else if (request.kind === "transact") this.#upload(this.#named(request));
     else if (request.kind === "read") this.#read(request);
     else if (request.kind === "function") this.#run(request);
     else this.#expire(request);
+  }
+
+  #named<Asked extends Pick<TransactRequest, "txn" | "joined">>(asked: Asked): Asked {
+    const joined = asked.joined?.map((part) => this.#named(part));
+    return { ...asked, txn: this.#cluster.idFor(asked.txn), ...(joined && { joined }) };
   }
 
   #serve(request: TransactRequest): void {
@@ -158,6 +163,7 @@ export class SimulatedClient {
     const request = this.#dated(undated);
     const { txn, protocol, leader, operations, checks, date, insists, isShared, isLed } = request;
     const deadlineMs = this.#deadlineMs;
+    if (request.hasBothProtocols) this.#history.useBothProtocols(txn);
     const isFresh = insists !== "repeats" && !isShared;
     if (isFresh && !isLed && protocol === "2pc" && this.#cluster.takesCounts(txn)) return this.#count(request, then);
     const { decider } = this.#cluster;
@@ -343,9 +349,6 @@ export class SimulatedClient {
   }
 
   #hear({ txn, standing }: OutcomeReport): void {
-    // An application gets `unknown` if it sends an id again that a replica has forgotten.
-    const isRepeated = this.#history.transactions.get(txn)?.told === "committed";
-    if (standing.state === "aborted" && standing.why.code === "expired" && isRepeated) return;
     if (standing.state === "committed" || standing.state === "aborted") this.#history.tell(txn, standing.state);
   }
 

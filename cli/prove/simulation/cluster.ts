@@ -2,7 +2,7 @@
 
 import type { Members } from "../../../actors/changes/steps.js";
 import type { Envelope } from "../../../actors/message.js";
-import { isTimeOrdered } from "../../../actors/outcomes/forgotten-ids.js";
+import { beginningAt, isTimeOrdered } from "../../../actors/outcomes/forgotten-ids.js";
 import { Broken } from "../../../actors/protocol.js";
 import type { Address, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../../actors/two-phase/variants/by-votes.js";
@@ -62,6 +62,7 @@ type Chances = { world: Random; losses: Random };
 export type Afterlife = { downMs: Millis; power: boolean; stumbles: number; outageMs?: Millis };
 
 export const HOUR_MS: Millis = 3_600_000;
+const TIMELESS = beginningAt(0);
 const BACKOFF_MS = 20;
 const RESTARTED: Afterlife = { downMs: BACKOFF_MS, power: false, stumbles: 0 };
 
@@ -81,6 +82,8 @@ export class SimulatedCluster {
   /** Whether a coordinator has been given a new log. */
   isRebuilt = false;
   readonly #mayCount: boolean;
+  readonly #forgets: boolean;
+  readonly #ids = new Map<TxnId, TxnId>();
   readonly #hasOperator: boolean;
   readonly #around: Surroundings;
   #wasAlone = false;
@@ -106,9 +109,9 @@ export class SimulatedCluster {
     this.coordinators = [...plan.coordinators];
     this.replicas = [...plan.replicas];
     this.#hasOperator = plan.hasOperator === true;
-    const isPlain = plan.membership === "all" && !plan.register;
     this.decider = plan.register === "store" ? "orders/scope" : undefined;
-    this.#mayCount = isPlain && plan.settings.retainedOutcomes >= REMEMBERED_LEAST;
+    this.#mayCount = plan.membership === "all" && !plan.register;
+    this.#forgets = plan.settings.retainedOutcomes < REMEMBERED_LEAST;
     this.nodes = [...new Set([...plan.coordinators, ...plan.replicas])];
     this.#random = random;
     this.#losses = losses;
@@ -152,11 +155,26 @@ export class SimulatedCluster {
 
   /**
    * VOTE1. Whether clients may count the votes on this id. The changes of members rely on the rules of real clients, which count
-   * only under a new ULID, and only while all replicas are up. No simulated id is newer than a rebuilt log.
+   * only under a new ULID, and only while all replicas are up. Forgetting relies on the ULID too. Most simulated ids
+   * are older than a rebuilt log.
    */
   takesCounts(txn: TxnId): boolean {
+    if (this.#forgets && !isTimeOrdered(txn)) return false;
     const isReady = isTimeOrdered(txn) && !this.isRebuilt && this.replicas.every((node) => this.actor(node).isUp);
     return this.#mayCount && this.replicas.length > 1 && (isReady || !this.#hasOperator);
+  }
+
+  /** Where nodes forget, a planned ULID gets the time of its first use, as a real one has. Otherwise most would be refused as old. */
+  idFor(planned: TxnId): TxnId {
+    if (!this.#forgets || !planned.startsWith(TIMELESS)) return planned;
+    const txn = this.#ids.get(planned) ?? planned.replace(TIMELESS, beginningAt(this.agenda.now));
+    this.#ids.set(planned, txn);
+    return txn;
+  }
+
+  plannedIdOf(txn: TxnId): TxnId {
+    const planned = TIMELESS + txn.slice(TIMELESS.length);
+    return this.#ids.get(planned) === txn ? planned : txn;
   }
 
   /** The actor of a node, which is made if the node has never been a member. */

@@ -19,7 +19,7 @@ const LARGE_BYTES = 100_000;
  * not. A replica of an up-set is brought contents by its program, which is not simulated: there all files are small.
  */
 export function drawFiles(random: Random, setting: Setting, spanMs: Millis, membership: Membership): Clients {
-  if (setting.forgetful || random.chance(0.5)) return [];
+  if (random.chance(0.5)) return [];
   const draw = new Draw(random, setting, membership === "all" ? random.pick([0.5, 0.9]) : 0);
   return names("uploader-", random.whole(1, 3)).map((address) => ({
     address,

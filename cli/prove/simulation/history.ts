@@ -105,6 +105,12 @@ export class History {
     if (transaction) transaction.mayRunAgain ||= this.#network.rerunsAborted;
   }
 
+  /** ID2. An abort under one protocol says nothing about a request under the other one. The id still commits at most once. */
+  useBothProtocols(txn: TxnId): void {
+    const transaction = this.transactions.get(txn);
+    if (transaction) transaction.mayRunAgain = true;
+  }
+
   /** MEM9. The only log that had the aborts of these ids is gone. Such an id runs if its client sends it again. */
   forgetAborts(txns: Iterable<TxnId>): void {
     for (const txn of txns) {

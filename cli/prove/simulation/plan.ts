@@ -7,6 +7,7 @@ import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
 import { drawConnections } from "./connections.js";
 import { drawFiles } from "./files.js";
+import { withForgetting } from "./forgetting.js";
 import { drawFaults, drawRestore, type Fault, withOutages } from "./misfortune.js";
 import type { Weather } from "./network.js";
 import { drawErrands } from "./operator/errands.js";
@@ -46,8 +47,6 @@ const DETECTORS = [
 ];
 const FEWEST_NODES = 3;
 const MOST_NODES = 5;
-/** For nodes that forget outcomes: mostly at once, so that questions come too late. */
-const RETAINED = [1, 1, 1, 2, 3, 8];
 /** Programs of earlier versions have all their transactions led. */
 const LED_EVERY = [1, 4];
 /** The same for those that commit with others. Without any, ids may have another form. */
@@ -64,7 +63,7 @@ type Variant = {
   restore?: boolean;
   /** An operator also changes the members and repairs nodes, and disks fill up. */
   operator?: boolean;
-  /** The nodes forget outcomes soon, whatever the protocol. */
+  /** The nodes forget outcomes soon, whatever the seed. */
   forgets?: boolean;
 };
 
@@ -105,12 +104,11 @@ function usualPlanOf(
   // In an up-set every replica may lead.
   const coordinators = membership === "up-set" ? replicas : drawn.coordinators;
   const wait = random.pick([60, 150, 400]);
-  // A participant that missed the end of a three-phase commit asks for it: outcomes are forgotten without acknowledgements.
-  const forgetful = (random.chance(0.35) && protocol === "2pc") || forgets;
+  const forgetful = random.chance(0.35) || forgets;
   const ledEvery = new Random(seed, "leaders").pick(LED_EVERY);
   const joinsEvery = new Random(seed, "joint").pick(JOINS_EVERY);
   const setting = { protocol, coordinators, replicas, forgetful, ledEvery, joinsEvery };
-  const lifetimes = lifetimesOf(new Random(seed, "lifetimes"), setting);
+  const lifetimes = lifetimesOf(new Random(seed, "lifetimes"));
   const clients = drawClients(new Random(seed, "clients"), setting, lifetimes);
   const applications = drawApplications(new Random(seed, "applications"), setting, spanOf(clients));
   clients.push(...applications);
@@ -118,7 +116,7 @@ function usualPlanOf(
   const spanMs = spanOf(clients);
   const endMs = Math.min(spanMs, FAULTY_MS);
   clients.push(...drawFiles(new Random(seed, "files"), setting, spanMs, membership));
-  const mayCount = protocol !== "3pc" && membership === "all" && !register && !forgetful;
+  const mayCount = protocol !== "3pc" && membership === "all" && !register;
   if (mayCount) clients.push(...drawConnections(new Random(seed, "connections"), endMs));
   const nodes = [...new Set([...coordinators, ...replicas])];
   const linked = register ? [...nodes, REGISTER] : nodes;
@@ -131,7 +129,7 @@ function usualPlanOf(
     ...(register && { register }),
     coordinators,
     replicas,
-    settings: { resendAfterMs: wait, inquireAfterMs: wait, retainedOutcomes: forgetful ? random.pick(RETAINED) : 1000 },
+    settings: { resendAfterMs: wait, inquireAfterMs: wait, retainedOutcomes: 1000 },
     // The slower, the more messages share a turn.
     turnMs: random.pick([0.05, 0.05, 3]),
     detector: random.pick(DETECTORS),
@@ -142,7 +140,8 @@ function usualPlanOf(
     faultyMs: FAULTY_MS,
   };
   const calm = new Random(seed, "calm");
-  return applications.length > 0 && calm.chance(CALM) ? calmed(plan, calm) : plan;
+  const drawnPlan = applications.length > 0 && calm.chance(CALM) ? calmed(plan, calm) : plan;
+  return forgetful ? withForgetting(drawnPlan, setting) : drawnPlan;
 }
 
 /** Takes faults away, so that applications get far, and meet. */

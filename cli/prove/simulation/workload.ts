@@ -31,6 +31,8 @@ export type TransactRequest = Led & {
   insists: Insistence;
   /** Other requests use the same id, so it is not fresh (VOTE6). */
   isShared?: true;
+  /** Another request uses the same id with the other protocol. */
+  hasBothProtocols?: true;
   /** A coordinator leads it, though its client could count the votes (VOTE1). */
   isLed?: true;
   /** JOINT1. Others that commit with it, if its client counts the votes. */
@@ -151,13 +153,16 @@ class Draw {
     return clients;
   }
 
-  /** Sends some requests once more, under the same id, from any client. */
+  /** Sends some requests once more, under the same id, from any client. In a mixed run, every second one changes its protocol. */
   #repeat(clients: Clients): void {
-    const all = clients.flatMap(({ requests }) => requests.filter(({ kind }) => kind === "transact"));
-    for (const request of this.#random.some(all, 0.1)) {
-      Object.assign(request, { isShared: true });
+    const all = clients.flatMap(({ requests }) => requests.filter((request) => request.kind === "transact"));
+    for (const [index, request] of this.#random.some(all, 0.1).entries()) {
+      request.isShared = true;
+      if (this.#setting.protocol === "mixed" && index % 2 === 0) request.hasBothProtocols = true;
+      const other = request.protocol === "2pc" ? "3pc" : "2pc";
+      const again = { ...request, protocol: request.hasBothProtocols ? other : request.protocol };
       const { requests } = this.#random.pick(clients);
-      requests.splice(this.#random.whole(0, requests.length), 0, { ...request, afterMs: this.#random.whole(0, 300) });
+      requests.splice(this.#random.whole(0, requests.length), 0, { ...again, afterMs: this.#random.whole(0, 300) });
     }
   }
 
@@ -228,9 +233,9 @@ const AHEAD_MS = [-2000, -100, 0, 0, 100, 2000];
 const STEP = 0.2;
 const LIMITS = [1, 2, 8, 64];
 
-/** Lets some puts expire, in about half of the runs. Nodes that forget need ids in order, which no expirer has. */
-export function lifetimesOf(random: Random, { forgetful }: Setting): Lifetimes {
-  const share = !forgetful && random.chance(0.5) ? random.pick([0.4, 0.9]) : 0;
+/** Lets some puts expire, in about half of the runs. */
+export function lifetimesOf(random: Random): Lifetimes {
+  const share = random.chance(0.5) ? random.pick([0.4, 0.9]) : 0;
   return () => (random.chance(share) ? { ttlMs: random.pick(LIFETIMES_MS) } : {});
 }
 

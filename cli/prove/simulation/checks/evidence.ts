@@ -4,8 +4,10 @@ import { pathIn } from "../../../../actors/data/file.js";
 import { isWithin, prefixRange } from "../../../../actors/data/key-order.js";
 import { decodeView, VIEW_KEY, type View } from "../../../../actors/membership/view.js";
 import type { Envelope } from "../../../../actors/message.js";
+import { FORGOTTEN_ROWS } from "../../../../actors/outcomes/forgotten-ids.js";
 import {
   type Concluded,
+  isDiscard,
   isEnd,
   isLed,
   type LogRecord,
@@ -13,7 +15,7 @@ import {
   partsIn,
   wayOf,
 } from "../../../../actors/record.js";
-import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Why, Write } from "../../../../actors/transaction.js";
+import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Write } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/variants/vote-count.js";
 import { footprintOf } from "../../../../actors/vote.js";
 import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
@@ -88,7 +90,7 @@ export class Evidence {
   durable(node: NodeId, records: readonly LogRecord[], writes: readonly Write[]): void {
     for (const record of records) {
       if (record.kind === "prepared") this.#note(node, record);
-      else if (isEnd(record)) {
+      else if (isEnd(record) && !isDiscard(record)) {
         this.#outcome(node, record);
         if (record.outcome === "aborted" && record.attempt === COUNTED)
           this.#noteVeto(node, nameOf(record.txn, COUNTED));
@@ -227,7 +229,7 @@ export class Evidence {
 
   #aloneIn({ txn, attempt }: Concluded, all: readonly Write[]): Promised {
     const { reads = [], writes: wanted = [], ranges = [] } = this.#asked.get(nameOf(txn, attempt)) ?? {};
-    const writes = all.filter(({ version }) => version === txn);
+    const writes = all.filter(({ key, version }) => version === txn && !key.startsWith(FORGOTTEN_ROWS));
     return { txn, attempt, writes, reads: [...reads, ...wanted], ranges };
   }
 
@@ -334,10 +336,7 @@ export class Evidence {
     return this.writesOf(writer).find((write) => write.key === key)?.value !== undefined;
   }
 
-  #outcome(node: NodeId, end: { txn: TxnId; attempt: number; outcome: Outcome; why?: Why }): void {
-    const { txn, attempt, outcome, why } = end;
-    // An application gets `unknown` for an id that is refused as expired, because an earlier send may have committed.
-    if (why?.code === "expired") return;
+  #outcome(node: NodeId, { txn, attempt, outcome }: { txn: TxnId; attempt: number; outcome: Outcome }): void {
     const name = nameOf(txn, attempt);
     const known = this.#outcomes.get(name) ?? new Map<Outcome, NodeId>();
     this.#outcomes.set(name, known);

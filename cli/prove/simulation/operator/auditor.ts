@@ -43,12 +43,13 @@ export class Auditor {
   #audit(): void {
     if (this.#isOver) return;
     this.#cluster.agenda.after(EVERY_MS, () => this.#audit());
-    const told = [...this.#history.transactions.values()].filter((one) => one.told && this.#protocols.has(one.txn));
+    const protocolOf = (txn: TxnId): ProtocolName | undefined => this.#protocols.get(this.#cluster.plannedIdOf(txn));
+    const told = [...this.#history.transactions.values()].filter((one) => one.told && protocolOf(one.txn));
     if (told.length === 0 || this.#cluster.gate.isShut) return;
     const { txn, operations, checks, date, told: outcome } = this.#random.pick(told);
     // MEM9. Only the coordinator has logged a transaction that writes nothing.
     if (operations.length === 0 && this.#cluster.isRebuilt) return;
-    const protocol = this.#protocols.get(txn) ?? "2pc";
+    const protocol = protocolOf(txn) ?? "2pc";
     const about = { request: ++this.#requests, txn, protocol };
     const body: Message =
       outcome === "committed" && this.#random.chance(0.5)
@@ -58,9 +59,7 @@ export class Auditor {
     this.#questions.send(homeOf(txn, protocol === "2pc" || body.kind === "begin" ? coordinators : replicas), body);
   }
 
-  /** The application gets `unknown` for an id that a replica may have forgotten. */
   #hear({ txn, standing }: OutcomeReport): void {
-    if (standing.state === "committed") this.#history.tell(txn, "committed");
-    else if (standing.state === "aborted" && standing.why.code !== "expired") this.#history.tell(txn, "aborted");
+    if (standing.state === "committed" || standing.state === "aborted") this.#history.tell(txn, standing.state);
   }
 }
