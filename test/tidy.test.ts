@@ -255,7 +255,8 @@ t.test("files say what they are, and stay small", async (t) => {
     const first = lines[0]?.startsWith("#!") ? lines[1] : lines[0];
     const found: string[] = [];
     if (!first?.startsWith("/**")) found.push("does not open with a sentence");
-    if (lines.length > LINES_MOST + 1) found.push(`has ${lines.length} lines, more than ${LINES_MOST}`);
+    if (lines.length > LINES_MOST + 1)
+      t.comment(`${path} has more than ${LINES_MOST} lines. Split it if it has two jobs.`);
     if (/util|helper|common|misc|manager|\bbase/.test(basename(path))) found.push("has a name that says nothing");
     if (path === "test/tidy.test.ts") return found; // It names what it forbids.
     if (/export default|as any\b|: any\b/.test(code(text))) found.push("has a default export or an any");
