@@ -2,6 +2,7 @@
 
 import type { RangeQuery } from "./data/key-order.js";
 import type { Outlive, View } from "./membership/view.js";
+import type { OutcomeMessage } from "./outcomes/messages.js";
 import type { Concluded, Horizon, RoleName } from "./record.js";
 import type {
   Address,
@@ -94,7 +95,7 @@ export type OutcomeReport = {
   txn: TxnId;
   standing: TransactionStatus;
   refused?: Why;
-  /** Marks an abort in the log of a two-phase participant. That record can leave with its storage (MEM1). */
+  /** Marks an abort or a prepare record in the log of a two-phase participant. That record can leave with its storage (MEM1). */
   tentative?: true;
 };
 
@@ -248,8 +249,16 @@ export type Claim = Omit<Decide, "kind" | "presumed" | "fingerprint" | "way"> & 
  * The answer of a node that does not know the outcome. In two-phase commit it is no information (CT3); in three-phase
  * commit it says that its sender does not recover, and takes part in this round; if it has pre-committed, with the
  * position. `obsolete`: the sender has no record, and has gone on without the asker in this view (UP6).
+ * `forgotten`: a node may have forgotten the outcome, so only the data of the replicas can show it (FORGET4).
  */
-export type Undecided = { kind: "undecided"; txn: TxnId; round?: number; position?: Position; obsolete?: View };
+export type Undecided = {
+  kind: "undecided";
+  txn: TxnId;
+  round?: number;
+  position?: Position;
+  obsolete?: View;
+  forgotten?: true;
+};
 
 // Two-phase commit.
 
@@ -374,7 +383,8 @@ export type ProtocolMessage = Prepare | VoteReport | Decide | Undecided | TwoPha
 export type MembershipMessage = Join | Offer | Want | Rows | Past | Ends;
 export type ClientMessage = Begin | Ask | Read | Follow | VerdictReport | Order;
 export type Answer = OutcomeReport | Values | ChangesReport;
-export type Message = ProtocolMessage | MembershipMessage | VouchMessage | ClientMessage | Answer | Consider | Lapsed;
+export type Message =
+  ProtocolMessage | MembershipMessage | VouchMessage | OutcomeMessage | ClientMessage | Answer | Consider | Lapsed;
 
 // For a participant in doubt.
 

@@ -112,9 +112,9 @@ export class Node {
     return this.#expiries.upTo;
   }
 
-  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor"> {
-    const { nodes, replicas, wasAlone, floor } = this.#options;
-    return { nodes, replicas, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
+  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "forgetsAlone"> {
+    const { nodes, replicas, wasAlone, floor, forgetsAlone = false } = this.#options;
+    return { nodes, replicas, forgetsAlone, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
   }
 
   get recollection(): Recollection {
@@ -390,6 +390,7 @@ export class Node {
   /** Sets the replicas that vote, and their view, for the rest of the turn. */
   #convene(turn: Turn): void {
     if (!this.#membership) return;
+    turn.isUpSet = true;
     turn.replicas = this.#membership.electorate;
     turn.view = this.#membership.version;
     turn.servedView = this.#membership.servedView;

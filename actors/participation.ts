@@ -114,13 +114,18 @@ function refusal(state: FreeState, target: Address, body: Message, env: Env): Ou
   };
   const { txn } = state;
   if (body.kind === "prepare" || body.kind === "claim") {
+    // ID1. This no must last, and a three-phase commit that has no record here may still be withdrawn.
+    if (state.phase === "working") return undefined;
     const protocol = body.kind === "prepare" ? body.protocol : "2pc";
-    return { target, body: { kind: "vote", protocol, txn, attempt: body.attempt, vote: "no", why } };
+    return { target, body: { kind: "vote", protocol, txn, attempt: body.attempt, vote: "no", why }, rests: true };
   }
+  // ID2. This replica never votes for the three-phase commit, which must not wait for it.
+  if (body.kind === "consult" || body.kind === "state-request")
+    return { target, body: { kind: "decide", txn, attempt: body.attempt, outcome: "aborted", why }, rests: true };
   if (body.kind !== "begin" && body.kind !== "ask") return undefined;
   const refused = body.kind === "begin" ? { refused: why } : {};
   const answer = { kind: "outcome", request: body.request, txn, standing: statusOfAny(state), ...refused } as const;
-  return { target, body: { ...answer, ...(state.phase === "aborted" && { tentative: true }) }, rests: true };
+  return { target, body: { ...answer, ...(state.phase !== "committed" && { tentative: true }) }, rests: true };
 }
 
 function statusOfAny(state: FreeState) {

@@ -5,7 +5,7 @@ import type { Expiries } from "./data/expiry.js";
 import type { Digest } from "./data/file.js";
 import type { Validator, Verdict } from "./data/validator.js";
 import type { Conflict } from "./locks.js";
-import type { Decide, Message } from "./message.js";
+import type { Decide, Force, Message } from "./message.js";
 import type { Append, TransactionRecord } from "./record.js";
 import type {
   Address,
@@ -77,6 +77,8 @@ export interface Env extends World {
   readonly wasAlone?: boolean | undefined;
   /** POS9. The position to which the last change of members has raised the replicas. */
   readonly floor?: Position | undefined;
+  /** Whether the membership is `up-set`. Every node then holds data, and `replicas` is its up-set. */
+  readonly isUpSet?: boolean;
   /** The view of a new transaction. Only with membership `up-set`. */
   readonly view: TxnId | undefined;
   /** The number of that view, if this node serves in it. */
@@ -152,6 +154,21 @@ export function decisionFrom({ txn, attempt, outcome, position, why }: End): Dec
 /** "I do not know how it ended." */
 export function undecided({ txn }: { txn: TxnId }, target: Address): Outgoing {
   return { target, body: { kind: "undecided", txn } };
+}
+
+/** ID1. Whether a no says nothing about the outcome of its id, which may have committed earlier. */
+export function mayHaveRunBefore(why: Why | undefined): boolean {
+  return why?.code === "expired" || why?.code === "id-reused";
+}
+
+/** HEU5. Why a transaction has aborted whose outcome an operator has chosen. */
+export function orderedAbort({ by, reason }: Force): Why {
+  return { code: "abandoned", detail: `${by} made a heuristic decision: ${reason}` };
+}
+
+/** FORGET4. The answer of a node that may have forgotten the outcome. */
+export function cannotRecall({ txn }: { txn: TxnId }, target: Address): Outgoing {
+  return { target, body: { kind: "undecided", txn, forgotten: true } };
 }
 
 /** An output of messages that wait until this record is on disk. */

@@ -125,9 +125,10 @@ export type Survived = { kind: "survived"; number: number; up: NodeId[] };
 
 /**
  * The newest forgotten ids: `ordered` of those that carry their time, `ahead` of those that were made by fast clocks.
- * `other`: an id of another form was forgotten.
+ * `other`: an id of another form was forgotten. `except`: a replica had these ids in doubt when `ordered` passed them, and
+ * their outcomes are not forgotten (FORGET2).
  */
-export type Horizon = { ordered: TxnId; ahead?: TxnId; other: boolean };
+export type Horizon = { ordered: TxnId; ahead?: TxnId; other: boolean; except?: TxnId[] };
 
 export type RoleName = "coordinator" | "participant";
 /** Records of a participant in either protocol; in three-phase commit the coordinator is one too. */
@@ -189,9 +190,9 @@ export function isEnd(record: LogRecord): record is EndRecord {
   return record.kind === "concluded" || record.kind === "decided" || record.kind === "ended";
 }
 
-/** UP6. This record only releases locks, and says nothing about the outcome. A real refusal of an old id names its node. */
+/** UP6, FORGET5. This record only releases locks, and says nothing about the outcome. A real refusal of an old id names its node. */
 export function isDiscard(record: LogRecord): boolean {
-  if (record.kind !== "concluded" || !record.membership) return false;
+  if (record.kind !== "concluded") return false;
   return record.why?.code === "expired" && record.why.node === undefined;
 }
 

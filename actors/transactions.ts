@@ -10,11 +10,15 @@ import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./in-doub
 import { type ForcedOrder, orderOf } from "./in-doubt/forced.js";
 import { type HeldLocks, LockTable } from "./locks.js";
 import { adopt, discard, type Outcomes } from "./membership/missed-outcomes.js";
+import { refusal } from "./membership/request-queue.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
-import { forgetting, withNewest } from "./outcomes/forgotten-ids.js";
+import { withNewest } from "./outcomes/forgotten-ids.js";
 import { Ledger, type LedgerSnapshot } from "./outcomes/ledger.js";
+import type { OutcomeMessage } from "./outcomes/messages.js";
+import { Retention, type RetentionSnapshot } from "./outcomes/retention.js";
+import { beginSearch, onFound, onSearch, type Searcher } from "./outcomes/search.js";
 import { type AnyParticipant, Participation, type Protocols } from "./participation.js";
-import { assert, type Event, type Output, type Role, SILENCE, say } from "./protocol.js";
+import { assert, both, type Event, type Output, type Role, SILENCE, say } from "./protocol.js";
 import { Positions, type PositionsSnapshot } from "./reads/positions.js";
 import {
   type Concluded,
@@ -28,7 +32,7 @@ import {
 import { member } from "./three-phase/member.js";
 import type { Address, Incarnation, Millis, NodeId, Reach, TxnId } from "./transaction.js";
 import type { Actor, Turn } from "./turn.js";
-import type { CoordinatorState } from "./two-phase/coordinator-state.js";
+import { type CoordinatorState, downOf, unavailable } from "./two-phase/coordinator-state.js";
 import { REPEATED } from "./two-phase/participant-state.js";
 import { OpenParts } from "./two-phase/variants/joint-ballot.js";
 import { COUNTED } from "./two-phase/variants/vote-count.js";
@@ -49,6 +53,7 @@ export type TransactionsSnapshot = {
   locks: HeldLocks[];
   considering: ReturnType<PendingVotes["snapshot"]>;
   positions: PositionsSnapshot;
+  retention?: RetentionSnapshot;
 };
 
 /** A message about one transaction. */
@@ -62,6 +67,8 @@ export class Transactions {
   readonly #coordinating: Ledger<CoordinatorState, CoordinatorRecord>;
   readonly #participating: Ledger<AnyParticipant, ParticipantRecord | HandRecord>;
   readonly #pending: PendingVotes;
+  readonly #retention: Retention;
+  readonly #searcher: Searcher;
   readonly #openParts = new OpenParts();
   /** Whether votes that wait for another transaction are due. */
   #isDue = false;
@@ -75,6 +82,16 @@ export class Transactions {
     this.#coordinating = new Ledger("coordinator", all.coordinator);
     this.#participating = new Ledger("participant", new Participation({ "2pc": all.participant, "3pc": all.member }));
     this.#pending = pending;
+    const ledger = this.#participating;
+    this.#retention = new Retention(
+      { coordinator: this.#coordinating, participant: ledger },
+      actor.forgetsAlone === true,
+    );
+    this.#searcher = {
+      ledger,
+      positions: this.positions,
+      isOpen: (txn) => ledger.isOpen(txn) || this.#openParts.has(txn),
+    };
   }
 
   /** Applies one record of the log. */
@@ -180,7 +197,9 @@ export class Transactions {
   }
 
   snapshot(): TransactionsSnapshot {
+    const retention = this.#retention.snapshot();
     return {
+      ...(retention && { retention }),
       coordinating: this.#coordinating.snapshot(),
       participating: this.#participating.snapshot(),
       locks: this.locks.list(),
@@ -189,7 +208,8 @@ export class Transactions {
     };
   }
 
-  restore({ coordinating, participating, locks, considering, positions }: TransactionsSnapshot): void {
+  restore({ coordinating, participating, locks, considering, positions, retention }: TransactionsSnapshot): void {
+    this.#retention.restore(retention);
     this.#coordinating.restore(coordinating);
     this.#participating.restore(participating);
     for (const { txn, expires, ...footprint } of locks) this.locks.acquire(txn, footprint, expires);
@@ -206,6 +226,7 @@ export class Transactions {
   /** Offers an event that concerns no single transaction to all open ones. */
   *stepOpen(event: Event, turn: Turn): Iterable<Output> {
     if (event.kind === "peer" && !event.up) this.#pending.onPeerDown(event.node);
+    if (event.kind === "peer" && event.up) this.#retention.onPeerUp();
     yield* this.#coordinating.stepOpen(event, turn);
     yield* this.#participating.stepOpen(event, turn);
     yield* this.resume(turn);
@@ -236,7 +257,22 @@ export class Transactions {
     }
   }
 
-  onMessage(source: Address, body: Subject | VerdictReport, turn: Turn): Output {
+  onMessage(source: Address, body: Subject | VerdictReport | OutcomeMessage, turn: Turn): Output {
+    switch (body.kind) {
+      case "forget-request":
+        return this.#retention.onRequest(source, body, turn);
+      case "forget-reply":
+        return this.#retention.onReply(body, turn);
+      case "search":
+        return onSearch(source, body, this.#searcher, turn);
+      case "found":
+        return onFound(source, body, this.#searcher, turn);
+      default:
+        return this.#onSubject(source, body, turn);
+    }
+  }
+
+  #onSubject(source: Address, body: Subject | VerdictReport, turn: Turn): Output {
     const waiting = this.#openParts.answer(source, body);
     if (waiting) return waiting;
     if (body.kind === "undecided" && body.obsolete) return discard(body, this.#participating, this.positions, turn);
@@ -249,6 +285,10 @@ export class Transactions {
       }
       case "begin":
         return this.#onBegin(source, body, turn);
+      case "undecided": {
+        const output = this.#step(source, body, turn);
+        return body.forgotten ? both(output, beginSearch(body.txn, this.#searcher, turn)) : output;
+      }
       case "inquire":
         // CT2 must not apply: this node may still vote yes.
         if (body.role === "participant" && this.#pending.holds(body))
@@ -273,11 +313,7 @@ export class Transactions {
 
   /** Forgets old outcomes. */
   forget(turn: Turn): Output {
-    const { retainedOutcomes } = this.#actor.settings;
-    const records = [this.#coordinating, this.#participating].flatMap(
-      (ledger) => ledger.forget(retainedOutcomes, turn.now, turn.lean) ?? [],
-    );
-    return records.length === 0 ? SILENCE : forgetting(records, turn);
+    return this.#retention.endTurn(turn);
   }
 
   #onPrepare(source: NodeId, body: Prepare, turn: Turn): Output {
@@ -294,6 +330,8 @@ export class Transactions {
   }
 
   #onBegin(source: Address, body: Begin, turn: Turn): Output {
+    if (this.#retention.isFull && body.protocol === "2pc" && !this.#ledgerOf(body.txn))
+      return say(refusal({ source, body }, downOf(turn) ?? unavailable(turn.self, "no replica is responding")));
     turn.ruling = concernsOwn(body.operations) ? ALWAYS : this.validator;
     return this.#ruled(this.#ledgerFor(body).step(body.txn, { kind: "message", source, body }, turn), turn);
   }
@@ -356,6 +394,8 @@ export class Transactions {
         return body.protocol === "2pc" ? this.#coordinating : this.#participating;
       case "ack":
         return this.#coordinating;
+      case "force":
+        return this.#coordinating.isOpen(body.txn) && !this.#knows(body.txn) ? this.#coordinating : this.#participating;
       case "decide":
         return body.role === "coordinator" ? this.#coordinating : this.#participating;
       case "inquire":

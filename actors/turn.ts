@@ -33,7 +33,10 @@ import type { Settings } from "./waits/timeouts.js";
 
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &
-  Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">>;
+  Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">> & {
+    /** FORGET2. The coordinator asks no replica before it forgets, because a participant up to 0.9.0 would drop that envelope. */
+    forgetsAlone?: boolean | undefined;
+  };
 
 /** How many changes to look at together. */
 const CHANGES = { limit: 1000, bytes: 4 * 1024 * 1024 };
@@ -56,6 +59,7 @@ export class Turn implements Env {
   replicas: readonly NodeId[];
   wasAlone: boolean | undefined;
   floor: Position | undefined;
+  isUpSet = false;
   view: TxnId | undefined;
   servedView: number | undefined;
   readonly settings: Settings;

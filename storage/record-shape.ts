@@ -85,7 +85,7 @@ const KINDS: Kinds = {
   forgotten: {
     role: isOne("coordinator", "participant"),
     txns: texts,
-    horizon: record({ ordered: isText, ahead: optional(isText), other: isFlag }),
+    horizon: record({ ordered: isText, ahead: optional(isText), other: isFlag, except: optional(texts) }),
   },
   survived: { number: isCount, up: texts },
 };

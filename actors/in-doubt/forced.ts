@@ -11,10 +11,11 @@
  */
 
 import type { Force, Forget, Message } from "../message.js";
-import { type Env, type Event, forcing, type Outgoing, type Output, SILENCE, say } from "../protocol.js";
+import { type Env, type Event, forcing, type Outgoing, type Output, orderedAbort, SILENCE, say } from "../protocol.js";
 import type { Concluded, Forced, Mismatched } from "../record.js";
+import { conclude } from "../three-phase/conclusion.js";
 import { consult, processesOf } from "../three-phase/recovery.js";
-import { isOperational, type ProcessState } from "../three-phase/state.js";
+import { blank, isOperational, type ProcessState } from "../three-phase/state.js";
 import {
   type Address,
   effectsAt,
@@ -71,6 +72,8 @@ export function objectionTo(state: FreeState, env: Pick<Env, "isUp">): string | 
 
 /** HEU2. Carries an order out. One that cannot be carried out changes nothing. */
 export function force(state: FreeState, order: Force, env: Env): Step {
+  const hasForgotten = state.phase === "working" && state.protocol === "2pc" && state.memory !== "unseen";
+  if (hasForgotten && !env.isUpSet && !env.replicas.includes(env.self)) return decideAgain(order);
   if (order.attempt !== state.attempt || objectionTo(state, env) !== undefined) return [state, SILENCE];
   const { txn, attempt, outcome, reason, by } = order;
   const position = Math.max(state.position, order.position);
@@ -87,6 +90,14 @@ export function force(state: FreeState, order: Force, env: Env): Step {
   const writes = outcome === "committed" ? effectsAt(position, state.writes) : [];
   const [asking, { messages }] = ask(applyForced(state, record), env);
   return [asking, { records: [{ record, forced: true }], writes, messages }];
+}
+
+/** HEU5. The coordinator of a three-phase commit logs the outcome that it has forgotten. The replicas keep asking for it. */
+function decideAgain(order: Force): Step {
+  const { txn, attempt, outcome, position } = order;
+  const why = outcome === "aborted" ? orderedAbort(order) : undefined;
+  const [ended, { records }] = conclude({ ...blank(txn, "unseen"), attempt, position }, outcome, why);
+  return [ended, { ...SILENCE, records: records.map(({ record }) => ({ record, forced: true })) }];
 }
 
 /** HEU3. Steps the protocol on, and lets only through what cannot contradict the order. */

@@ -33,8 +33,8 @@ export function isTimeOrdered(txn: TxnId): boolean {
 }
 
 /** Whether a log without a record of this id may have had one. */
-export function mayHaveForgotten(txn: TxnId, { ordered, ahead = "", other }: Horizon): boolean {
-  return isTimeOrdered(txn) ? txn <= ordered || txn <= ahead : other;
+export function mayHaveForgotten(txn: TxnId, { ordered, ahead = "", other, except }: Horizon): boolean {
+  return isTimeOrdered(txn) ? (txn <= ordered && !except?.includes(txn)) || txn <= ahead : other;
 }
 
 /** The first characters of an id that is made at this instant. */
@@ -66,8 +66,9 @@ export function isNeverForgotten(txn: TxnId, env: Pick<Env, "read">): boolean {
 
 /** Logs that outcomes are forgotten. Their ids stay known as used. */
 export function forgetting(records: readonly Forgotten[], env: Env): Output {
-  const beginning = beginningAt(env.now);
-  const named = records.flatMap(({ txns }) => txns.filter((txn) => !isTimeOrdered(txn) || isAhead(txn, beginning)));
+  const named = records.flatMap(({ txns, horizon }) =>
+    txns.filter((txn) => !isTimeOrdered(txn) || txn > horizon.ordered),
+  );
   return { records: records.map((record) => ({ record, forced: false })), writes: rowsWith(named, env), messages: [] };
 }
 

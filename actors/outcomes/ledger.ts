@@ -49,9 +49,9 @@ export class Ledger<State, Rec extends TransactionRecord> {
     this.#horizon = record.horizon;
   }
 
-  /** The state of a transaction; a blank one if it is not known. */
-  look(txn: TxnId): State {
-    return this.#recall(txn);
+  /** The state of a transaction; a blank one if it is not known. Only `env` has the hashes of forgotten ids. */
+  look(txn: TxnId, env?: Env): State {
+    return this.#recall(txn, env);
   }
 
   knows(txn: TxnId): boolean {
@@ -85,24 +85,45 @@ export class Ledger<State, Rec extends TransactionRecord> {
     return earliest;
   }
 
-  /** Forgets the oldest outcomes when there are clearly more than `retained`, and with `lean` to make the log shorter. */
-  forget(retained: number, now: Millis, lean = false): Forgotten | undefined {
+  /** Whether there are clearly more outcomes than `retained`. With `lean`, the log has to become shorter. */
+  isDue(retained: number, lean = false): boolean {
+    const removals = this.#removals.size;
+    return surplusOf(Math.max(this.#finished.size - removals, removals), retained, lean) > 0;
+  }
+
+  /** The oldest outcomes, which are to be forgotten then. */
+  due(retained: number, lean = false): TxnId[] {
     // EXP6. Removals have an allowance of their own. They also go with any other outcome that is younger.
     const others = surplusOf(this.#finished.size - this.#removals.size, retained, lean);
     let rest = others || surplusOf(this.#removals.size, retained, lean);
-    if (rest === 0) return undefined;
     const txns: TxnId[] = [];
     for (const txn of others > 0 ? this.#finished.keys() : this.#removals) {
       if (rest === 0) break;
       txns.push(txn);
       if (others === 0 || !isRemovalId(txn)) rest -= 1;
     }
-    return this.forgetNow(txns, now);
+    return txns;
+  }
+
+  /** The newest ULID that is expired once these ids are forgotten, by a clock that shows `now`. */
+  upTo(txns: readonly TxnId[], now: Millis): TxnId {
+    const beginning = beginningAt(now);
+    return txns.filter((txn) => isTimeOrdered(txn) && !isAhead(txn, beginning)).reduce(later, this.#horizon.ordered);
   }
 
   /** Forgets these finished transactions, whatever their age. The horizon also moves up to `atLeast`. */
   forgetNow(txns: TxnId[], now: Millis, atLeast: Horizon = this.#horizon): Forgotten {
-    const horizon = beyondAt(now)(furthest(this.#horizon, atLeast), txns);
+    this.#horizon = { ...this.#horizon, ...furthest(this.#horizon, atLeast) };
+    return this.forgetUpTo(txns, this.upTo(txns, now));
+  }
+
+  /** FORGET2. The same, and moves the horizon to `upTo`. The `kept` ids stay as unseen as they are. */
+  forgetUpTo(txns: TxnId[], upTo: TxnId, kept?: ReadonlySet<TxnId>): Forgotten {
+    const { ordered, except: earlier = [] } = this.#horizon;
+    const stays = (txn: TxnId): boolean => !txns.includes(txn) && (!kept || kept.has(txn) || txn > upTo);
+    const passed = [...(kept ?? [])].filter((txn) => isTimeOrdered(txn) && txn > ordered && txn <= upTo);
+    const except = [...earlier.filter(stays), ...passed];
+    const horizon = { ...beyond(this.#horizon, txns, later(ordered, upTo)), ...(except.length > 0 && { except }) };
     const record: Forgotten = { kind: "forgotten", role: this.#name, txns, horizon };
     this.replayForgotten(record);
     return record;
@@ -122,6 +143,14 @@ export class Ledger<State, Rec extends TransactionRecord> {
   /** The states of all open transactions. */
   open(): State[] {
     return [...this.#open.values()];
+  }
+
+  openIds(): TxnId[] {
+    return [...this.#open.keys()];
+  }
+
+  isOpen(txn: TxnId): boolean {
+    return this.#open.has(txn);
   }
 
   get horizon(): Horizon {
@@ -153,9 +182,9 @@ export class Ledger<State, Rec extends TransactionRecord> {
   }
 
   #memory(txn: TxnId, env: Env | undefined): Memory {
-    const { ordered, ahead = "", other } = this.#horizon;
+    const { ordered, ahead = "", other, except } = this.#horizon;
     if (isTimeOrdered(txn)) {
-      if (txn <= ordered) return "expired";
+      if (txn <= ordered && !except?.includes(txn)) return "expired";
       return txn <= ahead && (!env || isForgotten(txn, env)) ? "expired" : "unseen";
     }
     if (!other) return "unseen";
@@ -198,18 +227,10 @@ function surplusOf(size: number, retained: number, lean: boolean): number {
   return surplus < Math.min(atOnce, Math.max(retained, 1)) ? 0 : surplus;
 }
 
-/** Moves the horizon past forgotten ids, by a clock that shows `now`. */
-function beyondAt(now: Millis) {
-  const beginning = beginningAt(now);
-  return (horizon: Horizon, txns: readonly TxnId[]): Horizon => {
-    let { ordered, ahead = "", other } = horizon;
-    for (const txn of txns) {
-      if (!isTimeOrdered(txn)) other = true;
-      else if (isAhead(txn, beginning)) ahead = later(ahead, txn);
-      else ordered = later(ordered, txn);
-    }
-    return { ordered, ...(ahead !== "" && { ahead }), other };
-  };
+/** The horizon past these forgotten ids. A ULID after `ordered` is from a fast clock. */
+function beyond({ ahead: before = "", other }: Horizon, txns: readonly TxnId[], ordered: TxnId): Horizon {
+  const ahead = txns.filter((txn) => txn > ordered && isTimeOrdered(txn)).reduce(later, before);
+  return { ordered, ...(ahead !== "" && { ahead }), other: other || !txns.every(isTimeOrdered) };
 }
 
 function furthest(one: Horizon, other: Horizon): Horizon {

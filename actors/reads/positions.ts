@@ -103,6 +103,14 @@ export class Positions {
     this.#clock = Math.max(this.#clock, floor);
   }
 
+  /** FORGET5. A commit has an unknown position up to `clock`. Its changes are at `begin` or earlier, so this node reports only later ones. */
+  skip(begin: Position, clock: Position): void {
+    this.raise(clock);
+    this.#begin = Math.max(this.#begin, begin);
+    this.#after = Math.max(this.#after, begin);
+    this.#upTo = Math.max(this.#upTo, begin);
+  }
+
   get known(): Span {
     return { after: this.#after, upTo: this.#upTo };
   }

@@ -2,7 +2,7 @@
 
 import type { Decide } from "../message.js";
 import { isNeverForgotten } from "../outcomes/forgotten-ids.js";
-import { assert, type Env, type Outgoing } from "../protocol.js";
+import { assert, cannotRecall, type Env, type Outgoing } from "../protocol.js";
 import type { Concluded } from "../record.js";
 import { type Address, effectsAt, type NodeId, type Outcome, type Position, type Why } from "../transaction.js";
 import { apply, type ProcessState, report, type Step, still } from "./state.js";
@@ -94,7 +94,8 @@ export function answerAsBystander(state: ProcessState, source: Address, attempt:
 function cannotTell(state: ProcessState, source: Address, env: Env): Step {
   const { servedView: number, replicas, self: leader } = env;
   const obsolete = number !== undefined && !replicas.includes(source) && { number, members: [...replicas], leader };
-  return still(state, { target: source, body: { kind: "undecided", txn: state.txn, ...(obsolete && { obsolete }) } });
+  if (!obsolete) return still(state, cannotRecall(state, source));
+  return still(state, { target: source, body: { kind: "undecided", txn: state.txn, obsolete } });
 }
 
 /** The outcome for another process. Another attempt lacks the vote of this process, so it is aborted. */

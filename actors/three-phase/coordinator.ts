@@ -14,7 +14,7 @@ import { isTimed, stamped } from "../data/timestamps.js";
 import { isAsked } from "../data/validator.js";
 import { objectionToDeciding } from "../disk-space.js";
 import type { Ask, Begin, PrecommitAck, Prepare, VoteReport } from "../message.js";
-import { type Env, forcing, type Outgoing } from "../protocol.js";
+import { type Env, forcing, mayHaveRunBefore, type Outgoing } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { NodeId, TransactionStatus, Why } from "../transaction.js";
 import { castBallot, meetsExpiry, readLocksOf } from "../vote.js";
@@ -109,9 +109,9 @@ export function onVote(state: ProcessState, voter: NodeId, ballot: VoteReport, e
   if (!duty.missing.includes(voter)) return still(state);
   // A participant that has voted on its own attempt rules out every other one; one without data has no say.
   if (ballot.known !== undefined && state.phase === "working") return withdraw(state, { state: ballot.known });
-  // The first request with this id may have committed, so an abort record here would give the id a second outcome.
-  if (ballot.why?.code === "id-reused" && state.phase === "working")
-    return withdraw(state, { state: "undecided" }, ballot.why);
+  // ID1. The first request with this id may have committed, so an abort record here would give the id a second outcome.
+  if (mayHaveRunBefore(ballot.why) && state.phase === "working")
+    return withdraw(state, { state: ballot.why?.code === "expired" ? "expired" : "undecided" }, ballot.why);
   if (ballot.vote === "yes") {
     // POS2.
     return tally({ ...state, position: Math.max(state.position, ballot.position ?? 0) }, voter, env);

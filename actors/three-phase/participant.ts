@@ -11,7 +11,7 @@
 
 import { fingerprint } from "../data/hash.js";
 import type { Precommit, Prepare, VoteReport } from "../message.js";
-import { type Env, forcing, type Outgoing } from "../protocol.js";
+import { cannotRecall, type Env, forcing, type Outgoing } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { NodeId, Why } from "../transaction.js";
 import { type Ballot, castBallot, readLocksOf } from "../vote.js";
@@ -28,7 +28,8 @@ export function onPrepare(state: ProcessState, coordinator: NodeId, prepare: Pre
   const own = processes.find(({ node }) => node === env.self);
   // The vote is of no use: the coordinator is down, or the request was for an earlier incarnation of this process.
   if (!leader || env.hasFailed(leader) || own?.epoch !== env.epoch) return still(state);
-  if (state.memory === "expired") return still(state, no(coordinator, prepare, { code: "expired", node: env.self }));
+  if (state.memory === "expired")
+    return still(state, { ...no(coordinator, prepare, { code: "expired", node: env.self }), rests: true });
   const ballot = castBallot(prepare, env);
   if ("why" in ballot) return refuse(state, coordinator, prepare, ballot.why);
   return promise(state, coordinator, prepare, ballot, env);
@@ -91,6 +92,7 @@ function onRepeatedPrepare(state: ProcessState, coordinator: NodeId, prepare: Pr
 /** 3PC4. Pre-commits, if the leader of this process says so. A process that knows the end answers with that. */
 export function onPrecommit(state: ProcessState, source: NodeId, order: Precommit, env: Env): Step {
   if (stage(state) === "finished") return still(state, tell(state, source, order.attempt));
+  if (state.phase === "blank" && state.memory !== "unseen") return still(state, cannotRecall(state, source));
   if (order.attempt !== state.attempt || order.round !== state.round) return still(state);
   return andThen(joinRound(state, source, env), (following) => {
     const { duty, phase } = following;

@@ -13,7 +13,7 @@
 
 import { objectionToDeciding } from "../disk-space.js";
 import type { Ask, Begin, Inquire, Message, VoteReport } from "../message.js";
-import { type Env, type Event, still, undecided } from "../protocol.js";
+import { type Env, type Event, mayHaveRunBefore, still, undecided } from "../protocol.js";
 import type { Append, Decided, Ended } from "../record.js";
 import type { Address, NodeId, Why } from "../transaction.js";
 import * as say from "./coordinator-state.js";
@@ -87,7 +87,10 @@ export class Coordinator {
     // Only one that has promised needs to hear the outcome.
     if (!isAwaited && ballot.vote === "yes") return this.tell(state, voter, ballot.attempt, env);
     if (!isAwaited || !state.silent.includes(voter)) return still(state);
-    if (ballot.vote === "no") return abort(state, ballot.why ?? say.unavailable(voter, "voted no"));
+    if (ballot.vote === "no") {
+      const { why = say.unavailable(voter, "voted no") } = ballot;
+      return state.isFresh ? abort(state, why) : onNo(state, why);
+    }
     return this.decideIfAllVoted(changed(state, counted(state, voter, ballot)), env);
   }
 
@@ -156,6 +159,13 @@ export function abort(state: CoordinatorState, why: Why, forced = false): Step {
   const { txn, attempt, fingerprint, at } = state;
   const record: Decided = { kind: "decided", txn, attempt, outcome: "aborted", why, participants: [], fingerprint, at };
   return finish(state, apply(state, record), { record, forced }, state.yes);
+}
+
+/** ID1. Aborts, unless the no means that the id may have run before. Only this attempt ends then, and nothing is logged. */
+export function onNo(state: CoordinatorState, why: Why): Step {
+  if (!mayHaveRunBefore(why)) return abort(state, why);
+  const withdrawn = say.blank(state.txn, state.memory);
+  return say.also(say.forgotten(state, why), ...state.yes.map((node) => say.answer(withdrawn, node, state.attempt)));
 }
 
 function end(state: CoordinatorState): Step {

@@ -204,6 +204,11 @@ export function no(target: Address, asked: Asked, why: Why): Outgoing {
   return vote(target, asked, "no", { why });
 }
 
+/** ID1. The coordinator logs nothing about this no, so a crash here must not turn it into a yes. */
+export function expired(target: Address, asked: Asked, { self }: Env): Outgoing {
+  return { ...no(target, asked, { code: "expired", node: self }), rests: true };
+}
+
 export function ack(target: Address, txn: TxnId): Outgoing {
   return { target, body: { kind: "ack", txn }, rests: "long" };
 }

@@ -13,7 +13,7 @@
  */
 
 import type { Decide, Inquire, Message, Prepare } from "../message.js";
-import { assert, type Env, type Event, type Outgoing, still, undecided } from "../protocol.js";
+import { assert, cannotRecall, type Env, type Event, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId } from "../transaction.js";
 import { type Ballot, castBallot } from "../vote.js";
 import * as say from "./participant-state.js";
@@ -45,7 +45,7 @@ export class Participant {
   protected onPrepare(state: ParticipantState, coordinator: NodeId, prepare: Prepare, env: Env): Step {
     if (state.phase !== "working") return this.#onRepeated(state, coordinator, prepare, env);
     const { memory } = state;
-    if (memory === "expired") return still(state, say.no(coordinator, prepare, { code: "expired", node: env.self }));
+    if (memory === "expired") return still(state, say.expired(coordinator, prepare, env));
     return this.vote(state, coordinator, prepare, this.judge(prepare, env), env);
   }
 
@@ -108,6 +108,7 @@ export class Participant {
   protected onInquire(state: ParticipantState, source: Address, { attempt, early }: Inquire): Step {
     const { phase, memory } = state;
     if (phase === "working" && memory === "unseen" && !early) return say.givenUp(state, source, attempt);
+    if (phase === "working" && memory !== "unseen") return still(state, cannotRecall(state, source));
     const knows = phase !== "working" && phase !== "prepared" && state.attempt === attempt;
     return still(state, knows ? say.tell(state, source, phase) : undecided(state, source));
   }

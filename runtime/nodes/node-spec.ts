@@ -19,6 +19,7 @@ export type NodeSpec = {
   replicas: NodeId[];
   /** See `NodeOptions`. */
   founders?: NodeId[] | undefined;
+  forgetsAlone?: boolean | undefined;
   /** See `Env`. */
   wasAlone?: boolean | undefined;
   floor?: number | undefined;

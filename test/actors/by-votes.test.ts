@@ -1,10 +1,10 @@
-/** Commits by votes at the limits of memory, which the explorer does not reach. */
+/** Commits by votes at the limits of memory. */
 
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
+import { findInHistory } from "../../actors/outcomes/search.js";
 import type { TurnOutput } from "../../actors/protocol.js";
 import type { ChangesFound } from "../../actors/transaction.js";
-import { positionIn } from "../../actors/two-phase/variants/by-votes.js";
 import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/variants/vote-count.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 import { t } from "../tap.js";
@@ -31,16 +31,11 @@ function hear(node: Node, source: string, body: Message, found: ChangesFound = {
 }
 
 t.test("a replica that may have forgotten the outcome looks among its changes", async (t) => {
-  const about = { txn: FORGOTTEN, attempt: 2, coordinator: "c1", role: "coordinator", outcome: "aborted" } as const;
-  const answer = (found: ChangesFound, position?: number) => {
-    const claim = { kind: "claim", ...about, ...(position !== undefined && { position }) } as const;
-    return hear(restarted("n1"), "c1", claim, found).messages[0]?.body;
-  };
+  const search = { kind: "search", txn: FORGOTTEN, attempt: 0, from: 3 } as const;
+  const answer = (found: ChangesFound) => hear(restarted("n1"), "n2", search, found).messages[0]?.body;
   const changes = [{ position: 5, txn: FORGOTTEN, writes: [] }];
-  t.match(answer({ changes, upTo: 9 }, 3), { kind: "decide", outcome: "committed", position: 5 });
-  t.match(answer({ changes: [], upTo: 9 }, 3), { kind: "decide", outcome: "aborted" });
-  t.match(answer({ begin: 7 }, 3), { vote: "no", why: { code: "expired" } }, "they do not reach back so far");
-  t.match(answer({ changes, upTo: 9 }), { vote: "no", why: { code: "expired" } }, "there is no promise to begin from");
+  t.match(answer({ changes, upTo: 9 }), { kind: "found", position: 5 });
+  t.match(answer({ changes: [], upTo: 9 }), { kind: "found", position: 0 });
 });
 
 t.test("the search for a forgotten commit reads every page of the changes", async (t) => {
@@ -49,7 +44,7 @@ t.test("the search for a forgotten commit reads every page of the changes", asyn
     upTo: since + 1,
   });
   t.same(
-    [3, 9, 10].map((id) => positionIn({ changes }, ordered(id), 3)),
+    [3, 9, 10].map((id) => findInHistory(ordered(id), 2, { changes }).position),
     [3, 9, 0],
   );
 });

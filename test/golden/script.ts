@@ -1,13 +1,14 @@
 /**
  * The language of conversations: `> command` lines, each followed by what is heard.
  *
- * - `nodes c1 n1 n2`, `up-set n1 n2 n3`, `protocol 3pc`, `remember N`: the scene; `remember` limits the outcomes that are kept
+ * - `nodes c1 n1 n2`, `up-set n1 n2 n3`, `protocol 3pc`, `remember N[/M]`: the scene; `remember` keeps N outcomes and M changes
  * - `witnesses c1 n1 n2`: the same as `nodes`, with the check for restored disks
  * - `begin TXN put a 1, check b absent`: a client's transaction. Operations: `put del add write copy remove put-for expire demand
  *   undo`; `unchanged seat/*` requires what the client read last
  * - `join TXN t1 add a 1; t2 add a 1, put b 1`: several transactions as one, whose votes the client counts
  * - `read NODE a seat/* holding b`, `follow NODE since 3`, `ask TXN [settle] [NODE]`: other requests; `seat/*2` is the first two keys
  * - `deliver [KIND [NODE [TXN [SOURCE [PLACE]]]]]`: messages arrive, all until it is quiet, or those that fit
+ * - `settle`: the same as `deliver`, and the messages that wait for a flush arrive too
  * - `lose`, `copy`, `keep` with the same words: a message is lost, arrives twice, or waits
  * - `crash NODE [at POINT [targets n1,n2] [hit N]] [unnoticed]`, `restart NODE`: a node dies; `unnoticed`: the others learn of it by
  *   `hear NODE PEER down`
@@ -143,7 +144,8 @@ class Player {
       this.#phases = verb;
     } else if (verb === "up-set") this.#stage = new Stage(rest, this.#protocol, { founders: rest }, this.#roles);
     else if (verb === "remember") {
-      this.#stage = new Stage(rest.slice(1), this.#protocol, { retainedOutcomes: Number(first) }, this.#roles);
+      const [retainedOutcomes = 0, retainedChanges = 1000] = first.split("/").map(Number);
+      this.#stage = new Stage(rest.slice(1), this.#protocol, { retainedOutcomes, retainedChanges }, this.#roles);
     } else if (verb === "protocol") this.#protocol = first as ProtocolName;
     else if (verb === "phases") this.#phases = first;
     else if (verb === "ask-at") this.#leader = first || undefined;
@@ -239,7 +241,7 @@ class Player {
   #fill(count: number): string[] {
     for (let index = 1; index <= count; index += 1) {
       this.#begin(String(index).padStart(26, "0"), "put filled 1", { fresh: true });
-      this.stage.run();
+      this.stage.flushAll();
     }
     this.stage.takeLines();
     return [];
@@ -296,6 +298,7 @@ class Player {
       this.stage.crash(node, plan(rest), { unnoticed, flush: rest.includes("flushed"), empty: rest.includes("empty") });
     else if (verb === "restart") this.stage.start(node, unnoticed);
     else if (verb === "snapshot" || verb === "restore") this.stage[verb](node);
+    else if (verb === "settle") this.stage.flushAll();
     else if (verb === "hold") this.stage.hold(node, about);
     else if (verb === "hear") this.stage.hear(node, about, how === "up");
     else if (verb === "alarm" || verb === "flush") this.stage.ring(node);

@@ -15,6 +15,7 @@ import { Journal } from "../../runtime/nodes/instrumentation/journal.js";
 import { journalText, messageText } from "../../runtime/nodes/instrumentation/journal-text.js";
 import { Loop, type LoopOptions } from "../../runtime/nodes/loop.js";
 import { NodeContents } from "../../runtime/nodes/state/node-contents.js";
+import { RETENTION } from "../../storage/changes.js";
 import { MemoryContents, MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
 import { StageClock } from "./clock.js";
@@ -97,7 +98,10 @@ export class Stage {
   start(self: NodeId, unnoticed = false): void {
     const disk = this.#disks.get(self) ?? new MemoryDisk();
     this.#disks.set(self, disk);
-    const storage = new MemoryStorage(disk);
+    const storage = new MemoryStorage(disk, {
+      ...RETENTION,
+      changes: this.#settings.retainedChanges ?? RETENTION.changes,
+    });
     this.#epochs.set(self, storage.epoch);
     const core = new Node({
       nodes: this.nodes,
@@ -232,6 +236,14 @@ export class Stage {
       if (rounds > 1000) throw new Error("the conversation does not end");
       this.deliver([...this.#flights]);
     }
+  }
+
+  /** Like `run`, but also releases the messages that rest on unforced records. */
+  flushAll(): void {
+    do {
+      this.run();
+      for (const { loop } of this.#actors.values()) loop.flush();
+    } while (this.#flights.length > 0);
   }
 
   /** Makes durable what has taken effect, as every node does a little later. True if there was any. */

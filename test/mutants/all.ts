@@ -7,6 +7,7 @@ import { EXPIRY_MUTANTS } from "./expiries.js";
 import { FILE_MUTANTS } from "./files.js";
 import { FOLDERS } from "./folders.js";
 import { FORCED_MUTANTS } from "./forced.js";
+import { FORGETTING_MUTANTS } from "./forgetting.js";
 import { JOB_MUTANTS } from "./jobs.js";
 import { JOURNAL_MUTANTS } from "./journal.js";
 import { LEAK_MUTANTS } from "./leaks.js";
@@ -39,6 +40,7 @@ export const ALL: readonly Mutant[] = [
   ...FORCED_MUTANTS,
   ...REGISTER_MUTANTS,
   ...BY_VOTES_MUTANTS,
+  ...FORGETTING_MUTANTS,
   ...MEMBER_MUTANTS,
   ...OPERATOR_MUTANTS,
   ...ONE_PHASE_MUTANTS,

@@ -78,11 +78,6 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     patches: [{ file: "actors/transactions.js", find: "if (winner !== undefined)", put: "if (false)" }],
   },
   {
-    name: "by votes: an outcome that was forgotten is taken for an abort",
-    test: "test/actors/by-votes.test.js",
-    patches: [{ file: EARLIER, find: 'found > 0 ? "committed"', put: 'false ? "committed"' }],
-  },
-  {
     name: "by votes: promises decide, though their abort may have been forgotten",
     test: "test/actors/by-votes.test.js",
     patches: [{ file: BY_VOTES, find: ' && promised.memory === "unseen"', put: "" }],

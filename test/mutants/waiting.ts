@@ -41,6 +41,11 @@ function processEnds(duty: string, outcome: "committed" | "aborted"): Patch[] {
 }
 
 export const WAITING_MUTANTS: readonly Mutant[] = [
+  impatient("FORGET2, a coordinator that wants to forget", "forget-a-coordinator-waits-for-a-replica", {
+    file: "actors/outcomes/retention.js",
+    find: "this.#forgetsAlone ||",
+    put: `${IS_LATE} ||`,
+  }),
   impatient(
     "CT4, a prepared participant",
     "2pc-a-prepared-participant-only-asks",

@@ -12,7 +12,7 @@ import { decisionFrom, type Env, type Outgoing, type Output, still, undecided } 
 import type { Concluded } from "../../record.js";
 import { type Address, effectsAt, type NodeId } from "../../transaction.js";
 import type { Ballot } from "../../vote.js";
-import { abort } from "../coordinator.js";
+import { onNo } from "../coordinator.js";
 import * as leading from "../coordinator-state.js";
 import { type CoordinatorState, changed, unavailable } from "../coordinator-state.js";
 import { Participant } from "../participant.js";
@@ -47,7 +47,7 @@ export class CoordinatorOfOne extends CarefulCoordinator {
     const isAwaited = leading.isUndecided(state) && ballot.attempt === env.epoch && state.silent.includes(voter);
     if (!isAwaited || ballot.vote !== "no") return super.onVote(state, voter, ballot, env);
     const { why = unavailable(voter, "voted no") } = ballot;
-    return why.code === "expired" ? leading.forgotten(state, why) : abort(state, why);
+    return onNo(state, why);
   }
 
   /** The replica asks about two phases, of which a commit would be recorded here. */

@@ -6,11 +6,19 @@
  */
 
 import { objectionToDeciding } from "../../disk-space.js";
-import type { Ask, Decide, Inquire, Message, Prepare, VoteReport } from "../../message.js";
+import type { Ask, Decide, Force, Inquire, Message, Prepare, VoteReport } from "../../message.js";
 import { isTimeOrdered } from "../../outcomes/forgotten-ids.js";
-import { type Env, type Outgoing, still, undecided } from "../../protocol.js";
+import {
+  cannotRecall,
+  type Env,
+  mayHaveRunBefore,
+  type Outgoing,
+  orderedAbort,
+  still,
+  undecided,
+} from "../../protocol.js";
 import { aboveLostProposal } from "../../reads/positions.js";
-import type { Address, NodeId, Position, TxnId, Why } from "../../transaction.js";
+import type { Address, NodeId, Position, Why } from "../../transaction.js";
 import type { Ballot } from "../../vote.js";
 import { abort, decide } from "../coordinator.js";
 import * as say from "../coordinator-state.js";
@@ -23,8 +31,6 @@ import { COUNTED, counted } from "./vote-count.js";
 
 /** A coordinator that forgets outcomes sooner does not know in time which of them it has lost (VOTE4). */
 export const REMEMBERED_LEAST = 1000;
-/** Changes that are looked at in one go. */
-const PAGE = { limit: 1000, bytes: 1 << 20 };
 
 const UNCOUNTED: Why = {
   code: "abandoned",
@@ -48,6 +54,7 @@ export class SettlingCoordinator extends CarefulCoordinator {
 
   /** POS9. A replica that has answered may have committed since, at the client's position. So a raise voids the answers. */
   protected override onMessage(state: CoordinatorState, source: Address, body: Message, env: Env): Step {
+    if (body.kind === "force") return isStranded(state) ? obey(state, body, env) : still(state);
     if (body.kind !== "enroll" || state.phase !== "gathering") return super.onMessage(state, source, body, env);
     return this.askAgain(changed(state, { silent: state.participants, yes: say.NOBODY }), UNCOUNTED, env);
   }
@@ -55,7 +62,7 @@ export class SettlingCoordinator extends CarefulCoordinator {
   /** VOTE2. Records an abort for a client that has given up, if this coordinator remembers all that it has decided. */
   protected override onAsk(state: CoordinatorState, client: Client, ask: Ask, env: Env): Step {
     const { phase, memory, clients } = state;
-    const isOpen = phase === "gathering" || (phase === "blank" && memory === "unseen");
+    const isOpen = (phase === "gathering" || phase === "blank") && memory === "unseen";
     if (!ask.gaveUp || !isOpen) return super.onAsk(state, client, ask, env);
     const lack = objectionToDeciding(env);
     if (lack) return still(state, say.refused(state, client, lack, env));
@@ -84,7 +91,15 @@ export class SettlingCoordinator extends CarefulCoordinator {
   /** VOTE13. A crash could lose an abort that was not forced, and the votes for the client could then still add up to a commit. */
   protected override tell(state: CoordinatorState, target: Address, attempt: number, env: Env): Step {
     if (attempt !== COUNTED || state.phase !== "aborted") return super.tell(state, target, attempt, env);
+    // ID1. Releases up to 0.9.0 have logged this refusal of a repeated send, although the first send may have committed.
+    if (state.attempt !== COUNTED && state.why?.code === "expired") return still(state, cannotRecall(state, target));
     return still(state, { ...say.answer(state, target, attempt), rests: true });
+  }
+
+  /** HEU5. A late decision of the client can still end a stranded transaction, and a replica's answer then shows that. */
+  protected override onAlarm(state: CoordinatorState, env: Env): Step {
+    const asked = isStranded(state) ? env.replicas : [];
+    return say.also(super.onAlarm(state, env), ...asked.map((target) => ({ target, body: say.claimOf(state, env) })));
   }
 
   /** VOTE3. Begins to ask all replicas, since one is in doubt about this promise. */
@@ -94,38 +109,50 @@ export class SettlingCoordinator extends CarefulCoordinator {
 
   /** VOTE3. Counts what a replica has promised. */
   #onPromise(state: CoordinatorState, voter: NodeId, ballot: VoteReport, env: Env): Step {
-    if (!state.silent.includes(voter)) return still(state);
     const { vote, why = say.PRESUMED, attempt } = ballot;
-    // VOTE4. A replica may have committed an id that it has forgotten.
-    if (vote === "no") return why.code === "expired" ? say.forgotten(state, why) : abort(state, why, true);
+    // VOTE4, ID1. The id may have committed there, so a replica that is in doubt must search the data of the others.
+    if (vote === "no" && mayHaveRunBefore(why)) {
+      const inDoubt = state.position > 0 ? env.replicas.filter((node) => node !== voter) : [];
+      return say.also(say.forgotten(state, why), ...inDoubt.map((node) => cannotRecall(state, node)));
+    }
+    if (!state.silent.includes(voter)) return still(state);
+    if (vote === "no") return abort(state, why, true);
     if (attempt !== COUNTED) return giveUpBoth(state, voter, attempt);
     const [known, answers] = say.recall(state, ballot, env);
     const promised = changed(known, counted(known, voter, ballot));
     // VOTE4. It may have forgotten that it has recorded an abort.
     const isCommitted = promised.silent.length === 0 && promised.memory === "unseen";
     if (!isCommitted) return say.also(still(promised), ...answers);
-    const position = aboveLostProposal(promised.position, env.floor ?? 0);
-    return say.also(decide(changed(promised, { position }), env), ...answers);
+    return say.also(commitPrepared(promised, env), ...answers);
   }
 
-  /**
-   * VOTE3. One replica knows how it ended. A commit has the promises of all, and all have to acknowledge it. A replica that
-   * has found it among its changes does not know the attempt, and names that of the claim.
-   */
+  /** VOTE3. One replica knows how it ended. All replicas have prepared a commit, and all have to acknowledge it. */
   protected override onDecide(state: CoordinatorState, said: Decide, env: Env): Step {
     const { phase } = state;
     const isGathering = phase === "gathering";
     if (said.outcome === "aborted" && (isGathering || phase === "working"))
       return abort(state, said.why ?? say.PRESUMED, isGathering);
     if (!isGathering) return super.onDecide(state, said, env);
-    const attempt = said.attempt === env.epoch && said.fingerprint === undefined ? state.attempt : said.attempt;
     const [known, answers] = say.recall(state, said, env);
-    const ended = changed(known, { attempt, position: said.position ?? 0, yes: env.replicas });
+    const ended = changed(known, { attempt: said.attempt, position: said.position ?? 0, yes: env.replicas });
     return say.also(decide(ended, env), ...answers);
   }
 }
 
 type CoordinatorId = Pick<CoordinatorState, "txn" | "isFresh">;
+
+function commitPrepared(state: CoordinatorState, env: Env): Step {
+  return decide(changed(state, { position: aboveLostProposal(state.position, env.floor ?? 0) }), env);
+}
+
+/** HEU5. Whether all replicas have prepared, and this coordinator may have forgotten an abort. */
+function isStranded({ phase, silent }: CoordinatorState): boolean {
+  return phase === "gathering" && silent.length === 0;
+}
+
+function obey(state: CoordinatorState, order: Force, env: Env): Step {
+  return order.outcome === "committed" ? commitPrepared(state, env) : abort(state, orderedAbort(order), true);
+}
 
 /** VOTE3, VOTE6. Whether only the replicas can tell, also if this coordinator has been asked to run the id again. */
 function isInDoubt({ phase }: CoordinatorState, { attempt }: Promised): boolean {
@@ -165,18 +192,4 @@ type Told = Pick<ParticipantState, "txn" | "attempt" | "position" | "fingerprint
 /** VOTE3, VOTE6. Tells a promise, with the hash of what was asked for, to a coordinator that does not know of it. */
 export function promiseOf({ position, fingerprint, ...asked }: Told, target: NodeId): Outgoing {
   return vote(target, asked, "yes", { position, ...(fingerprint !== undefined && { fingerprint }) });
-}
-
-/**
- * VOTE4. The position of a commit that this replica may have forgotten, looked for from a promise on that is in doubt
- * elsewhere; 0 if it has not committed. Undefined if the changes do not reach back so far.
- */
-export function positionIn(env: Pick<Env, "changes">, txn: TxnId, promised: Position): Position | undefined {
-  for (let since = promised - 1; ; ) {
-    const found = env.changes({ since, upTo: Number.MAX_SAFE_INTEGER, ...PAGE });
-    if ("begin" in found) return undefined;
-    const change = found.changes.find((one) => one.txn === txn);
-    if (change || found.changes.length === 0) return change?.position ?? 0;
-    since = found.upTo;
-  }
 }

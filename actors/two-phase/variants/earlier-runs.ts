@@ -7,9 +7,9 @@ import type { Claim, Prepare } from "../../message.js";
 import { type Env, type Event, still } from "../../protocol.js";
 import { type Concluded, isLed } from "../../record.js";
 import type { NodeId } from "../../transaction.js";
-import { no, type ParticipantState, REPEATED, type Step } from "../participant-state.js";
+import { expired, no, type ParticipantState, REPEATED, type Step } from "../participant-state.js";
 import { decided, onlyReplica, standingAt } from "./alone.js";
-import { positionIn, promiseOf } from "./by-votes.js";
+import { promiseOf } from "./by-votes.js";
 
 /** The answer of a participant. Undefined if the way of the transaction has one. */
 export function answerAgain(state: ParticipantState, event: Event, env: Env): Step | undefined {
@@ -37,17 +37,12 @@ function onPrepare(state: ParticipantState, coordinator: NodeId, prepare: Prepar
 
 /** ONE3, VOTE3. Rules a transaction out for its coordinator, unless it has decided it or its vote counts. */
 function onClaim(state: ParticipantState, coordinator: NodeId, claim: Claim, env: Env): Step {
-  const { txn, attempt, why, position: promised } = claim;
+  const { txn, attempt, why } = claim;
   if (isAtStore(state)) return still(state);
   const isCounted = state.way === "counted" || onlyReplica(env) === undefined;
   if (state.phase === "prepared" && isCounted) return still(state, promiseOf(state, coordinator));
   if (state.phase !== "working") return tellStanding(state, coordinator);
-  if (state.memory !== "unseen") {
-    const found = promised === undefined ? undefined : positionIn(env, txn, promised);
-    if (found === undefined) return still(state, no(coordinator, claim, { code: "expired", node: env.self }));
-    const outcome = found > 0 ? "committed" : "aborted";
-    return still(state, standingAt(coordinator, { txn, attempt, outcome, position: found, why }));
-  }
+  if (state.memory !== "unseen") return still(state, expired(coordinator, claim, env));
   const record: Concluded = { kind: "concluded", txn, attempt, outcome: "aborted", ...(why && { why }) };
   return decided(state, coordinator, record);
 }

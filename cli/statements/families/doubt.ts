@@ -102,6 +102,7 @@ async function answer({ doubt }: Cluster, statement: DoubtStatement): Promise<Re
   const { order, reason, nodes } = statement;
   const after = await doubt.resolve(txn, order, { reason, ...(nodes && { nodes }) });
   const forced = after.forced.map(({ node }) => node).join(", ");
+  if (forced === "") return { kind: "done", text: `${txn}: decided to ${order}`, facts: after };
   const text = `${txn}: forced ${forced} to ${order}. \`doubt\` will report a mismatch if the real outcome differs`;
   return { kind: "done", text, facts: after };
 }

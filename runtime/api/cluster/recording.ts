@@ -48,6 +48,7 @@ export type Standpoint = {
     replicas: readonly NodeId[];
     wasAlone?: boolean | undefined;
     floor?: number | undefined;
+    forgetsAlone?: boolean | undefined;
   };
   /** The state of its core that its log does not have; only when it was running already. */
   core?: NodeSnapshot;

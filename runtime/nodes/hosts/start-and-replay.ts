@@ -20,7 +20,8 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
     const { epoch, reach } = storage;
     const register = spec.register && REGISTER;
     const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
-    const core = new TimedNode({ ...options, wasAlone: spec.wasAlone, floor: spec.floor }, meter.phases);
+    const { wasAlone, floor, forgetsAlone } = spec;
+    const core = new TimedNode({ ...options, wasAlone, floor, forgetsAlone }, meter.phases);
     const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
     const logTail = new LogTail();
     let records = 0;

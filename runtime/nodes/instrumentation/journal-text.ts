@@ -74,6 +74,10 @@ export function messageText(body: Message): string {
     case "vouch-request":
     case "vouch":
       return body.kind;
+    case "forget-request":
+      return `${body.kind} ${body.txns.length}`;
+    case "forget-reply":
+      return `${body.kind} ${some(body.open, String) || "nothing"} in doubt`;
     case "enroll":
     case "outlive":
       return `${body.kind} ${body.nodes.join(" ")}`;

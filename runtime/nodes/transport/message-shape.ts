@@ -131,6 +131,7 @@ const decision = {
   role: optional(isOne("coordinator")),
 };
 const parts = listOf(record<Part>({ txn: isText, operations: isCount, checks: isCount, fingerprint: isNumber }));
+const forgetRequest = { role: isOne("coordinator", "participant"), txns: texts, upTo: isText };
 const demand = {
   operations: listOf(variants("op", recordsOf(OPERATIONS))),
   checks: listOf(isCheck),
@@ -214,6 +215,7 @@ const KINDS: Kinds = {
     round: optional(isCount),
     position: isPosition,
     obsolete: optional(record({ number: isCount, members: texts, leader: isText })),
+    forgotten: isMark,
   },
   ack: { txn: isText },
   inquire: {
@@ -239,6 +241,10 @@ const KINDS: Kinds = {
     records: listOf(isConcluded),
     horizon: optional(record({ ordered: isText, ahead: optional(isText), other: isFlag })),
   },
+  "forget-request": forgetRequest,
+  "forget-reply": { ...forgetRequest, open: texts },
+  search: { ...attempt, from: isCount, probe: optional(record({ key: isText, version: isText, deletes: isMark })) },
+  found: { ...attempt, clock: isCount, position: isPosition, begin: isPosition, isApplied: optional(isFlag) },
   "vouch-request": { epoch: isCount, request: isCount, clock: isCount, open: texts },
   vouch: { epoch: isCount, request: isCount, testimony: isTestimony },
   consider: { ...attempt, ...demand, coordinator: isText },

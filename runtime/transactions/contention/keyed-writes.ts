@@ -70,7 +70,7 @@ export class KeyedWrites {
     const earlier = await this.#earlier(write);
     if (earlier) return withPosition(write, earlier);
     if (!this.#aborted.get(id)) {
-      const first = await this.#first(write);
+      const first = await this.#confirmed(await this.#first(write));
       if (!(await this.#leavesKeyUnused(first))) return first;
       this.#aborted.set(id, {});
       const code = first.outcome === "aborted" ? first.why.code : undefined;
@@ -90,6 +90,17 @@ export class KeyedWrites {
     const result = await withRecord(write, write.id);
     // Version 0.8.0 sends the same request without the record, which gives it another fingerprint.
     return result.outcome === "aborted" && result.why.code === "id-reused" ? withoutRecord(write) : result;
+  }
+
+  /** ID2. A coordinator aborts without votes while a replica is down, although a three-phase commit may have used the key. */
+  async #confirmed(first: Result): Promise<Result> {
+    if (first.outcome !== "aborted" || !("admin" in this.#engine)) return first;
+    const { txn, why } = first;
+    if (why.code !== "unavailable" && why.code !== "abandoned") return first;
+    // A lookup that fails proves nothing.
+    const { outcome } = await this.#engine.outcome(txn).catch(() => ({ outcome: "undecided" }));
+    if (outcome === "committed") return { ...first, why: idReused(txn).why };
+    return outcome === "undecided" ? { outcome: "unknown", txn, why } : first;
   }
 
   /** Whether the result of the first attempt proves that no request has committed under the key without a record. */

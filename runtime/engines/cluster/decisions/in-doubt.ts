@@ -3,9 +3,11 @@
  * contradicting a log.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   type InDoubt,
   type LogEvidence,
+  type Objections,
   objectionsTo,
   type ParticipantEvidence,
   type Promised,
@@ -25,6 +27,7 @@ import { compact } from "../../../support/defined-properties.js";
 import { checkOrder } from "../../../validation/heuristic-decisions.js";
 import { checkId } from "../../../validation/transactions.js";
 import { type ReadLog, StoredEvidence } from "./stored-evidence.js";
+import { isStranded } from "./stranded.js";
 
 /** What stores outside of the cluster have promised. */
 export type StoreDoubts = {
@@ -55,6 +58,9 @@ export type DoubtOptions = {
   readLog: ReadLog;
   log: Log | undefined;
 };
+
+const ENDS_WITHIN_MS = 10_000;
+const POLL_MS = 20;
 
 export class DoubtService implements Doubts {
   readonly #supervisor: Supervisor;
@@ -91,17 +97,18 @@ export class DoubtService implements Doubts {
       this.#log?.({ level: "warn", event: "outcome-forced", says, txn: id, outcome, nodes: [], by });
       return doubtOf(id, accounts);
     }
-    const objection = objectionsTo(accounts)[outcome];
+    const coordinator = nodes ? undefined : strandedAt(id, accounts);
+    const objection = coordinator ? undefined : objectionsTo(accounts)[outcome];
     if (objection !== undefined)
       throw new AyesError("contradicted", `transaction ${id} cannot be forced to ${order}: ${objection}`);
     const { attempt, position } = promiseIn(accounts) as Promised;
-    const targets = targetsOf(accounts, nodes);
+    const targets = coordinator ? [coordinator] : targetsOf(accounts, nodes);
     for (const { node, child } of targets) {
       const seen = await callIfUp(child, async (control) => {
         await control.obey({ kind: "force", txn: id, attempt, outcome, position, reason, by });
         return control.evidenceOf([id]);
       });
-      if (seen?.[0]?.forced === outcome) continue;
+      if (coordinator ? await this.#ends(id, outcome) : seen?.[0]?.forced === outcome) continue;
       throw new AyesError(
         "contradicted",
         `${node} did not apply the heuristic decision: it has since learned more about the transaction, or did not respond`,
@@ -129,6 +136,24 @@ export class DoubtService implements Doubts {
     }
     for (const { child } of wrong) await callIfUp(child, (control) => control.obey({ kind: "forget", txn: id }));
     return { txn: id, nodes: wrong.map(({ node }) => node) };
+  }
+
+  /** HEU5. Whether the transaction ends with this outcome. A late decision of its client may have come first. */
+  async #ends(txn: TxnId, outcome: Outcome): Promise<boolean> {
+    for (const until = performance.now() + ENDS_WITHIN_MS; performance.now() < until; await sleep(POLL_MS)) {
+      const asked = this.#supervisor
+        .children()
+        .map((child) => this.#ask(child, (control) => control.evidenceOf([txn])));
+      const said = (await Promise.all(asked)).map((evidence) => evidence?.[0]?.says);
+      if (said.includes("committed") || said.includes("aborted")) return said.includes(outcome);
+    }
+    throw new AyesError(
+      "timeout",
+      `no node has confirmed the heuristic decision for transaction ${txn}, which may still take effect`,
+      {
+        next: "run `ayes doubt` to see whether the transaction has ended",
+      },
+    );
   }
 
   async #accountsOf(txn: TxnId): Promise<Account[]> {
@@ -162,6 +187,13 @@ export class DoubtService implements Doubts {
   async #ask<T>(child: Child, work: Call<T>): Promise<T | undefined> {
     return child.host && this.#faults.isPaused(child.host) ? undefined : callIfUp(child, work);
   }
+}
+
+/** HEU5. The coordinator, if it takes an operator's decision as the real outcome. */
+function strandedAt(txn: TxnId, accounts: readonly Account[]): Account | undefined {
+  const coordinator = accounts.find(({ node }) => node === promiseIn(accounts)?.coordinator);
+  const nodes = accounts.map((account) => ({ ...account, inDoubt: account.doubts?.inDoubt }));
+  return coordinator && isStranded(txn, coordinator.node, nodes) ? coordinator : undefined;
 }
 
 function notInDoubt(txn: string): AyesError {
@@ -217,7 +249,8 @@ function doubtOf(txn: TxnId, accounts: readonly Account[]): Doubt {
     const [, count] = doubts?.waiters.find(([waited]) => waited === txn) ?? [];
     return count === undefined ? [] : [[node, count] as const];
   });
-  const { committed, aborted } = objectionsTo(accounts);
+  const stranded = strandedAt(txn, accounts);
+  const { committed, aborted }: Objections = stranded ? {} : objectionsTo(accounts);
   const isMismatch = forced.some(({ real }) => real !== undefined);
   return {
     txn,
@@ -228,7 +261,11 @@ function doubtOf(txn: TxnId, accounts: readonly Account[]): Doubt {
     keys,
     ...(files.length > 0 && { files }),
     readers: Object.fromEntries(readers),
-    logs: accounts.map((account) => evidenceOf(account, promiseIn(accounts))),
+    logs: accounts.map((account) =>
+      account === stranded
+        ? { node: account.node, isUp: true, proves: PROVEN.forgotten }
+        : evidenceOf(account, promiseIn(accounts)),
+    ),
     forced,
     objections: compact({ commit: committed, abort: aborted }),
   };

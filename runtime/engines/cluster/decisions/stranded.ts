@@ -1,20 +1,22 @@
-/** Finds a three-phase commit that a coordinator has in doubt, and whose outcome every replica has forgotten. */
+/** HEU5. Finds the transactions that no message can end: all replicas are in doubt, and their coordinator may have forgotten the outcome. */
 
-import type { InDoubt } from "../../../../actors/in-doubt/doubt.js";
+import type { InDoubt, LogEvidence } from "../../../../actors/in-doubt/doubt.js";
 import type { TxnId } from "../../../../actors/transaction.js";
-import { ANSWER_MS } from "../../../nodes/control.js";
-import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 
-/** No message can end such a transaction. The coordinator holds no data, so a new log can leave the transaction out (MEM8). */
-export async function strandedAt(
-  { spec }: Child,
-  inDoubt: readonly InDoubt[],
-  children: readonly Child[],
-): Promise<TxnId | undefined> {
-  const isOld = ({ role, at }: InDoubt): boolean => role === "participant" && Date.now() - at > ANSWER_MS;
-  const txns = spec.replicas.includes(spec.self) ? [] : inDoubt.filter(isOld).map(({ txn }) => txn);
-  if (txns.length === 0) return undefined;
-  const replicas = children.filter((child) => spec.replicas.includes(child.spec.self));
-  const found = await Promise.all(replicas.map((child) => callIfUp(child, (own) => own.evidenceOf(txns), ANSWER_MS)));
-  return txns.find((_, index) => found.every((evidence) => evidence?.[index]?.says === "forgotten"));
+/** What a node has open. A node that is down or has not answered has no list. */
+export type OpenAt = { node: string; inDoubt: readonly InDoubt[] | undefined; evidence?: LogEvidence | undefined };
+
+/** `nodes` are the coordinator and the replicas, with their evidence of this transaction. */
+export function isStranded(txn: TxnId, coordinator: string, nodes: readonly OpenAt[]): boolean {
+  const own = nodes.find(({ node }) => node === coordinator);
+  const replicas = nodes.filter((one) => one !== own);
+  const promise = replicas[0]?.evidence?.promise;
+  if (!own?.inDoubt || !promise || promise.participants.includes(coordinator)) return false;
+  if (!replicas.every(({ inDoubt = [] }) => waitingOnlyFor(coordinator, inDoubt).includes(txn))) return false;
+  if (promise.protocol === "3pc") return own.evidence?.says === "forgotten";
+  return own.inDoubt.some((open) => open.txn === txn && open.phase === "gathering" && open.waitingFor.length === 0);
+}
+
+export function waitingOnlyFor(node: string, inDoubt: readonly InDoubt[]): TxnId[] {
+  return inDoubt.filter(({ waitingFor }) => waitingFor.join() === node).map(({ txn }) => txn);
 }

@@ -32,6 +32,6 @@ function inCommonForm(data: Message | LogRecord): object {
   if (data.kind === "values") return { ...data, position: undefined };
   if (data.kind === "ends") return { ...data, horizon: undefined };
   if (data.kind === "outcome") return { ...data, tentative: undefined };
-  if (data.kind === "undecided") return { ...data, obsolete: undefined };
+  if (data.kind === "undecided") return { ...data, obsolete: undefined, forgotten: undefined };
   return data.kind === "prepare" ? upgraded(data) : data;
 }

@@ -22,7 +22,6 @@ import type { Examiner } from "../examiner/examiner.js";
 import type { Restored } from "../files/restorer.js";
 import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf } from "../status/serving-replicas.js";
-import { strandedAt } from "../status/stranded.js";
 import { requireLost } from "./coordinator-log.js";
 import { isDisputed } from "./disagreement.js";
 import { requireVacant } from "./machine-changes.js";
@@ -62,12 +61,10 @@ export function canServeWithout(lacking: readonly Child[], shape: Shape, isRebui
 
 export async function repairCoordinator(node: NodeId, force: boolean, around: RepairParts): Promise<Repaired> {
   const child = around.supervisor.child(node);
-  const { inDoubt = [] } = (await around.supervisor.ask(node, (control) => control.doubts())) ?? {};
-  const isStranded = (await strandedAt(child, inDoubt, around.supervisor.children())) !== undefined;
-  if (!isStranded) await requireLost(child, () => around.examiners.start());
+  await requireLost(child, () => around.examiners.start());
   requireDisk(child.spec.folder);
   const site = new Site(around, { task: around.task });
-  const logRecords = await site.run((layout) => rebuildLog(node, layout, force && !isStranded));
+  const logRecords = await site.run((layout) => rebuildLog(node, layout, force));
   return { node, keys: 0, logRecords, contents: 0, ...compact({ kept: site.kept }) };
 }
 

@@ -6,6 +6,7 @@ import type { Millis, NodeId, ProtocolName, TxnId } from "../../../../actors/tra
 import { AyesError } from "../../../api/errors.js";
 import type { OutcomeAnswer } from "../../../api/operations.js";
 import { answerOf, isDown } from "../../../encoding/results.js";
+import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Exchange } from "./exchanges.js";
 import type { Router } from "./router.js";
 
@@ -22,8 +23,10 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
     const [replica] = router.liveReplicas();
     if (report.standing.state === "unseen" && first === coordinator && replica !== undefined && replica !== coordinator)
       report = await reportOf(replica, exchange, txn, "3pc");
+    else if (protocol === "2pc" && mayHideThreePhase(report)) report = (await threePhaseReport(router, txn)) ?? report;
     const { standing, tentative } = report;
-    if (tentative && (await mayStillCommit(router, exchange, txn))) return answerOf(txn, { state: "undecided" });
+    if (tentative && standing.state === "aborted" && (await mayStillCommit(router, exchange, txn)))
+      return answerOf(txn, { state: "undecided" });
     if (standing.state !== "unseen") return answerOf(txn, standing);
     // Only the coordinator and a replica together can say that they have never seen the id.
     if (!router.isUp(coordinator)) throw isDown(coordinator);
@@ -32,6 +35,24 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
   } finally {
     exchange.end();
   }
+}
+
+/** ID2. A coordinator logs these aborts without any replica's vote. Releases up to 0.9.0 have also logged `id-reused`. */
+const WITHOUT_VOTES: readonly string[] = ["unavailable", "abandoned", "id-reused"];
+
+function mayHideThreePhase({ standing }: OutcomeReport): boolean {
+  return standing.state === "aborted" && WITHOUT_VOTES.includes(standing.why.code);
+}
+
+/** ID2. A three-phase commit under the same id has the votes of all replicas, so the first replica that answers knows of it. */
+async function threePhaseReport(router: Router, txn: TxnId): Promise<OutcomeReport | undefined> {
+  const asked = router.liveReplicas().map((node) => {
+    const exchange = router.exchange(ANSWER_MS);
+    return reportOf(node, exchange, txn, "3pc").finally(() => exchange.end());
+  });
+  const report = await Promise.any(asked).catch(() => undefined);
+  const state = report?.standing.state;
+  return state === "committed" || (state === "undecided" && !report?.tentative) ? report : undefined;
 }
 
 /** MEM1. If the replica with the abort leaves, VOTE3 commits at a replica that is still prepared. Clients count votes only for ULIDs. */

@@ -56,10 +56,15 @@ export function adviceForOrphans(node: NodeId, hasDatabases: boolean): string {
   return `if the coordinator's log is lost, ${decide}`;
 }
 
-export function adviceForStranded(node: NodeId, txn: string): { reason: string; next: string } {
+export function adviceForStranded(txn: string): { reason: string; next: string } {
+  const steps = [
+    `run \`ayes doubt resolve ${txn} commit --reason "outcome forgotten"\`, or the same with \`abort\``,
+    "A server must run with --chaos for that",
+    "A commit may apply a write that was reported as aborted, and an abort may drop a write that was acknowledged",
+  ];
   return {
-    reason: `it is in doubt about transaction ${txn}, whose outcome all replicas have forgotten`,
-    next: `run \`ayes repair ${node}\` to rebuild its log from the logs of the replicas`,
+    reason: `it may have forgotten the outcome of transaction ${txn}, which all replicas have in doubt`,
+    next: steps.join(". "),
   };
 }
 

@@ -10,10 +10,10 @@ import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
 import { roleOf } from "../data-folder/cluster-file.js";
+import { isStranded, waitingOnlyFor } from "../decisions/stranded.js";
 import { adviceForStranded } from "./advice.js";
 import { diagnose, type Seen } from "./diagnosis.js";
 import { type Inspected, inspectQuickly } from "./quick-reports.js";
-import { strandedAt } from "./stranded.js";
 
 type Wait = NonNullable<InDoubtStatus["waits"]>[string];
 
@@ -33,11 +33,11 @@ export async function statusOf(
   const reports = inspected.map((one) => one?.report);
   const canAsk = !isQuick && reports.every(Boolean);
   const stranded = await Promise.all(
-    children.map((child, index) => canAsk && strandedAt(child, reports[index]?.inDoubt ?? [], children)),
+    children.map((child) => canAsk && strandedAt(child.spec.self, { children, reports, shape })),
   );
   const nodes = children.map((child, index) => ({
     ...nodeStatus(child, inspected[index], { children, reports, shape }),
-    ...(stranded[index] && adviceForStranded(child.spec.self, stranded[index])),
+    ...(stranded[index] && adviceForStranded(stranded[index])),
     ...(paused[index] && {
       state: "silent" as const,
       reason: "it is paused (SIGSTOP)",
@@ -57,6 +57,20 @@ export async function statusOf(
   );
   const found = { inDoubt: inDoubtStatus(known, Date.now()), ...(forced.length > 0 && { forced }) };
   return { nodes, ...found, ...(leader !== undefined && { leader }) };
+}
+
+/** A transaction that only an operator can end. The nodes are asked only if a replica has waited for this node for a while. */
+async function strandedAt(node: string, { children, reports, shape }: Seen): Promise<string | undefined> {
+  const all = children.map((child, index) => ({ child, node: child.spec.self, inDoubt: reports[index]?.inDoubt }));
+  const old = all.flatMap(({ inDoubt = [] }) => inDoubt.filter(({ at }) => Date.now() - at > ANSWER_MS));
+  const txns = shape.replicas.includes(node) ? [] : [...new Set(waitingOnlyFor(node, old))];
+  if (txns.length === 0) return undefined;
+  const nodes = all.filter((one) => one.node === node || shape.replicas.includes(one.node));
+  const found = await Promise.all(nodes.map(({ child }) => callIfUp(child, (own) => own.evidenceOf(txns), ANSWER_MS)));
+  return txns.find((txn, index) => {
+    const withEvidence = nodes.map((one, place) => ({ ...one, evidence: found[place]?.[index] }));
+    return isStranded(txn, node, withEvidence);
+  });
 }
 
 async function inspect(child: Child, isBrief: boolean): Promise<Inspected> {
