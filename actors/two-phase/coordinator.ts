@@ -89,7 +89,8 @@ export class Coordinator {
     if (!isAwaited || !state.silent.includes(voter)) return still(state);
     if (ballot.vote === "no") {
       const { why = say.unavailable(voter, "voted no") } = ballot;
-      return state.isFresh ? abort(state, why) : onNo(state, why);
+      // A fresh id that is refused as old comes from a slow clock.
+      return state.isFresh && why.code === "expired" ? abort(state, why) : onNo(state, why);
     }
     return this.decideIfAllVoted(changed(state, counted(state, voter, ballot)), env);
   }

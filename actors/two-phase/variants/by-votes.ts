@@ -74,6 +74,8 @@ export class SettlingCoordinator extends CarefulCoordinator {
   }
 
   protected override onVote(state: CoordinatorState, voter: NodeId, ballot: VoteReport, env: Env): Step {
+    // This answers a claim that has ended under VOTE4. The replica asks again after its timeout, so the two do not spin.
+    if (state.phase === "blank" && ballot.attempt === COUNTED) return still(state);
     if (isInDoubt(state, ballot)) return this.#settle(state, ballot, env);
     return state.phase === "gathering"
       ? this.#onPromise(state, voter, ballot, env)
@@ -116,7 +118,7 @@ export class SettlingCoordinator extends CarefulCoordinator {
       return say.also(say.forgotten(state, why), ...inDoubt.map((node) => cannotRecall(state, node)));
     }
     if (!state.silent.includes(voter)) return still(state);
-    if (vote === "no") return abort(state, why, true);
+    if (vote === "no") return state.memory === "expired" ? still(state) : abort(state, why, true);
     if (attempt !== COUNTED) return giveUpBoth(state, voter, attempt);
     const [known, answers] = say.recall(state, ballot, env);
     const promised = changed(known, counted(known, voter, ballot));

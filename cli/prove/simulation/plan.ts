@@ -74,7 +74,9 @@ export function planOf(seed: number, protocol: Mix, variant: Variant = {}): Plan
   const plan = variant.operator ? withOperator(usual, endMs) : usual;
   if (!variant.restore) return plan;
   const nodes = [...new Set([...plan.coordinators, ...plan.replicas])];
-  return { ...plan, faults: [...plan.faults, drawRestore(new Random(seed, "restore"), { nodes, endMs })] };
+  // A witness proves a lost commit by its history, so these runs keep the default length.
+  const { retainedChanges: _, ...settings } = plan.settings;
+  return { ...plan, settings, faults: [...plan.faults, drawRestore(new Random(seed, "restore"), { nodes, endMs })] };
 }
 
 /**

@@ -128,7 +128,11 @@ export class Restore {
   #judgeReturn({ node, inputs, records, messages }: JournalLine): void {
     for (const input of inputs) if (input.kind === "peer") this.#heard[input.up ? "add" : "delete"](input.node);
     const testimonyOn = (txn: TxnId): Outcome[] =>
-      this.#touched.has(txn) ? [] : [...this.#heard].flatMap((other) => this.#testimonies.get(other)?.get(txn) ?? []);
+      this.#touched.has(txn)
+        ? []
+        : [...this.#heard]
+            .filter((other) => !this.#cannotName(other, txn))
+            .flatMap((other) => this.#testimonies.get(other)?.get(txn) ?? []);
     this.#named.push(...this.#unseen.filter((txn) => testimonyOn(txn).length > 0));
     this.#unseen = this.#unseen.filter((txn) => testimonyOn(txn).length === 0);
     const isFounding = records.some(({ record }) => record.kind === "prepared" && founds(record));
@@ -139,6 +143,14 @@ export class Restore {
     }
     for (const subject of [...records.map(({ record }) => record), ...messages.map(({ body }) => body)])
       if ("txn" in subject && subject.txn !== undefined) this.#touched.add(subject.txn);
+  }
+
+  /** VOUCH3. A coordinator or an in-sync replica can miss a three-phase commit, so only the outcome's record shows that it took part. */
+  #cannotName(witness: NodeId, txn: TxnId): boolean {
+    const { core } = this.#cluster.actor(witness);
+    const mayMiss = core?.membership() !== undefined || !this.#cluster.replicas.includes(this.#node ?? "");
+    const isThreePhase = this.#lost.some((record) => "membership" in record && record.txn === txn);
+    return mayMiss && isThreePhase && core?.evidenceOf(txn).says === "forgotten";
   }
 
   get #lostVotes(): TxnId[] {
@@ -173,7 +185,8 @@ export class Restore {
     if (proof !== undefined && this.#cluster.actor(node).core?.serves)
       this.#miss(`${node} acts, although it has lost its vote on ${proof}`);
     else {
-      const isUnknown = (txn: TxnId): boolean => !reachable.some(({ outcomes }) => outcomes.has(txn));
+      const isUnknown = (txn: TxnId): boolean =>
+        !reachable.some((witness) => witness.outcomes.has(txn) && !this.#cannotName(witness.node, txn));
       // VOUCH3. Only a replica that is in doubt knows that a coordinator has taken part in a three-phase commit.
       const { replicas } = this.#cluster;
       const isUnnamed =

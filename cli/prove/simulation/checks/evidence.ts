@@ -7,6 +7,7 @@ import type { Envelope } from "../../../../actors/message.js";
 import { FORGOTTEN_ROWS } from "../../../../actors/outcomes/forgotten-ids.js";
 import {
   type Concluded,
+  type EndRecord,
   isDiscard,
   isEnd,
   isLed,
@@ -39,6 +40,8 @@ type Replica = {
   /** The latest joint promise of a transaction. */
   joint: Map<TxnId, Prepared>;
   concluded: Set<Attempt>;
+  /** The three-phase commits whose abort it has logged, including those that it has forgotten. */
+  aborted: Set<TxnId>;
   /** The last transaction that changed each key, by a put or a delete, and the one before the last turn. */
   writer: Map<Key, TxnId>;
   before: ReadonlyMap<Key, TxnId>;
@@ -74,15 +77,15 @@ export class Evidence {
     this.#membership = membership;
     for (const node of replicas) {
       const promised = { promised: new Map(), joint: new Map(), concluded: new Set<Attempt>() };
-      this.#replicas.set(node, { ...promised, writer: new Map(), before: new Map() });
+      this.#replicas.set(node, { ...promised, aborted: new Set(), writer: new Map(), before: new Map() });
     }
   }
 
   /** Notes what a replica has now. The returned function gives that to the node that gets the copy. */
   copyOf(source: NodeId, node: NodeId): () => void {
-    const { promised, joint, concluded, writer } = this.#replicas.get(source) as Replica;
+    const { promised, joint, concluded, aborted, writer } = this.#replicas.get(source) as Replica;
     const copy = { promised: new Map(promised), joint: new Map(joint), concluded: new Set(concluded) };
-    const replica = { ...copy, writer: new Map(writer), before: new Map(writer) };
+    const replica = { ...copy, aborted: new Set(aborted), writer: new Map(writer), before: new Map(writer) };
     return () => this.#replicas.set(node, replica);
   }
 
@@ -90,14 +93,21 @@ export class Evidence {
   durable(node: NodeId, records: readonly LogRecord[], writes: readonly Write[]): void {
     for (const record of records) {
       if (record.kind === "prepared") this.#note(node, record);
-      else if (isEnd(record) && !isDiscard(record)) {
-        this.#outcome(node, record);
-        if (record.outcome === "aborted" && record.attempt === COUNTED)
-          this.#noteVeto(node, nameOf(record.txn, COUNTED));
-        if (record.kind === "concluded" && record.outcome === "committed") this.#commit(node, record, writes);
-      }
+      else if (isEnd(record) && !isDiscard(record)) this.#end(node, record, writes);
     }
     for (const write of writes) this.#wrote(node, write);
+  }
+
+  #end(node: NodeId, record: EndRecord, writes: readonly Write[]): void {
+    this.#outcome(node, record);
+    if (record.outcome === "aborted" && record.attempt === COUNTED) this.#noteVeto(node, nameOf(record.txn, COUNTED));
+    if (record.kind !== "concluded") return;
+    if (record.outcome === "committed") this.#commit(node, record, writes);
+    else if (record.membership) this.#replicas.get(node)?.aborted.add(record.txn);
+  }
+
+  threePhaseAbortsAt(node: NodeId): TxnId[] {
+    return [...(this.#replicas.get(node)?.aborted ?? [])];
   }
 
   #noteVeto(node: NodeId, name: Attempt): void {

@@ -202,8 +202,12 @@ export class SimulatedSite {
     const { replicas } = this.#around.folder.members;
     if (!replicas.includes(node)) return;
     this.#around.evidence.storageLeaves(node);
-    const elsewhere = new Set(replicas.flatMap((other) => (other === node ? [] : this.#abortsAt(other))));
-    this.#around.history.forgetAborts(this.#abortsAt(node).filter((txn) => !elsewhere.has(txn)));
+    const elsewhere = new Set(
+      replicas.flatMap((other) => (other === node ? [] : this.#around.evidence.threePhaseAbortsAt(other))),
+    );
+    this.#around.history.forgetAborts(
+      this.#around.evidence.threePhaseAbortsAt(node).filter((txn) => !elsewhere.has(txn)),
+    );
   }
 
   /** MEM9. An id can run again after a rebuild only if no replica has logged its outcome. */
@@ -212,12 +216,6 @@ export class SimulatedSite {
       this.#around.folder.members.replicas.flatMap((node) => this.#endsAt(node)).map(({ txn }) => txn),
     );
     return [...this.#around.history.transactions.keys()].filter((txn) => !logged.has(txn));
-  }
-
-  #abortsAt(node: NodeId): TxnId[] {
-    return this.#endsAt(node).flatMap(({ txn, outcome, membership }) =>
-      outcome === "aborted" && membership ? txn : [],
-    );
   }
 
   #endsAt(node: NodeId): Concluded[] {
