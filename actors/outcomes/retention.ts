@@ -69,11 +69,8 @@ export class Retention {
   /** FORGET2. The replica refuses these ids from now on, so a late prepare cannot make its answer wrong. */
   onRequest(source: Address, request: ForgetRequest, env: Env): Output {
     const ledger = this.#ledgers.participant;
-    const { role, txns, upTo } = request;
-    // A two-phase commit under any other id than a ULID is presumed aborted (PA5), so it needs no hash here.
-    const beyond = txns.filter(
-      (txn) => (isTimeOrdered(txn) ? txn > upTo : role === "participant") && !ledger.knows(txn),
-    );
+    const { txns, upTo } = request;
+    const beyond = txns.filter((txn) => (!isTimeOrdered(txn) || txn > upTo) && !ledger.knows(txn));
     const records = beyond.length > 0 || upTo > ledger.horizon.ordered ? [ledger.forgetUpTo(beyond, upTo)] : [];
     const body: ForgetReply = { ...request, kind: "forget-reply", open: ledger.openIds() };
     return both(forgetting(records, env), say({ target: source, body, rests: true }));

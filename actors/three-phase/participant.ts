@@ -79,11 +79,13 @@ function onRepeatedPrepare(state: ProcessState, coordinator: NodeId, prepare: Pr
     node: env.self,
     detail: "this transaction id was already used by an earlier attempt",
   };
+  // 3PC2. The abort must bind a replica before a client learns of it. A coordinator that holds data is such a replica itself.
+  const rests = !prepare.participants.includes(coordinator);
   if (prepare.attempt === state.attempt) {
-    if (stage(state) === "finished") return still(state, tell(state, coordinator));
+    if (stage(state) === "finished") return still(state, { ...tell(state, coordinator), rests });
     return still(state, yes(state, coordinator));
   }
-  if (phase === "aborted") return still(state, no(coordinator, prepare, why));
+  if (phase === "aborted") return still(state, { ...no(coordinator, prepare, why), rests });
   const print = fingerprint(prepare.operations, prepare.checks);
   if (print !== state.fingerprint) return still(state, no(coordinator, prepare, { code: "id-reused", node: env.self }));
   return still(state, no(coordinator, prepare, why, phase === "committed" ? "committed" : "undecided"));
