@@ -6,7 +6,7 @@
  */
 
 import { decodeView, isChange } from "../../../actors/membership/view.js";
-import { isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
+import { type Forgotten, isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
@@ -64,6 +64,8 @@ export class Restore {
   readonly #named: TxnId[] = [];
   /** The transactions that the restored node has logged or sent something about. */
   readonly #touched = new Set<TxnId>();
+  /** The outcomes that a coordinator has forgotten. */
+  readonly #released = new Set<TxnId>();
 
   constructor(cluster: SimulatedCluster, faults: readonly Fault[], miss: (says: string) => void) {
     this.#cluster = cluster;
@@ -86,10 +88,15 @@ export class Restore {
     this.#outcomes.set(node, outcomes);
     for (const record of records) {
       if (isEnd(record)) outcomes.set(record.txn, record.outcome);
+      if (record.kind === "forgotten") this.#noteForgotten(node, record);
       if (node !== this.#node) continue;
       if (this.#phase === "snapshot") this.#lost.push(record);
       else if (this.#phase === "before") for (const txn of this.#votesIn(record)) this.#kept.add(txn);
     }
+  }
+
+  #noteForgotten(node: NodeId, { role, txns }: Forgotten): void {
+    if (role === "coordinator" || !this.#cluster.replicas.includes(node)) for (const txn of txns) this.#released.add(txn);
   }
 
   started(node: NodeId): void {
@@ -150,6 +157,7 @@ export class Restore {
     const { core } = this.#cluster.actor(witness);
     const mayMiss = core?.membership() !== undefined || !this.#cluster.replicas.includes(this.#node ?? "");
     const isThreePhase = this.#lost.some((record) => "membership" in record && record.txn === txn);
+    if (!this.#cluster.replicas.includes(witness)) return this.#released.has(txn);
     return mayMiss && isThreePhase && core?.evidenceOf(txn).says === "forgotten";
   }
 
@@ -174,10 +182,11 @@ export class Restore {
     const reachable = this.#witnesses.filter(
       ({ node: other, epoch }) => !down.includes(other) && this.#cluster.actor(other).storage?.epoch === epoch,
     );
-    // VOUCH3. Only the outcome's record says who has led a commit. A witness that has forgotten it excuses nothing else.
+    // VOUCH3. Only the outcome's record says who has led a commit. A coordinator has no history to search either.
     const canTell = (witness: NodeId, txn: TxnId): boolean =>
-      this.#cluster.replicas.includes(node) ||
-      this.#cluster.actor(witness).core?.recollection.evidenceOf(txn).says !== "forgotten";
+      this.#cluster.replicas.includes(witness)
+        ? this.#cluster.replicas.includes(node) || this.#cluster.actor(witness).core?.evidenceOf(txn).says !== "forgotten"
+        : !this.#released.has(txn);
     const proof = this.#lostVotes.find((txn) =>
       reachable.some((witness) => witness.outcomes.get(txn) === "committed" && canTell(witness.node, txn)),
     );
@@ -216,12 +225,15 @@ export class Restore {
   unexcused(found: readonly Violation[], { history, evidence }: RunRecord): Violation[] {
     const isCommitted = (txn: TxnId): boolean =>
       evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
-    const isCommitLost = this.#unseen.some(isCommitted);
+    // PA4, FORGET2. A coordinator forgets an outcome that a replica has on disk, and the snapshot is in doubt about it again.
+    const reopened = this.#phase === "acting" ? this.#lost.filter(isEnd).map(({ txn }) => txn) : [];
+    const unseen = [...this.#unseen, ...reopened.filter((txn) => this.#kept.has(txn) && this.#released.has(txn))];
+    const isCommitLost = unseen.some(isCommitted);
     const isPositionLost = this.#phase === "acting" && this.#lost.some(({ kind }) => kind === "prepared");
     // The expirer reads one replica, so it misses an expiry that only the replicas with the lost commit have.
     const differences = [...evidence.differences(), ...unexpired(this.#cluster)];
     return found.filter(({ promise, says }) => {
-      if (says.split(/[^\w.-]+/).some((word) => this.#unseen.includes(word))) return false;
+      if (says.split(/[^\w.-]+/).some((word) => unseen.includes(word))) return false;
       // VOUCH5. An in-sync replica may catch up until it would serve. The run ends there, because neither disk has all its records.
       if (!this.#hasServed && says.endsWith(REFUSED_LATE)) return false;
       // A replica that has lost no commit may still have lost a position that a watch has passed.
