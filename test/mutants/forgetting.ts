@@ -27,5 +27,6 @@ export const FORGETTING_MUTANTS: readonly Mutant[] = [
   planted("forget-a-key-shows-the-abort", SEARCH, "version === undefined && !isOpen", "!isOpen"),
   planted("id-an-expired-id-is-no-abort", PROTOCOL, 'why?.code === "expired" || ', ""),
   planted("id-a-reused-id-is-no-abort", PROTOCOL, ' || why?.code === "id-reused"', ""),
+  planted("3pc-a-no-for-a-settled-id-is-on-disk", "actors/three-phase/participant.js", "why), rests }", "why) }"),
   planted("id-both-protocols-end", "actors/participation.js", 'body.kind === "consult" || ', ""),
 ];
