@@ -1,0 +1,174 @@
+/** One long outage under load. Afterwards every transaction must have ended alike at all replicas, and the cluster must work. */
+
+import { renameSync, rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cli/terminal/polling.js";
+import type { Cluster, CrashPoint, TransactOptions } from "../../../runtime/client.js";
+import { connect, settled } from "../../fixture.js";
+import type { Test } from "../../tap.js";
+import { interruptOrder, type Order } from "./orders.js";
+import type { Site } from "./sites.js";
+
+export type Fault = "crash" | "crash point" | "freeze" | "cut" | "no disk";
+
+export type Outage = {
+  fault: Fault;
+  victims: string[];
+  point: CrashPoint;
+  /** When the whole cluster is killed, compared with the outage. A disk goes and returns only while it is down. */
+  killed: "before" | "after" | "never";
+  /** How many writes are sent during the outage. */
+  writes: number;
+  /** The options of the transfers, which select the variant. */
+  options?: (name: string) => TransactOptions;
+  /** Half of the clients also write one key. */
+  isContested?: boolean;
+  order?: Order;
+};
+
+type Book = Record<"committed" | "aborted" | "unknown", number>;
+
+const CLIENTS = 8;
+const QUIET = { log: () => undefined };
+
+export class Trial {
+  readonly #site: Site;
+  readonly #outage: Outage;
+  readonly #books: Book[] = Array.from({ length: CLIENTS }, () => ({ committed: 0, aborted: 0, unknown: 0 }));
+  #app!: Cluster;
+  #nodes: string[] = [];
+  #isOver = false;
+
+  constructor(site: Site, outage: Outage) {
+    this.#site = site;
+    this.#outage = outage;
+  }
+
+  async run(t: Test): Promise<void> {
+    const { order, killed, fault } = this.#outage;
+    t.teardown(async () => {
+      this.#isOver = true;
+      await this.#app?.close();
+      await this.#site.kill();
+    });
+    await this.#start();
+    const endOrder = order && (await interruptOrder(t, this.#site.url, order));
+    const load = Promise.all(this.#books.map((book, client) => this.#transfer(book, client)));
+    await until("every client has committed", () => this.#books.every(({ committed }) => committed >= 3));
+    if (killed === "before" || fault === "no disk") await this.#reboot((disk) => renameSync(disk, `${disk}.away`));
+    await this.#fail();
+    await this.#keepWriting();
+    this.#isOver = true;
+    await load;
+    if (killed === "after" || fault === "no disk") await this.#reboot(mount);
+    else await this.#heal();
+    await until("a write commits", async () => (await this.#app.put("probe", 1)).outcome === "committed");
+    await endOrder?.();
+    await this.#checkReplicas(t);
+    await this.#checkService(t);
+  }
+
+  async #start(): Promise<void> {
+    await this.#site.start();
+    this.#app = await connect(this.#site.url, QUIET);
+    await this.#site.survey(this.#app);
+    this.#nodes = (await this.#app.status()).nodes.map(({ id }) => id);
+  }
+
+  async #reboot(moveDisk: (disk: string) => void): Promise<void> {
+    const earlier = this.#app;
+    await this.#site.kill();
+    if (this.#outage.fault === "no disk") for (const node of this.#outage.victims) moveDisk(this.#site.diskOf(node));
+    await this.#start();
+    await earlier.close();
+  }
+
+  async #transfer(book: Book, client: number): Promise<void> {
+    const { options, isContested } = this.#outage;
+    const operations = ["from", "to"].map((side) => ({ op: "add" as const, key: `${side}/${client}`, delta: 1 }));
+    const shared = isContested && client % 2 === 0 ? [{ op: "put" as const, key: "shared", value: client }] : [];
+    // One client would queue its own writes of a key, so these clients have their own connections.
+    const own = shared.length > 0 ? await connect(this.#site.url, QUIET) : undefined;
+    for (let count = 0; !this.#isOver; count += 1) {
+      const how = { deadlineMs: 2000, ...options?.(`transfer-${client}-${count}`) };
+      const result = await (own ?? this.#app).transact([...operations, ...shared], how).catch(() => undefined);
+      book[result?.outcome ?? "unknown"] += 1;
+      if (result?.outcome !== "committed") await sleep(20);
+    }
+    await own?.close();
+  }
+
+  async #fail(): Promise<void> {
+    const { fault, victims, point } = this.#outage;
+    const [app, site] = [this.#app, this.#site];
+    if (fault === "crash") await Promise.all(victims.map((node) => site.crash(app, node)));
+    else if (fault === "freeze") await Promise.all(victims.map((node) => site.freeze(node)));
+    else if (fault === "cut") await this.#cut(true);
+    else if (fault === "crash point") {
+      await app.crash(String(victims[0]), { at: point, restart: false });
+      await until("the node has crashed", async () => (await app.status()).nodes.some(({ state }) => state === "held"));
+    }
+  }
+
+  async #cut(isCut: boolean): Promise<void> {
+    const { victims } = this.#outage;
+    const others = this.#nodes.filter((node) => !victims.includes(node));
+    for (const node of victims) for (const other of others) await this.#app.cut(node, other, isCut);
+  }
+
+  async #heal(): Promise<void> {
+    const { fault, victims } = this.#outage;
+    if (fault === "cut") await this.#cut(false);
+    else if (fault === "freeze") for (const node of victims) this.#site.thaw(node);
+    else await Promise.all(victims.map((node) => this.#site.restart(this.#app, node)));
+    await this.#site.survey(this.#app);
+  }
+
+  async #keepWriting(): Promise<void> {
+    let sent = 0;
+    const write = async () => {
+      const how = { deadlineMs: 300, retry: false };
+      while (sent < this.#outage.writes)
+        await this.#app.put(`visit/${sent++}`, 1, how).then(({ outcome }) => outcome, String);
+    };
+    await Promise.all(Array.from({ length: 400 }, write));
+  }
+
+  async #checkReplicas(t: Test): Promise<void> {
+    const app = this.#app;
+    await until("all nodes are up", async () => (await app.status()).nodes.every(({ state }) => state === "up"));
+    await settled(app);
+    const replicas = (await app.status()).nodes.filter(({ role }) => role !== "coordinator").map(({ id }) => id);
+    for (const [client, { committed, unknown }] of this.#books.entries()) {
+      const reads = replicas.flatMap((replica) =>
+        ["from", "to"].map((side) => app.get(`${side}/${client}`, { replica })),
+      );
+      const counts = [...new Set((await Promise.all(reads)).map(({ value }) => Number(value)))];
+      const [count = 0] = counts;
+      const isRight = counts.length === 1 && count >= committed && count <= committed + unknown;
+      t.ok(isRight, `${committed} transfers committed and ${unknown} are unknown, and the replicas show ${counts}`);
+    }
+  }
+
+  async #checkService(t: Test): Promise<void> {
+    const app = this.#app;
+    const before = await app.transact(this.#books.map((_, client) => ({ op: "del" as const, key: `to/${client}` })));
+    t.match(before, { outcome: "committed" }, "no key is still locked");
+    const { txn } = await app.put("watched", 1);
+    const since = String(Object(before).position);
+    await until("a watch gets a new commit", async () =>
+      (await app.changes({ since })).events.some((event) => event.txn === txn),
+    );
+    let bytes = 0;
+    for await (const piece of app.backup()) bytes += piece.length;
+    t.ok(bytes > 0, "a backup finishes");
+    const queue = app.queue<number>("doubles");
+    queue.work(({ data }) => data * 2);
+    t.equal(await queue.result(Object(await queue.send(21)).value), 42, "a job runs");
+  }
+}
+
+function mount(disk: string): void {
+  rmSync(disk, { recursive: true, force: true });
+  renameSync(`${disk}.away`, disk);
+}
