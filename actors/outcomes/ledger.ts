@@ -187,8 +187,9 @@ export class Ledger<State, Rec extends TransactionRecord> {
       if (txn <= ordered && !except?.includes(txn)) return "expired";
       return txn <= ahead && (!env || isForgotten(txn, env)) ? "expired" : "unseen";
     }
-    if (!other) return "unseen";
-    return env && isForgotten(txn, env) ? "expired" : "unsure";
+    // ID2. The hashes are those of both roles, so a coordinator also knows an id that it has run under the other protocol.
+    if (env && isForgotten(txn, env)) return "expired";
+    return other ? "unsure" : "unseen";
   }
 
   /** JOINT3. The end of a transaction may be that of others, whose records come first. */

@@ -4,7 +4,7 @@
  * - `nodes c1 n1 n2`, `up-set n1 n2 n3`, `protocol 3pc`, `remember N[/M]`: the scene; `remember` keeps N outcomes and M changes
  * - `witnesses c1 n1 n2`: the same as `nodes`, with the check for restored disks
  * - `begin TXN put a 1, check b absent`: a client's transaction. Operations: `put del add write copy remove put-for expire demand
- *   undo`; `unchanged seat/*` requires what the client read last
+ *   undo`; `unchanged seat/*` requires what the client read last. `begin-fresh` is the first send of a new id
  * - `join TXN t1 add a 1; t2 add a 1, put b 1`: several transactions as one, whose votes the client counts
  * - `read NODE a seat/* holding b`, `follow NODE since 3`, `ask TXN [settle] [NODE]`: other requests; `seat/*2` is the first two keys
  * - `deliver [KIND [NODE [TXN [SOURCE [PLACE]]]]]`: messages arrive, all until it is quiet, or those that fit
@@ -13,7 +13,8 @@
  * - `crash NODE [at POINT [targets n1,n2] [hit N]] [unnoticed]`, `restart NODE`: a node dies; `unnoticed`: the others learn of it by
  *   `hear NODE PEER down`
  * - `snapshot NODE`, `restore NODE`: a node's disk is copied, and is put back while the node is down
- * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `hold NODE KEY`: time, and each node's own clock; `date MS`: the client's date
+ * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `sync NODE` (a flush at once), `hold NODE KEY`: time, and each node's own clock; `date MS`: the client's date
+ * - `release NODE KEY`, `age NODE ROLE`, `history NODE short`: a held key is freed; a role forgets all outcomes; the changes are gone
  * - `validator NODE RULE`, `verdict NODE TXN yes`, `force NODE TXN committed WHY`, `forget NODE TXN`: votes and orders from outside
  * - `stage LETTER [NODES]`, `unstage`, `refuse NODE [durable]`: contents of files (a letter each); the next commit of a store fails
  * - `log`, `data`, `locks`, `positions`, `contents`, `members`, `forced`, `doubt` with a node: show its state
@@ -21,6 +22,7 @@
 
 import { ALWAYS, type Rule, type Validator, validatorText } from "../../actors/data/validator.js";
 import type { Message } from "../../actors/message.js";
+import type { RoleName } from "../../actors/record.js";
 import {
   type Check,
   homeOf,
@@ -87,13 +89,14 @@ class Player {
     const [first = "", second = ""] = rest;
     switch (verb) {
       case "begin":
-        return this.#begin(first, rest.slice(1).join(" "));
+      case "begin-fresh":
+        return this.#begin(first, rest.slice(1).join(" "), verb === "begin" ? {} : { fresh: true });
       case "join":
         return this.#join(first, rest.slice(1).join(" "));
       case "fill":
         return this.#fill(Number(first));
       case "ask":
-        return this.#ask(first, second === "settle", rest[2]);
+        return this.#ask(first, second === "settle", rest[second === "settle" ? 2 : 1]);
       case "read":
         this.#send(first, this.#reader.question(this.#next(), rest.slice(1).join(" ")));
         return [];
@@ -109,13 +112,8 @@ class Player {
       case "forget":
         this.#byHand(verb, first, second, rest.slice(2));
         return [];
-      case "enroll": {
-        const hasFloor = rest.at(-2) === "floor";
-        const nodes = rest.slice(1, hasFloor ? -2 : undefined);
-        const replicas = nodes.filter((node) => node.startsWith("n"));
-        this.#send(first, { kind: "enroll", nodes, replicas, ...(hasFloor && { floor: Number(rest.at(-1)) }) });
-        return [];
-      }
+      case "enroll":
+        return this.#enroll(rest);
       case "deliver":
         return this.#deliver(rest);
       case "wait":
@@ -131,6 +129,14 @@ class Player {
       default:
         return this.#set(verb, rest) ?? this.#pick(verb, rest) ?? this.#happen(verb, rest) ?? this.#show(verb, first);
     }
+  }
+
+  #enroll([node = "", ...rest]: string[]): string[] {
+    const hasFloor = rest.at(-2) === "floor";
+    const nodes = hasFloor ? rest.slice(0, -2) : rest;
+    const replicas = nodes.filter((other) => other.startsWith("n"));
+    this.#send(node, { kind: "enroll", nodes, replicas, ...(hasFloor && { floor: Number(rest.at(-1)) }) });
+    return [];
   }
 
   /** The scene, and whom the client asks for what. */
@@ -299,9 +305,18 @@ class Player {
     else if (verb === "restart") this.stage.start(node, unnoticed);
     else if (verb === "snapshot" || verb === "restore") this.stage[verb](node);
     else if (verb === "settle") this.stage.flushAll();
-    else if (verb === "hold") this.stage.hold(node, about);
     else if (verb === "hear") this.stage.hear(node, about, how === "up");
     else if (verb === "alarm" || verb === "flush") this.stage.ring(node);
+    else if (verb === "sync") this.stage.actor(node).loop.flush();
+    else return this.#meddle(verb, [node, about]);
+    return [];
+  }
+
+  /** What other transactions do to a node in the explorer's conversations. */
+  #meddle(verb: string, [node = "", about = ""]: string[]): string[] | undefined {
+    if (verb === "hold" || verb === "release") this.stage.hold(node, about, verb === "hold");
+    else if (verb === "age") this.stage.age(node, about as RoleName);
+    else if (verb === "history") this.stage.history(node, about === "short");
     else return undefined;
     return [];
   }
@@ -328,7 +343,7 @@ class Player {
       (flight) =>
         flight.body.kind === kind &&
         (target === undefined || flight.target === target) &&
-        (txn === undefined || ("txn" in flight.body && flight.body.txn === txn)) &&
+        (txn === undefined || ("txn" in flight.body ? flight.body.txn : "-") === txn) &&
         (source === undefined || flight.source === source),
     );
     if (found.length === 0) throw new Error(`no ${kind} is on its way ${[target, txn, source].join(" ")}`);

@@ -2,12 +2,14 @@
 
 import type { Claim, Envelope, Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
+import type { RoleName } from "../../actors/record.js";
 import type { Address, Key, Millis, NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
 import type { Roles } from "../../actors/transactions.js";
 import { REGISTER, standing } from "../../actors/two-phase/variants/register.js";
 import { Vouching } from "../../actors/vouching/vouching.js";
 import type { Settings } from "../../actors/waits/timeouts.js";
 import { answersTo, claimIn } from "../../cli/prove/deciding-store.js";
+import { LATER, laterAbort } from "../../cli/prove/exploration/actor.js";
 import type { CrashPlan, CrashPoint } from "../../runtime/api/cluster/crash-points.js";
 import type { JournalLine } from "../../runtime/api/cluster/journal.js";
 import { FaultPlan } from "../../runtime/nodes/instrumentation/fault-plan.js";
@@ -167,9 +169,27 @@ export class Stage {
     return contents;
   }
 
-  /** Writes a key at a node, outside of any transaction. */
-  hold(node: NodeId, key: Key): void {
-    this.actor(node).storage.commit({ records: [], writes: [{ key, value: "1", version: "t0" }] });
+  /** Writes or deletes a key at a node, outside of any transaction. */
+  hold(node: NodeId, key: Key, isHeld = true): void {
+    this.actor(node).storage.commit({ records: [], writes: [{ key, value: isHeld ? "1" : undefined, version: "t0" }] });
+  }
+
+  /** A later transaction has ended at the node, which then takes a turn without room for any outcome. */
+  age(node: NodeId, role: RoleName): void {
+    const { core, loop } = this.actor(node);
+    const { retainedOutcomes } = this.#settings;
+    core.replay(laterAbort(role));
+    Object.assign(this.#settings, { retainedOutcomes: 0 });
+    loop.turn();
+    Object.assign(this.#settings, { retainedOutcomes });
+    this.settle();
+  }
+
+  /** While it is short, the node's history of changes begins after the explored transactions. */
+  history(node: NodeId, isShort: boolean): void {
+    const { storage } = this.actor(node);
+    const whole = MemoryStorage.prototype.changes.bind(storage);
+    storage.changes = (query) => (isShort && query.since < LATER.position ? { begin: LATER.position } : whole(query));
   }
 
   /** The failure detector's word, for one node. An exact one says it of that life which is due; otherwise it lies. */

@@ -9,13 +9,14 @@ const JOINT = "actors/two-phase/variants/joint-ballot.js";
 const STATE = "actors/two-phase/coordinator-state.js";
 const FIRST_SENDS = "runtime/engines/first-sends.js";
 const SERVER = "test/runtime/engines/remote/first-sends.test.js";
-const SERVER_EXPLORER = "test/cli/prove/exploration/exploration-server.test.js";
-const EXPLORER = "test/cli/prove/exploration/exploration-by-votes.test.js";
+const EXPLORER = "test/cli/prove/exploration/requests.long.test.js";
+const DEFAULT = "the default commit with a crash";
 
 export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "by votes: a client commits before all have promised",
     test: EXPLORER,
+    only: DEFAULT,
     patches: [
       {
         file: "actors/two-phase/variants/vote-count.js",
@@ -27,6 +28,7 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "by votes: a coordinator presumes an abort of what it has no record of",
     test: EXPLORER,
+    only: DEFAULT,
     patches: [
       {
         file: BY_VOTES,
@@ -38,6 +40,7 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "by votes: an abort is told before it is on disk, though all may promise yet",
     test: EXPLORER,
+    only: DEFAULT,
     patches: [
       { file: COORDINATOR, find: "{ record, forced }, state.yes)", put: "{ record, forced: false }, state.yes)" },
       {
@@ -50,11 +53,13 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {
     name: "by votes: a commit that a coordinator has found is not forced, and its client gives up",
     test: EXPLORER,
+    only: DEFAULT,
     patches: [{ file: COORDINATOR, find: "forced = true)", put: "forced = state.attempt !== 0)" }],
   },
   {
     name: "by votes: some promises are enough for a coordinator",
     test: EXPLORER,
+    only: DEFAULT,
     patches: [{ file: BY_VOTES, find: "promised.silent.length === 0", put: "promised.silent.length <= 1" }],
   },
   {
@@ -64,7 +69,8 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "by votes: an id that comes again is ruled out after a restart, though it may have committed",
-    test: "test/cli/prove/exploration/exploration-by-votes.long.test.js",
+    test: EXPLORER,
+    only: DEFAULT,
     patches: [{ file: BY_VOTES, find: "return !isFresh && (", put: "return false && (" }],
   },
   {
@@ -83,13 +89,27 @@ export const BY_VOTES_MUTANTS: readonly Mutant[] = [
     patches: [{ file: BY_VOTES, find: ' && promised.memory === "unseen"', put: "" }],
   },
   {
+    name: "by votes: a replica that has prepared for a client learns of an abort that is not on disk",
+    test: EXPLORER,
+    only: DEFAULT,
+    patches: [
+      {
+        file: BY_VOTES,
+        find: "say.answer(state, target, attempt), rests: true",
+        put: "say.answer(state, target, attempt)",
+      },
+    ],
+  },
+  {
     name: "server: a late first send is counted",
-    test: SERVER_EXPLORER,
+    test: EXPLORER,
+    only: DEFAULT,
     patches: [{ file: FIRST_SENDS, find: "if (connection.overtaken.delete(txn))", put: "if (false)" }],
   },
   {
     name: "server: a repeated send does not wait for the first",
-    test: SERVER_EXPLORER,
+    test: EXPLORER,
+    only: DEFAULT,
     patches: [{ file: FIRST_SENDS, find: 'if (state === "running")', put: "if (false)" }],
   },
   {

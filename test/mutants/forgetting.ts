@@ -1,4 +1,4 @@
-/** Planted bugs in the rules about forgetting and about ids that have run before. Only the named conversation may find each. */
+/** Planted bugs in the rules about forgetting and about ids that have run before. Only the named test may find each. */
 
 import type { Mutant } from "./mutants.js";
 
@@ -16,7 +16,37 @@ function planted(conversation: string, file: string, find: string, put: string):
   };
 }
 
+function explored(name: string, only: string, file: string, find: string, put: string): Mutant {
+  const test = "test/cli/prove/exploration/requests.long.test.js";
+  return { name: `forgetting, explored: ${name}`, test, only, patches: [{ file, find, put }] };
+}
+
+const DEFAULT = "the default commit with a node that forgets";
+
 export const FORGETTING_MUTANTS: readonly Mutant[] = [
+  explored("a horizon passes a transaction in doubt", DEFAULT, RETENTION, "(ended, upTo, kept)", "(ended, upTo)"),
+  explored("an expired id is logged as aborted", DEFAULT, PROTOCOL, 'why?.code === "expired" || ', ""),
+  explored("a short history is taken for an abort", DEFAULT, SEARCH, "position > 0 || begin < from", "true"),
+  explored(
+    "a reused id is logged as aborted",
+    "one id under both protocols",
+    PROTOCOL,
+    ' || why?.code === "id-reused"',
+    "",
+  ),
+  explored(
+    "three-phase commit does not search",
+    "three-phase commit with nodes",
+    SEARCH,
+    'free.protocol === "2pc" && free.way',
+    "free.way",
+  ),
+  planted(
+    "id-a-coordinator-knows-it-under-both-protocols",
+    "actors/outcomes/ledger.js",
+    "if (env && isForgotten(txn, env))",
+    "if (other && env && isForgotten(txn, env))",
+  ),
   planted("forget-a-commit-in-doubt-outlasts-the-horizon", RETENTION, "(ended, upTo, kept)", "(ended, upTo)"),
   planted("forget-an-abort-in-doubt-is-kept", RETENTION, " && !kept.has(txn)", ""),
   planted("forget-a-late-prepare-is-refused", RETENTION, " || upTo > ledger.horizon.ordered", ""),

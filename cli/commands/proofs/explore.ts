@@ -22,6 +22,11 @@ type ExploreFlags = {
   protocol?: "2pc" | "3pc";
   partition?: boolean;
   register?: boolean;
+  counted?: boolean;
+  batch?: boolean;
+  forget?: number;
+  bothProtocols?: boolean;
+  ownId?: boolean;
   blocking?: boolean;
   keep?: string;
   html?: string;
@@ -42,7 +47,8 @@ export function addExplore(program: Command): void {
       "Runs the real protocol code through every ordering, loss and duplication of messages, and through every " +
         "crash and restart, shortest path first. It reports violations, and which states block and why. For " +
         "three-phase commit, it also explores the reports of a perfect failure detector. " +
-        "With --spec, it explores one of Gray and Lamport's specifications instead.",
+        "With --counted, --forget, --both-protocols or --own-id, it explores one write whose client also repeats it and " +
+        "asks for its outcome, and any vote may be a no. With --spec, it explores one of Gray and Lamport's specifications instead.",
     )
     .option("--participants <n>", "2pc: number of participants (default: 3)", count)
     .option("--processes <n>", "3pc: number of processes, including the coordinator (default: 3)", count)
@@ -53,6 +59,11 @@ export function addExplore(program: Command): void {
     .choice("--spec <name>", "explore this published specification", ["tcommit", "two-phase"])
     .option("--partition", "3pc: let the failure detector be wrong, as in a network partition")
     .option("--register", "2pc: use an external decision log (register), which prevents blocking")
+    .option("--counted", "2pc: explore the default commit, in which the client counts the votes")
+    .option("--batch", "the same as --counted, with the write as a part of a batch")
+    .option("--forget <n>", "number of nodes that may forget outcomes, as in a long outage (default: 0)", none)
+    .option("--both-protocols", "also repeat the write under the other protocol")
+    .option("--own-id", "give the write an id of the application, instead of a ULID")
     .option("--blocking", "show why states block, with the shortest message sequence")
     .option(
       "--keep <file>",
@@ -60,6 +71,7 @@ export function addExplore(program: Command): void {
     )
     .option("--html <file>", "save that sequence as an HTML page that plays it")
     .examples(
+      "ayes explore --counted --participants 2 --crashes 1 --forget 1",
       "ayes explore --protocol 2pc --participants 3 --crashes 2",
       "ayes explore --protocol 3pc --processes 3 --crashes 3",
       "ayes explore --participants 2 --crashes 1 --blocking --html blocked.html",
@@ -74,7 +86,34 @@ async function explore(flags: ExploreFlags): Promise<number> {
   check(flags);
   const view = viewOf(process.stdout, flags, "ayes ");
   if (flags.spec !== undefined) return explorePublished(flags.spec, flags, view);
+  if (isAboutRequests(flags)) return exploreOneWrite(flags, view);
   return flags.protocol === "3pc" ? exploreThreePhase(flags, view) : exploreCore(flags, view);
+}
+
+function isAboutRequests({ counted, batch, forget, bothProtocols, ownId }: ExploreFlags): boolean {
+  return (counted ?? batch ?? forget ?? bothProtocols ?? ownId) !== undefined;
+}
+
+/** These explorations are larger, so they have two replicas and one crash by default. */
+async function exploreOneWrite(flags: ExploreFlags, view: View): Promise<number> {
+  const { exploreRequests } = await import("../../prove/exploration/report.js");
+  const { protocol = "2pc", processes = REPLICAS, participants = processes - 1, crashes = 1, forget = 0 } = flags;
+  const { bothProtocols = false, ownId = false } = flags;
+  const first = flags.batch ? "batch" : flags.counted ? "counted" : protocol;
+  const options = { first, participants, crashes, forget, bothProtocols, ownId } as const;
+  const report = showing(flags, (progress) => exploreRequests(options, progress));
+  keep(flags.keep, report.violation?.conversation ?? null);
+  play(flags.html, report);
+  if (view.json) return printJson({ protocol, ...options }, report);
+  const bounds = [
+    { counted: "the default commit", batch: "the default commit of a batch", "2pc": "2pc", "3pc": "3pc" }[first],
+    counted(participants, "replica"),
+    counted(crashes, "crash", "es"),
+    counted(forget, "forgetful node"),
+    ...(bothProtocols ? ["both protocols"] : []),
+    ...(ownId ? ["an id of the application"] : []),
+  ];
+  return print([summary(view, bounds.join(", "), report, []), ...violationLines(view, report)], report.violation);
 }
 
 async function exploreThreePhase(flags: ExploreFlags, view: View): Promise<number> {
@@ -129,7 +168,7 @@ function check(flags: ExploreFlags): void {
   if (spec !== undefined) {
     const { blocking, keep, html, register } = flags;
     const others = [crashes, transactions, protocol, processes, rounds, partition, blocking, keep, html, register];
-    if (others.some((flag) => flag !== undefined)) {
+    if (isAboutRequests(flags) || others.some((flag) => flag !== undefined)) {
       throw new Problem(
         `--spec ${spec} can be combined only with --participants, because the specification does not model crashes`,
       );
@@ -137,12 +176,31 @@ function check(flags: ExploreFlags): void {
     return within("--participants", participants, MOST.specified);
   }
   within("--crashes", crashes ?? 0, MOST.crashes);
+  if (isAboutRequests(flags)) checkOneWrite(flags);
   if (protocol === "3pc") return checkThreePhase(flags);
   if ((processes ?? rounds ?? partition) !== undefined) {
     throw new Problem("--processes, --rounds and --partition require --protocol 3pc");
   }
   within("--participants", participants, MOST.participants);
   within("--transactions", transactions ?? 1, MOST.transactions);
+}
+
+function checkOneWrite(flags: ExploreFlags): void {
+  const { protocol, processes = REPLICAS, participants = processes - 1, crashes = 1, bothProtocols, ownId } = flags;
+  const other = (["transactions", "rounds", "partition", "register", "blocking"] as const).find(
+    (name) => name in flags,
+  );
+  if (other)
+    throw new Problem(`--${other} cannot be combined with --counted, --batch, --forget, --both-protocols or --own-id`);
+  if ((flags.counted || flags.batch) && (protocol === "3pc" || ownId || participants < 2))
+    throw new Problem(
+      "a client counts the votes only in two-phase commit, under a ULID, and with at least two replicas",
+    );
+  if (participants < 1) throw new Problem("--processes must be at least 2, because this coordinator holds no data");
+  if ((protocol === "3pc" || bothProtocols) && crashes > participants)
+    throw new Problem(
+      `--crashes must be at most ${participants}. Only plain --protocol 3pc explores a failure of all nodes`,
+    );
 }
 
 function checkThreePhase({ participants, transactions, blocking, processes, rounds, register }: ExploreFlags): void {

@@ -4,7 +4,7 @@ import { compareKeys, isWithin } from "../../../actors/data/key-order.js";
 import type { Message } from "../../../actors/message.js";
 import { Node, type NodeSnapshot } from "../../../actors/node.js";
 import type { Event, Outgoing, Output, TurnOutput, World } from "../../../actors/protocol.js";
-import type { LogRecord } from "../../../actors/record.js";
+import type { LogRecord, RoleName } from "../../../actors/record.js";
 import type { Address, Entry, Key, KeyRange, NodeId, Stored, TxnId, Write } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
 import type { Settings } from "../../../actors/waits/timeouts.js";
@@ -13,7 +13,13 @@ import { misfit } from "../../../runtime/validation/json-schema.js";
 export type Cell = Stored & { key: Key };
 
 /** The state that survives a crash. The log is never compacted, so it holds every decision that ever was durable. */
-export type Disk = { epoch: number; log: readonly LogRecord[]; data: readonly Cell[] };
+export type Disk = {
+  epoch: number;
+  log: readonly LogRecord[];
+  data: readonly Cell[];
+  /** Whether later transactions have begun to push outcomes out. */
+  isAged?: true;
+};
 
 export type Actor = { node: NodeId; disk: Disk; running: Running | undefined };
 
@@ -32,7 +38,15 @@ type Running = {
  * A message on its way. Where the failure detector is exact it says which incarnation sent it. Otherwise it does not: the
  * core must be safe without the mailbox's filter.
  */
-export type Letter = { kind: "letter"; source: Address; target: Address; body: Message; epoch?: number };
+export type Letter = {
+  kind: "letter";
+  source: Address;
+  target: Address;
+  body: Message;
+  epoch?: number;
+  /** What other transactions have done to the receiver when this letter arrives. */
+  meets?: "conflict" | "short history";
+};
 
 /** A report of the failure detector about a node. */
 export type DetectorReport = { node: NodeId; up: boolean; epoch?: number };
@@ -44,6 +58,8 @@ export type Happening =
   /** Reports of the failure detector about all others when it starts, with the alarm that is due by then. */
   | { kind: "news"; target: NodeId; words: readonly DetectorReport[] }
   | { kind: "alarm"; target: NodeId }
+  /** So many later transactions have ended that the retention of this role has passed. */
+  | { kind: "forget"; target: NodeId; role: RoleName }
   | { kind: "flush"; target: NodeId };
 
 /** A turn, and the actor after it. `output` is what the core wanted, `sent` is what left, and `violation` is a rule that it breaks. */
@@ -59,7 +75,16 @@ export type Play = {
   decides?: boolean | undefined;
   /** Whether the failure detector is exact, as three-phase commit needs it. */
   exact?: boolean;
+  forgetsAlone?: boolean | undefined;
+  /** Whether states differ by positions and reasons. See `canonicalText`. */
+  isPrecise?: boolean;
 };
+
+/** A participant that has this key votes no. */
+export const VETO = "veto";
+export const CELL: Cell = { key: VETO, value: "1", version: "t0" };
+/** The newest of the later transactions. Its id and its position are above those of the explored ones. */
+export const LATER = { txn: "Z".padStart(26, "0"), position: 100 };
 
 /** A node that owes its disk nothing. */
 const DURABLE = { lazy: [], taken: [], resting: [] };
@@ -85,6 +110,7 @@ export function crash({ node, disk, running }: Actor, kept: boolean): Actor {
 /** Lets it happen. Throws what the core throws when one of its assumptions is broken. */
 export function takeTurn(actor: Actor, running: Running, happening: Happening, play: Play): Turn {
   if (happening.kind === "flush") return flush(actor, running);
+  if (happening.kind === "forget") return forget(actor, running, happening, play);
   const { node, disk } = actor;
   const restored = (): Node => {
     const copy = newNode(node, disk, play);
@@ -93,12 +119,7 @@ export function takeTurn(actor: Actor, running: Running, happening: Happening, p
   };
   const core = restored();
   const inputs = eventsOf(happening, core.deadline() !== undefined);
-  const seen = append(disk, [], running.taken);
-  const read = (key: Key) => seen.data.find((cell) => cell.key === key);
-  const scan = (range: KeyRange, limit: number, reverse = false) => cellsIn(seen, range, limit, reverse);
-  const changes = () => ({ begin: 0 });
-  const room = () => Number.POSITIVE_INFINITY;
-  const world = { now: NOW, read, scan, changes, room, spare: room, misfit, holds: () => false };
+  const world = worldOf(disk, running, happening.kind === "letter" ? happening.meets : undefined);
   const output = core.turn(inputs, world);
   const turn = { inputs, output, ...persist(actor, { ...running, core: core.snapshot() }, output) };
   const mayWait = happening.kind === "alarm" || output.records.some(({ record }) => record.kind === "prepared");
@@ -117,6 +138,40 @@ function decidedByTime(copy: Node, inputs: readonly Event[], world: World): TxnI
   const open = copy.inDoubt().map(({ txn }) => txn);
   const { records } = copy.turn([ALARM], { ...world, now: YEAR_MS });
   return open.find((txn) => records.some(({ record }) => "outcome" in record && record.txn === txn));
+}
+
+/** Runs the shipped retention without room for any outcome, after a later transaction has aborted. */
+function forget(actor: Actor, running: Running, happening: Extract<Happening, { kind: "forget" }>, play: Play): Turn {
+  const { role } = happening;
+  const disk: Disk = { ...actor.disk, isAged: true };
+  const core = newNode(actor.node, disk, play, { ...SETTINGS, retainedOutcomes: 0 });
+  core.restore(running.core);
+  core.replay(laterAbort(role));
+  const all = core.turn([], worldOf(disk, running));
+  const output = { ...all, messages: all.messages.filter(({ body }) => "role" in body && body.role === role) };
+  // The rest of the retention's state only limits how often it asks.
+  const { retention: _, ...snapshot } = core.snapshot();
+  return { inputs: [], output, ...persist({ ...actor, disk }, { ...running, core: snapshot }, output) };
+}
+
+export function laterAbort(role: RoleName): LogRecord {
+  const end = { txn: LATER.txn, attempt: 1, outcome: "aborted" } as const;
+  if (role === "participant") return { kind: "concluded", ...end };
+  return { kind: "decided", ...end, participants: [], fingerprint: 0, at: NOW };
+}
+
+function worldOf(disk: Disk, { taken, lazy }: Running, meets?: Letter["meets"]): World {
+  const seen = append({ ...disk, data: meets === "conflict" ? [...disk.data, CELL] : disk.data }, lazy, taken);
+  const read = (key: Key) => seen.data.find((cell) => cell.key === key);
+  const scan = (range: KeyRange, limit: number, reverse = false) => cellsIn(seen, range, limit, reverse);
+  const changes: World["changes"] = ({ since }) => {
+    if (meets === "short history" && since < LATER.position) return { begin: LATER.position };
+    const commits = seen.log.flatMap((record) => (record.kind === "concluded" ? [record] : []));
+    const all = commits.map(({ txn, position = 0 }) => ({ txn, position, writes: [] }));
+    return { changes: all.filter(({ position }) => position > since), upTo: LATER.position };
+  };
+  const room = () => Number.POSITIVE_INFINITY;
+  return { now: NOW, read, scan, changes, room, spare: room, misfit, holds: () => false };
 }
 
 function cellsIn({ data }: Disk, range: KeyRange, limit: number, reverse: boolean): Entry[] {
@@ -151,12 +206,13 @@ function quiet(actor: Actor): Turn {
   return { actor, inputs: [], output: { records: [], writes: [], messages: [] }, sent: [] };
 }
 
-function newNode(self: NodeId, { epoch }: Disk, { nodes, replicas, roles, register, decides }: Play): Node {
+function newNode(self: NodeId, { epoch }: Disk, play: Play, settings = SETTINGS): Node {
+  const { nodes, replicas, roles, register, decides, forgetsAlone } = play;
   const keeper = decides ? { judge: register } : { register };
-  return new Node({ self, nodes, replicas, epoch, ...keeper, settings: SETTINGS, ...(roles && { roles }) });
+  return new Node({ self, nodes, replicas, epoch, ...keeper, settings, forgetsAlone, ...(roles && { roles }) });
 }
 
-function eventsOf(happening: Exclude<Happening, { kind: "flush" }>, isDue: boolean): Event[] {
+function eventsOf(happening: Exclude<Happening, { kind: "flush" | "forget" }>, isDue: boolean): Event[] {
   switch (happening.kind) {
     case "letter":
       return [{ kind: "message", source: happening.source, body: happening.body }];

@@ -2,6 +2,7 @@
 
 import { getHeapStatistics } from "node:v8";
 import { Column } from "./column.js";
+import { Coverage } from "./coverage.js";
 import { Numbering } from "./numbering.js";
 import { TooManyStates, type Transition, type TransitionSystem } from "./transition-system.js";
 
@@ -47,6 +48,7 @@ class Search<State, Label> {
   readonly #known = new Numbering();
   /** The state from which each was found first; an initial state is its own. */
   readonly #parents = new Column(Uint32Array);
+  readonly #coverage = new Coverage();
   readonly #starts: State[] = [];
   /** States still to be expanded. Empty if the system can rebuild a state from its key. */
   readonly #waiting = new Map<number, State>();
@@ -96,6 +98,7 @@ class Search<State, Label> {
   }
 
   #expand(state: State, number: number): void {
+    if (this.#system.shape && this.#coverage.isCovered(this.#system.shape(state))) return;
     for (const step of this.#system.next(state)) {
       this.#transitions += 1;
       this.#meet(step.state, number);
@@ -104,9 +107,12 @@ class Search<State, Label> {
   }
 
   #meet(state: State, parent: number): void {
+    const shape = this.#system.shape?.(state);
+    if (shape && this.#coverage.isCovered(shape)) return;
     const key = this.#system.key(state);
     const number = this.#known.size;
     if (this.#known.number(key) !== number) return;
+    if (shape) this.#coverage.note(shape);
     this.#parents.push(parent);
     if (!this.#system.state) this.#wait(state, number);
     this.#watch.visit?.(state, () => this.#way(number));
@@ -122,7 +128,7 @@ class Search<State, Label> {
       at = this.#parents.at(at);
       numbers.unshift(at);
     }
-    const is = (state: State, wanted: number | undefined) => this.#known.number(this.#system.key(state)) === wanted;
+    const is = (state: State, wanted = 0) => this.#system.key(state) === this.#known.text(wanted);
     const start = this.#starts.find((state) => is(state, numbers[0])) as State;
     const path: Transition<State, Label>[] = [];
     let state = start;

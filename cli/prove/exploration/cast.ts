@@ -29,23 +29,21 @@ export type Consequence = { actor: number; sent: readonly number[]; told: number
 
 export class Cast {
   readonly play: Play;
-  /** VOTE1. Whether clients count the votes. */
-  readonly byVotes: boolean;
   /** Happenings that are always possible at each node: its alarm, and the commit of records not yet forced. */
   readonly rings: readonly (readonly number[])[];
   readonly #txns: readonly TxnId[];
   readonly #places: number[] = [];
   readonly #actors: Registry<Actor>;
-  readonly #happenings = new Registry<Happening>();
+  readonly #happenings: Registry<Happening>;
   readonly #turns: (Consequence | undefined)[][] = [];
   readonly #crashes: number[] = [];
 
   /** `essence` leaves out of an actor what cannot make a difference any more. */
-  constructor(play: Play, txns: readonly TxnId[], essence?: (actor: Actor) => unknown, byVotes = false) {
+  constructor(play: Play, txns: readonly TxnId[], essence?: (actor: Actor) => unknown) {
     this.play = play;
-    this.byVotes = byVotes;
     this.#txns = txns;
-    this.#actors = new Registry(essence);
+    this.#actors = new Registry(essence, play.isPrecise);
+    this.#happenings = new Registry(undefined, play.isPrecise);
     const number = (happening: Happening) => this.happeningNumber(happening);
     this.rings = play.nodes.map((target) => [number({ kind: "alarm", target }), number({ kind: "flush", target })]);
   }
@@ -156,7 +154,7 @@ export class Cast {
   }
 
   #told(body: Message): number {
-    if (body.kind !== "outcome" || body.refused) return 0;
+    if (body.kind !== "outcome" || body.refused || body.tentative) return 0;
     const { state } = body.standing;
     const bit = state === "committed" || state === "aborted" ? TOLD[state] : TOLD.nothing;
     return bit << (this.#txns.indexOf(body.txn) * TOLD_BITS);
@@ -174,7 +172,7 @@ export function isUnderway({ target, body }: Letter): boolean {
  */
 export function lettersOf({ node, disk }: Actor, sent: readonly Outgoing[], { exact }: Play): Letter[] {
   if (exact) return sent.map(({ target, body }) => ({ ...letter(node, target, body), epoch: disk.epoch }));
-  const telling = sent.filter(({ body }) => body.kind !== "undecided" && body.kind !== "lapsed");
+  const telling = sent.filter(({ body }) => (body.kind !== "undecided" || body.forgotten) && body.kind !== "lapsed");
   return telling.map(({ target, body }) => letter(node, target, body));
 }
 

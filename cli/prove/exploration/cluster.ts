@@ -1,18 +1,15 @@
 /** Two-phase commit as a transition system: every event at any node, in any order, and crashes within a bound. */
 
-import { ALWAYS, succeed } from "../../../actors/data/validator.js";
 import type { Begin } from "../../../actors/message.js";
 import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
 import { REGISTER } from "../../../actors/two-phase/variants/register.js";
-import { jointOf } from "../../../actors/two-phase/variants/vote-count.js";
-import type { Actor, Cell, Happening } from "./actor.js";
+import { type Actor, CELL, type Happening, VETO } from "./actor.js";
 import { Cast, CLIENT, type Consequence, letter, TOLD } from "./cast.js";
 import { emptyRegister } from "./explored-register.js";
-import { admittedOf } from "./serving-client.js";
 import { Symmetry } from "./symmetry.js";
 import type { Invariant, Transition, TransitionSystem } from "./transition-system.js";
-import { type ClientDeed, deedsOf, requests, type Said } from "./voting-client.js";
+import { type ClientDeed, deedsOf, requests } from "./voting-client.js";
 
 export type ClusterOptions = {
   participants: number;
@@ -30,14 +27,6 @@ export type ClusterOptions = {
    * request of an earlier incarnation must not come after it.
    */
   onePhase?: "always" | "mixed";
-  /**
-   * VOTE1. Whether clients count the votes themselves (default: never). `mixed`: others may ask at any time how it
-   * ended, and once a client has said that, or that it does not know, it sends the id again, to its coordinator (VOTE6).
-   * `joint`: the same, but what clients count are votes on a whole of which the transaction is a part (JOINT4).
-   * `server`: a server counts, and the first send and a repeated one reach it in any order (VOTE7 to VOTE9). A participant
-   * then votes no only once, as it does when another transaction holds the key for a moment.
-   */
-  byVotes?: "always" | "mixed" | "joint" | "server";
   /** PA10. Whether clients ask only for the votes (default: never). `mixed`: and for the decision, before or after. */
   firstPhase?: "always" | "mixed";
   /** Other rules than the shipped ones. */
@@ -66,21 +55,16 @@ export type Deed =
   | { on: number; does: "restart" }
   | ClientDeed;
 
-const COORDINATOR = "c1";
+export const COORDINATOR = "c1";
 /** The beginning of an id under which a client may have counted votes (VOTE6). */
-const ULID = "0".repeat(25);
-/** JOINT1. The id of a whole. */
-const WHOLE = `${ULID}J`;
+export const ULID = "0".repeat(25);
 const DECIDER = "orders/scope";
 /** The key that every transaction writes. */
 export const KEY = "a";
-/** A participant that has this key votes no. */
-export const VETO = "veto";
 export const DEMAND: Pick<Begin, "operations" | "checks"> = {
   operations: [{ op: "put", key: KEY, value: "1" }],
   checks: [{ key: VETO, is: "absent" }],
 };
-export const CELL: Cell = { key: VETO, value: "1", version: "t0" };
 
 export class Cluster implements TransitionSystem<ClusterState, Deed> {
   readonly cast: Cast;
@@ -97,46 +81,30 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
     const replicas = Array.from({ length: participants }, (_, index) => `n${index + 1}`);
     this.#options = options;
     this.nodes = [COORDINATOR, ...replicas];
-    const beginning = options.byVotes || decider ? ULID : "t";
-    const named = Array.from({ length: transactions }, (_, index) => `${beginning}${index + 1}`);
-    this.txns = options.byVotes === "joint" ? [...named, WHOLE] : named;
+    const beginning = decider ? ULID : "t";
+    this.txns = Array.from({ length: transactions }, (_, index) => `${beginning}${index + 1}`);
     this.cast = new Cast(
       { nodes: this.nodes, replicas, roles, register: register || decider ? REGISTER : undefined, decides: decider },
       this.txns,
       plain ? undefined : (actor) => this.#essence(actor),
-      options.byVotes !== undefined,
     );
     this.upWords = replicas.map((node) => this.cast.happeningNumber(word(node, true)));
     this.#symmetry = new Symmetry(this.cast, replicas, !plain);
     this.invariants = invariants(this);
   }
 
-  get #single(): TxnId {
-    return this.txns[0] ?? "";
-  }
-
   /** There is a start for each number of participants that vote no. */
   *initial(): Iterable<ClusterState> {
     const { cast, nodes, txns } = this;
     const replicas = nodes.slice(1);
-    const { onePhase, firstPhase, byVotes, decider } = this.#options;
+    const { onePhase, firstPhase, decider } = this.#options;
     const begins = (txn: TxnId) => [
       ...(onePhase === "always" || firstPhase === "always" ? [] : [begin(txn)]),
       ...(onePhase === undefined ? [] : [begin(txn, { onePhase: true })]),
       ...(firstPhase === undefined ? [] : [begin(txn, { firstPhase: true })]),
     ];
-    const whole = jointOf(WHOLE, [{ txn: this.#single, ...DEMAND }], 0);
-    const counts = (txn: TxnId) => {
-      if (byVotes === "server") return [];
-      if (byVotes === "joint") return txn === WHOLE ? requests(whole, replicas, COORDINATOR) : [];
-      const about = { txn, ...DEMAND, deadlineMs: 0, ...(decider && { decider: DECIDER }) };
-      return requests(about, replicas, COORDINATOR);
-    };
-    const asked = txns.flatMap((txn) => [
-      ...(byVotes || decider ? counts(txn) : begins(txn)),
-      ...(decider ? [ruleOut(txn)] : []),
-      ...(byVotes === "always" || txn === WHOLE ? [] : [ask(txn, byVotes !== undefined)]),
-    ]);
+    const counts = (txn: TxnId) => requests({ txn, ...DEMAND, deadlineMs: 0, decider: DECIDER }, replicas, COORDINATOR);
+    const asked = txns.flatMap((txn) => [...(decider ? [...counts(txn), ruleOut(txn)] : begins(txn)), ask(txn, false)]);
     const possible = [...asked.map((happening) => cast.happeningNumber(happening)), ...cast.rings.flat()];
     const alone = cast.first(COORDINATOR, { epoch: 0, log: [], data: [] });
     const coordinator = this.upWords.reduce((actor, up) => cast.turn(actor, up).actor, alone);
@@ -149,13 +117,7 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
   }
 
   #participant(node: NodeId, refuses: boolean): number {
-    const isOnce = this.#options.byVotes === "server";
-    const first = this.cast.first(node, { epoch: 0, log: [], data: refuses && !isOnce ? [CELL] : [] });
-    const actor = this.cast.actor(first);
-    if (!refuses || !isOnce || !actor.running) return first;
-    const considering = { held: [], validator: succeed(ALWAYS, { rule: "no-next" }) };
-    const running = { ...actor.running, core: { ...actor.running.core, considering } };
-    return this.cast.actorNumber({ ...actor, running });
+    return this.cast.first(node, { epoch: 0, log: [], data: refuses ? [CELL] : [] });
   }
 
   *next(state: ClusterState): Iterable<Transition<ClusterState, Deed>> {
@@ -168,16 +130,12 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
         yield this.#happen(state, { on, does: "restart" }, this.cast.restart(actor));
       }
     }
-    if (this.#options.byVotes || this.#options.decider) yield* this.#clientDeeds(state);
+    if (this.#options.decider) yield* this.#clientDeeds(state);
   }
 
   *#clientDeeds(state: ClusterState): Iterable<Transition<ClusterState, Deed>> {
-    for (const txn of this.#options.byVotes === "joint" ? [WHOLE] : this.txns) {
-      const deeds =
-        this.#options.byVotes === "server"
-          ? this.#serverDeeds(state, txn)
-          : deedsOf(this.cast, state, txn, COORDINATOR, this.#againFor(txn), txn === WHOLE);
-      for (const { deed, bit, letters } of deeds) {
+    for (const txn of this.txns) {
+      for (const { deed, bit, letters } of deedsOf(this.cast, state, txn, COORDINATOR)) {
         const told = state.told | this.cast.toldBit(txn, bit);
         const sent = letters.map((letter) => this.cast.happeningNumber(letter));
         const after = { ...state, told, possible: union(state.possible, sent) };
@@ -185,35 +143,6 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
         yield { label: deed, state: this.#options.plain ? after : this.#saturate(after, sent) };
       }
     }
-  }
-
-  #serverDeeds(state: ClusterState, txn: TxnId): Said[] {
-    const { cast } = this;
-    const wasSent = (does: "send" | "repeat"): boolean =>
-      this.lettersOfServer(does, txn).every((sent) => state.possible.includes(cast.happeningNumber(sent)));
-    const counting = wasSent("send") ? deedsOf(cast, state, txn, COORDINATOR) : [];
-    const isRunning = !cast.wasTold(state.told, txn, TOLD.givenUp | TOLD.committed);
-    const first = wasSent("send") ? (isRunning ? "running" : "ended") : "on its way";
-    const admitted = admittedOf(txn, { first, wasRepeated: wasSent("repeat") });
-    const arriving = admitted.map(
-      (does): Said => ({ deed: { on: -1, does, txn }, bit: 0, letters: this.lettersOfServer(does, txn) }),
-    );
-    return [...counting, ...arriving];
-  }
-
-  /** What a server sends to the nodes for the first send of an id, or for a repeated one. */
-  lettersOfServer(does: "send" | "repeat", txn: TxnId): Happening[] {
-    return does === "repeat"
-      ? [begin(txn)]
-      : requests({ txn, ...DEMAND, deadlineMs: 0 }, this.nodes.slice(1), COORDINATOR);
-  }
-
-  /** What a client sends of a transaction whose votes it has counted. */
-  #againFor(txn: TxnId): Happening[] {
-    const { byVotes } = this.#options;
-    if (byVotes !== "mixed" && byVotes !== "joint") return [];
-    const again = byVotes === "joint" ? this.#single : txn;
-    return [begin(again), ask(again, false)];
   }
 
   key({ actors, possible, told, flaw }: ClusterState): string {
@@ -257,8 +186,7 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
     if (on > 0) return [word(node, does === "restart")];
     if (does === "crash") return [];
     const others = this.nodes.filter((_, index) => index > 0 && up[index]);
-    const single = this.txns.filter((txn) => txn !== WHOLE);
-    const asked = this.#options.byVotes === "always" ? [] : single.map((txn) => ask(txn, true));
+    const asked = this.txns.map((txn) => ask(txn, true));
     return [...others.map((other) => word(other, true)), ...asked];
   }
 
@@ -305,9 +233,9 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
   #essence(actor: Actor): unknown {
     const { running } = actor;
     if (!running) return actor;
-    const { onePhase, byVotes } = this.#options;
+    const { onePhase } = this.#options;
     const { open, finished } = running.core.coordinating;
-    const known = byVotes === "always" || (open.length + finished.length === this.txns.length && !onePhase);
+    const known = open.length + finished.length === this.txns.length && !onePhase;
     const peers = known ? [] : running.core.peers.filter(([, { up }]) => up);
     return { ...actor, running: { ...running, core: { ...running.core, peers } } };
   }
@@ -316,8 +244,8 @@ export class Cluster implements TransitionSystem<ClusterState, Deed> {
     if (told === 0 || before === 0) return undefined;
     // ONE3. Where one replica decides, clients ask that one next.
     if (this.nodes.length === 2 && this.#options.register !== true) return undefined;
-    // VOTE1, STORE2. The same where a client has told itself.
-    if (this.#options.byVotes || this.#options.decider) return undefined;
+    // STORE2. The same where a client has told itself.
+    if (this.#options.decider) return undefined;
     const was = (told: number, txn: TxnId, bits: number) => this.cast.wasTold(told, txn, bits);
     const back = this.txns.find(
       (txn) => was(told, txn, TOLD.nothing) && was(before, txn, TOLD.committed | TOLD.aborted),

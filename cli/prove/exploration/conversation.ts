@@ -7,15 +7,17 @@ import type { Life, Trace } from "../../../runtime/api/cluster/tracing.js";
 import { released } from "../../../runtime/nodes/instrumentation/journal.js";
 import { journalText, messageText, recordText } from "../../../runtime/nodes/instrumentation/journal-text.js";
 import { tracesIn } from "../traces.js";
-import type { Actor, Happening, Letter, Turn } from "./actor.js";
+import { type Actor, type Happening, type Letter, type Turn, VETO } from "./actor.js";
 import { CLIENT } from "./cast.js";
-import { VETO } from "./cluster.js";
 
 const DELIVER = "deliver ";
 
 /** One command with what it leads to. */
 export type Act = {
   command: string;
+  /** Commands that prepare the stage for it, and that restore the stage. */
+  before?: string;
+  after?: string;
   heard: string[];
   /** The turn that it led to, or the crash or restart that it was. */
   line?: JournalLine;
@@ -123,14 +125,15 @@ function address(acts: readonly Act[], commandOfLetter: (letter: number) => stri
   }
 }
 
-export function textOf({ command, heard, tells, copies, place }: Act): string[] {
+export function textOf({ command, before, after, heard, tells, copies, place }: Act): string[] {
   const which = place > 0 ? ` ${place + 1}` : "";
   const copied = Array<string>(copies).fill(`> copy ${command.slice(DELIVER.length)}${which}`);
   const answers = tells.flatMap(({ source, body }) => [
     `> ${DELIVER}outcome ${CLIENT} ${txnOf(body)} ${source}`,
     `    ${CLIENT} < ${messageText(body)}`,
   ]);
-  return [...copied, `> ${command}${which}`, ...heard.map((line) => `    ${line}`), ...answers];
+  const [first, last] = [before, after].map((around) => (around ? [`> ${around}`] : []));
+  return [copied, first ?? [], `> ${command}${which}`, heard.map((line) => `    ${line}`), last ?? [], answers].flat();
 }
 
 export function commandOf(happening: Happening): string {
@@ -139,13 +142,16 @@ export function commandOf(happening: Happening): string {
       return letterCommand(happening);
     case "word":
       return `hear ${happening.target} ${happening.node} ${happening.up ? "up" : "down"}`;
+    case "forget":
+      return `age ${happening.target} ${happening.role}`;
     default:
       return `${happening.kind} ${happening.target}`;
   }
 }
 
 function letterCommand({ source, target, body }: Letter): string {
-  if (body.kind === "begin") return `begin ${body.txn} ${requestText(body)}`;
+  if (body.kind === "begin") return `${body.fresh ? "begin-fresh" : "begin"} ${body.txn} ${requestText(body)}`;
+  if (body.kind === "ask" && body.gaveUp) return `give-up ${body.txn}`;
   if (body.kind === "ask") return target.startsWith("c") ? messageText(body) : `${messageText(body)} ${target}`;
   return `${DELIVER}${body.kind} ${target} ${txnOf(body)} ${source}`;
 }
@@ -161,7 +167,7 @@ function requestText({ operations, checks }: Extract<Message, { kind: "begin" }>
 }
 
 function txnOf(body: Message): string {
-  return "txn" in body ? body.txn : "";
+  return "txn" in body ? body.txn : "-";
 }
 
 export function heardOf({ actor, inputs, output, violation }: Turn): Pick<Act, "heard" | "line"> {

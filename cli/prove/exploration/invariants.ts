@@ -1,14 +1,13 @@
 /** Invariants of two-phase commit, which hold in every state. */
 
-import { type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
+import type { LogRecord } from "../../../actors/record.js";
 import type { Outcome, TxnId } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/variants/register.js";
-import { COUNTED } from "../../../actors/two-phase/variants/vote-count.js";
 import { once } from "../cached.js";
-import type { Actor } from "./actor.js";
+import { type Actor, VETO } from "./actor.js";
 import { canonicalText } from "./canonical.js";
 import { TOLD } from "./cast.js";
-import { type Cluster, type ClusterState, KEY, VETO } from "./cluster.js";
+import { type Cluster, type ClusterState, KEY } from "./cluster.js";
 import { heal, isSettled } from "./settling.js";
 import type { Invariant } from "./transition-system.js";
 
@@ -81,7 +80,6 @@ function isOnDisk([coordinator, ...others]: readonly Actor[], txn: TxnId, told: 
   const [only, ...more] = withoutRegister(others);
   const deciders = [coordinator, register, more.length === 0 ? only : undefined];
   const durable = deciders.flatMap((actor) => actor?.disk.log.flatMap(outcome(txn)) ?? []);
-  if (isPromisedByAll(others, txn)) durable.push("committed");
   return (["committed", "aborted"] as const).every((final) => !told(final) || durable.includes(final));
 }
 
@@ -89,12 +87,6 @@ function isOnDisk([coordinator, ...others]: readonly Actor[], txn: TxnId, told: 
 function isInStore(actors: readonly Actor[], txn: TxnId, told: ToldOf): boolean {
   const store = actors.find(({ node }) => node === REGISTER);
   return !told("committed") || (store?.disk.log.flatMap(outcome(txn)).includes("committed") ?? false);
-}
-
-/** VOTE1. Whether the promises of all are the commit: to a client, and on disk. */
-function isPromisedByAll(participants: readonly Actor[], txn: TxnId): boolean {
-  const isPromise = promiseOf(txn, COUNTED);
-  return participants.every(({ disk: { log } }) => log.some(isPromise));
 }
 
 /** Whether locks follow from promises. Explored transactions lock no ranges. */
@@ -110,14 +102,8 @@ export function locksFollowPromises({ running }: Actor): boolean {
   return canonicalText(locks) === canonicalText(promised);
 }
 
-function isWhole(record: LogRecord): record is Prepared {
-  return record.kind === "prepared" && partsIn(record).length > 0;
-}
-
 export function dataFollowsLog({ disk: { log, data } }: Actor): boolean {
-  const wholes = new Set(log.filter(isWhole).map(({ txn }) => txn));
-  const ends = log.filter((record) => record.kind === "concluded" && record.outcome === "committed");
-  const committed = ends.filter((record) => "txn" in record && !wholes.has(record.txn));
+  const committed = log.filter((record) => record.kind === "concluded" && record.outcome === "committed");
   const last = committed.at(-1);
   const version = data.find(({ key }) => key === KEY)?.version;
   return version === (last?.kind === "concluded" ? last.txn : undefined);
@@ -129,13 +115,5 @@ function outcome(txn: TxnId): (record: LogRecord) => Outcome[] {
 
 function promises(decided: LogRecord): (record: LogRecord) => boolean {
   if (!("attempt" in decided)) return () => false;
-  return promiseOf(decided.txn, decided.attempt);
-}
-
-/** JOINT3. Also a promise of which it is a part. */
-function promiseOf(txn: TxnId, attempt: number): (record: LogRecord) => boolean {
-  return (record) => {
-    if (record.kind !== "prepared" || record.attempt !== attempt) return false;
-    return record.txn === txn || partsIn(record).includes(txn);
-  };
+  return (record) => record.kind === "prepared" && record.txn === decided.txn && record.attempt === decided.attempt;
 }

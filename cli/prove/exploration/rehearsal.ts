@@ -1,9 +1,9 @@
 /** Replays the way to a state of two-phase commit, and writes it as a conversation. */
 
 import { Broken } from "../../../actors/protocol.js";
-import { type Actor, crash, type Happening, start } from "./actor.js";
-import { CLIENT, isUnderway, lettersOf, TOLD } from "./cast.js";
-import { type Cluster, type ClusterState, type Deed, VETO } from "./cluster.js";
+import { type Actor, crash, type Happening, start, VETO } from "./actor.js";
+import { CLIENT, isUnderway, lettersOf } from "./cast.js";
+import type { Cluster, ClusterState, Deed } from "./cluster.js";
 import { type Act, act, commandOf, heardOf, textOf, toldOf } from "./conversation.js";
 import type { Transition } from "./transition-system.js";
 import { type ClientDeed, deedsOf } from "./voting-client.js";
@@ -74,11 +74,7 @@ class Rehearsal {
   #say({ does, txn }: ClientDeed): void {
     const { cast, nodes } = this.#cluster;
     const possible = [...this.#possible.keys()];
-    const told = cast.toldBit(txn, does === "abort" ? TOLD.givenUp | TOLD.aborted : 0);
-    const said =
-      does === "send" || does === "repeat"
-        ? { letters: this.#cluster.lettersOfServer(does, txn) }
-        : deedsOf(cast, { told, possible }, txn, nodes[0] ?? "").find(({ deed }) => deed.does === does);
+    const said = deedsOf(cast, { told: 0, possible }, txn, nodes[0] ?? "").find(({ deed }) => deed.does === does);
     this.acts.push(
       act({ command: `${does} ${txn}`, gives: (said?.letters ?? []).map((letter) => this.#give(letter)) }),
     );

@@ -12,6 +12,9 @@ import { invariantsOf, RECOVERY } from "./invariants.js";
 import { tcommit } from "./published/tcommit.js";
 import { twoPhase } from "./published/two-phase.js";
 import { actsOf, conversation } from "./rehearsal.js";
+import { heal as healRequests, invariantsOf as requestInvariants } from "./requests/invariants.js";
+import { actsOf as requestActs, conversation as requestsConversation } from "./requests/rehearsal.js";
+import { Requests, type RequestsOptions } from "./requests/requests.js";
 import { blockedAt, blockedInTheory, heal, knowledge } from "./settling.js";
 import { invariantsOf as processInvariants } from "./three-phase/invariants.js";
 import { type Deed, Processes, type ProcessesOptions, type ProcessesState } from "./three-phase/processes.js";
@@ -61,9 +64,7 @@ export function exploreCluster(options: ClusterOptions, progress: Progress = SIL
   const cluster = new Cluster(options, invariantsOf);
   const blocking = new Blocking<Way<ClusterState, ClusterDeed>>(cluster);
   const { violation, ...numbers } = explore(cluster, { progress, visit: (state, way) => blocking.visit(state, way) });
-  // The theory is about one way to commit, not about several for the same id.
-  const isMixed = options.byVotes === "mixed" || options.byVotes === "server";
-  const surprise = isMixed ? undefined : blocking.surprise && { invariant: THEORY, ...blocking.surprise };
+  const surprise = blocking.surprise && { invariant: THEORY, ...blocking.surprise };
   const worst = violation ?? surprise;
   const { states, example } = blocking;
   const shown = worst ?? example;
@@ -74,6 +75,20 @@ export function exploreCluster(options: ClusterOptions, progress: Progress = SIL
     violation: worst ? { invariant: worst.invariant, conversation: violationText(cluster, worst) } : null,
     blocking: { states, reasons: blocking.reasons(), example: example ? exampleText(cluster, example) : null },
   };
+}
+
+/** Explores one write with its repeated sends and questions, on nodes that may forget. */
+export function exploreRequests(options: RequestsOptions, progress: Progress = SILENT): ExplorationReport {
+  const system = new Requests(options, requestInvariants);
+  const { violation, ...numbers } = explore(system, { progress });
+  if (!violation) return { ...numbers, violation: null };
+  const { invariant, path, start } = violation;
+  const { actors } = path.at(-1)?.state ?? start;
+  const lines = [`# ${invariant}.`, ...requestsConversation(system, violation), `# ${endingOf(system, actors)}`];
+  if (invariant === RECOVERY)
+    lines.push(`# Once all nodes are up again: ${endingOf(system, healRequests(system, actors))}`);
+  const traces = () => tracesOf(requestActs(system, violation), system.nodes);
+  return { ...numbers, traces, violation: { invariant, conversation: lines } };
 }
 
 /** A conversation, and its transactions for a picture. */
@@ -145,7 +160,7 @@ function exampleText(cluster: Cluster, { start, path }: Way<ClusterState, Cluste
   ];
 }
 
-function endingOf({ cast }: Cluster, actors: readonly number[]): string {
+function endingOf({ cast }: Pick<Cluster, "cast">, actors: readonly number[]): string {
   return ending(actors.map((number) => cast.actor(number)));
 }
 

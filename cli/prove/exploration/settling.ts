@@ -57,32 +57,18 @@ export function blockedAt(cluster: Cluster, actors: readonly number[], txn: TxnI
 /**
  * The theory: a prepared participant is blocked exactly when no node that it can ask knows more, that is when the
  * coordinator is down and no participant that is up has learned the outcome or has not voted yet. With a register none is.
- * Where clients count votes, it is also blocked if the coordinator has no record and another participant is down (VOTE3).
  */
 export function blockedInTheory({ cast, nodes }: Cluster, actors: readonly number[], txn: TxnId): NodeId[] {
   const [coordinator = 0, ...participants] = actors.slice(0, nodes.length);
   const known = participants.map((number) => knowledge(cast, number, txn));
-  const unheard = silentTo(cast, coordinator, txn);
-  const isOpen = known.some(({ phase }, index) => phase === "down" && unheard.includes(nodes[index + 1] ?? ""));
-  if ((cast.isUp(coordinator) && !isOpen) || cast.play.register !== undefined) return [];
+  if (cast.isUp(coordinator) || cast.play.register !== undefined) return [];
   return nodes.slice(1).filter((_, index) => {
     const own = known[index];
     if (own?.phase !== "prepared") return false;
-    // One that learned how another attempt ended tells this only to a coordinator that asks all.
     return !known.some(
-      (other) => other.phase === "unseen" || (other.phase === "concluded" && (isOpen || other.attempt === own.attempt)),
+      (other) => other.phase === "unseen" || (other.phase === "concluded" && other.attempt === own.attempt),
     );
   });
-}
-
-/** VOTE3. The replicas that a coordinator has yet to hear about a promise, if it is up and has no record. */
-function silentTo(cast: Cast, coordinator: number, txn: TxnId): readonly NodeId[] {
-  const { running } = cast.actor(coordinator);
-  if (!running || !cast.byVotes) return [];
-  const { open, finished } = running.core.coordinating;
-  const state = open.find(([name]) => name === txn)?.[1];
-  if (state) return state.phase === "gathering" ? state.silent : [];
-  return finished.some((record) => record.txn === txn) ? [] : cast.play.replicas;
 }
 
 /** The knowledge of a participant about a transaction. */

@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../../actors/transaction.js";
 import type { Cast } from "./cast.js";
+import type { Shape } from "./coverage.js";
 
 /** One way to rename, and what became of the numbers of the cast under it. */
 type Renaming = { names: ReadonlyMap<string, string>; places: number[]; actors: number[]; happenings: number[] };
@@ -22,9 +23,14 @@ export class Symmetry {
 
   /** A text that is the same for all states that differ only by names. */
   least(actors: readonly number[], possible: readonly number[]): string {
-    const byActors = least(this.#renamings, (renaming) => this.#actorsText(actors, renaming));
-    const byAll = least(byActors.items, (renaming) => this.#possibleText(possible, renaming));
-    return byActors.text + byAll.text;
+    const { nodes, letters } = this.shape(actors, possible);
+    return nodes + least(letters, (text) => text).text;
+  }
+
+  /** The least text of the actors, and the letters under each naming that gives it. */
+  shape(actors: readonly number[], possible: readonly number[]): Shape {
+    const { text, items } = least(this.#renamings, (renaming) => this.#actorsText(actors, renaming));
+    return { nodes: text, letters: items.map((renaming) => this.#possibleText(possible, renaming)) };
   }
 
   #actorsText(actors: readonly number[], { names, places, actors: renamed }: Renaming): string {

@@ -1,5 +1,7 @@
 /** The form of every system that can be explored: its first states, its events, equality of states, and invariants. */
 
+import type { Shape } from "./coverage.js";
+
 export type Transition<State, Label> = { label: Label; state: State };
 
 export type Invariant<State> = { name: string; holds(state: State): boolean };
@@ -12,6 +14,8 @@ export interface TransitionSystem<State, Label = string> {
   key(state: State): string;
   /** A state with this key, where keys tell so much: then states that wait need no room of their own. */
   state?(key: string): State;
+  /** With this, a state is not explored if another one has the same nodes and more letters. */
+  shape?(state: State): Shape;
   readonly invariants: readonly Invariant<State>[];
 }
 

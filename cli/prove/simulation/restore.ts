@@ -6,7 +6,7 @@
  */
 
 import { decodeView, isChange } from "../../../actors/membership/view.js";
-import { type Forgotten, isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
+import { isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
@@ -88,15 +88,16 @@ export class Restore {
     this.#outcomes.set(node, outcomes);
     for (const record of records) {
       if (isEnd(record)) outcomes.set(record.txn, record.outcome);
-      if (record.kind === "forgotten") this.#noteForgotten(node, record);
+      this.#noteForgotten(node, record);
       if (node !== this.#node) continue;
       if (this.#phase === "snapshot") this.#lost.push(record);
       else if (this.#phase === "before") for (const txn of this.#votesIn(record)) this.#kept.add(txn);
     }
   }
 
-  #noteForgotten(node: NodeId, { role, txns }: Forgotten): void {
-    if (role === "coordinator" || !this.#cluster.replicas.includes(node)) for (const txn of txns) this.#released.add(txn);
+  #noteForgotten(node: NodeId, record: LogRecord): void {
+    if (record.kind !== "forgotten" || (record.role === "participant" && this.#cluster.replicas.includes(node))) return;
+    for (const txn of record.txns) this.#released.add(txn);
   }
 
   started(node: NodeId): void {
@@ -185,7 +186,8 @@ export class Restore {
     // VOUCH3. Only the outcome's record says who has led a commit. A coordinator has no history to search either.
     const canTell = (witness: NodeId, txn: TxnId): boolean =>
       this.#cluster.replicas.includes(witness)
-        ? this.#cluster.replicas.includes(node) || this.#cluster.actor(witness).core?.evidenceOf(txn).says !== "forgotten"
+        ? this.#cluster.replicas.includes(node) ||
+          this.#cluster.actor(witness).core?.evidenceOf(txn).says !== "forgotten"
         : !this.#released.has(txn);
     const proof = this.#lostVotes.find((txn) =>
       reachable.some((witness) => witness.outcomes.get(txn) === "committed" && canTell(witness.node, txn)),

@@ -41,6 +41,14 @@ t.test("with a register nothing blocks", async (t) => {
   t.match(await explore("--protocol", "3pc", "--register"), { code: 2, err: /--register requires --protocol 2pc/ });
 });
 
+t.test("the default commit, and nodes that forget", async (t) => {
+  const { code, out } = await explore("--counted", "--crashes", "0", "--json");
+  t.equal(code, 0);
+  t.match(JSON.parse(out), { protocol: "2pc", first: "counted", participants: 2, forget: 0, violation: null });
+  const forgetful = await explore("--protocol", "3pc", "--processes", "2", "--crashes", "0", "--forget", "2");
+  t.match(forgetful, { code: 0, out: /^3pc, 1 replica, 0 crashes, 2 forgetful nodes: no violation/ });
+});
+
 t.test("the shipped core as JSON", async (t) => {
   const page = join(folder, "blocked.html");
   const words = ["--protocol", "2pc", "--participants", "1", "--crashes", "1", "--html", page];
@@ -95,6 +103,11 @@ t.test("mistakes are explained, with exit code 2", async (t) => {
     [["--protocol", "3pc", "--blocking"], /three-phase commit does not block/],
     [["--protocol", "3pc", "--transactions", "2"], /explored with one transaction/],
     [["--processes", "2"], /require --protocol 3pc/],
+    [["--counted", "--protocol", "3pc"], /counts the votes only in two-phase commit/],
+    [["--batch", "--participants", "1"], /at least two replicas/],
+    [["--forget", "1", "--register"], /--register cannot be combined with/],
+    [["--both-protocols", "--crashes", "3"], /--crashes must be at most 2/],
+    [["--spec", "tcommit", "--forget", "0"], /can be combined only with --participants/],
     [["--participants", "1", "--keep", join(folder, "none", "x.txt")], /cannot write/],
   ] as const) {
     const { code, err } = await explore(...words);

@@ -1,7 +1,6 @@
 /** Reduces a process to the state that decides how it goes on. */
 
-import { type Actor, type Play, start } from "../actor.js";
-import { VETO } from "../cluster.js";
+import { type Actor, type Play, start, VETO } from "../actor.js";
 
 /**
  * Takes the replayed log in place of the log. Leaves out which clients and peers have asked, since they can ask again, and

@@ -6,8 +6,8 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
 import { once } from "../../cached.js";
+import { CELL } from "../actor.js";
 import { Cast } from "../cast.js";
-import { CELL } from "../cluster.js";
 import type { Invariant, Transition, TransitionSystem } from "../transition-system.js";
 import { type Change, Desks } from "./desks.js";
 import { Detector } from "./detector.js";

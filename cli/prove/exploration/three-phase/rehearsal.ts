@@ -1,10 +1,9 @@
 /** Replays the way to a state of three-phase commit, and writes it as a conversation. */
 
 import { Broken } from "../../../../actors/protocol.js";
-import { type Actor, crash, type Happening, type Letter, start, type Turn, takeTurn } from "../actor.js";
+import { type Actor, crash, type Happening, type Letter, start, type Turn, takeTurn, VETO } from "../actor.js";
 import { canonicalText } from "../canonical.js";
 import { CLIENT, lettersOf } from "../cast.js";
-import { VETO } from "../cluster.js";
 import { type Act, act, commandOf, ending, heardOf, textOf, toldOf } from "../conversation.js";
 import type { Transition } from "../transition-system.js";
 import { hasFinished } from "./essence.js";

@@ -1,0 +1,30 @@
+/** One write with its repeated sends and questions, in each variant, while nodes crash or forget. `requests-large` has larger bounds. */
+
+import { exploreRequests } from "../../../../cli/prove/exploration/report.js";
+import type { RequestsOptions } from "../../../../cli/prove/exploration/requests/requests.js";
+import { t } from "../../../tap.js";
+
+const ROWS: Record<string, Partial<RequestsOptions>> = {
+  "the default commit with a crash": { crashes: 1 },
+  "the default commit with a node that forgets": { forget: 1 },
+  "a batch": { first: "batch" },
+  "the textbook's commit with nodes that forget": { first: "2pc", forget: 3 },
+  "a coordinator on another machine, which forgets alone": { first: "2pc", forget: 3, forgetsAlone: true, ownId: true },
+  "three-phase commit with nodes that forget": { first: "3pc", forget: 3 },
+  "one id under both protocols": { first: "3pc", bothProtocols: true, ownId: true },
+  "one id under both protocols, with one replica and a crash": {
+    first: "3pc",
+    bothProtocols: true,
+    ownId: true,
+    participants: 1,
+    crashes: 1,
+  },
+};
+
+for (const [name, row] of Object.entries(ROWS)) {
+  t.test(name, { timeout: 600_000 }, async (t) => {
+    const { violation, distinctStates } = exploreRequests({ first: "counted", participants: 2, crashes: 0, ...row });
+    t.equal(violation, null);
+    t.ok(distinctStates > 100, `${distinctStates} states`);
+  });
+}
