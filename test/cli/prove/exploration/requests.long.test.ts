@@ -11,14 +11,8 @@ const ROWS: Record<string, Partial<RequestsOptions>> = {
   "the textbook's commit with nodes that forget": { first: "2pc", forget: 3 },
   "a coordinator on another machine, which forgets alone": { first: "2pc", forget: 3, forgetsAlone: true, ownId: true },
   "three-phase commit with nodes that forget": { first: "3pc", forget: 3 },
-  "one id under both protocols": { first: "3pc", bothProtocols: true, ownId: true },
-  "one id under both protocols, with one replica and a crash": {
-    first: "3pc",
-    bothProtocols: true,
-    ownId: true,
-    participants: 1,
-    crashes: 1,
-  },
+  "one id under both protocols": { bothProtocols: true },
+  "an id of the application under both protocols": { first: "3pc", bothProtocols: true, ownId: true },
 };
 
 for (const [name, row] of Object.entries(ROWS)) {
