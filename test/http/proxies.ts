@@ -33,7 +33,8 @@ export const PROXIES = {
   },
   nginx: {
     skip: without("nginx"),
-    start: (url: string) =>
+    /** `certificate` is a folder of `ayes cert`, with which the proxy serves HTTPS. */
+    start: (url: string, certificate?: string) =>
       start("nginx", "/ayes", {
         ready: /getrlimit/,
         words: (file) => ["-e", "stderr", "-p", join(file, ".."), "-c", file],
@@ -42,11 +43,12 @@ export const PROXIES = {
           // Debian's nginx.conf compresses responses too.
           "gzip on;\n" +
           ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`).join("\n") +
-          `\nserver { listen ${address};\n${manual("nginx", url)}} }`,
+          `\nserver { listen ${address}${certificate ? tlsOf(certificate) : ""};\n${manual("nginx", url)}} }`,
       }),
   },
 };
 
+const tlsOf = (folder: string) => ` ssl; ssl_certificate ${folder}/cert.pem; ssl_certificate_key ${folder}/key.pem`;
 const manual = (language: string, url: string) => blockOf("docs/operations/server.md", language, url);
 
 type Parts = { ready: RegExp; words(file: string): string[]; configuration(address: string): string };

@@ -5,7 +5,7 @@ import type { Key } from "../../../runtime/api/operations.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
-import { isAdmin } from "../live/session.js";
+import { isAdmin, may } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { countText, many } from "../parts/amounts.js";
 import { keyText } from "../parts/key.js";
@@ -45,7 +45,7 @@ export function ReplicasView() {
           />
         </p>
       </div>
-      {isAdmin() && <StatementLine />}
+      {isAdmin() && may("transact") && <StatementLine />}
       <Pages key={`${files} ${prefix}`} files={files} prefix={prefix === "" ? undefined : typedKey(prefix)} />
     </section>
   );
@@ -224,7 +224,7 @@ function KeyName({ name, value }: { name: string; value: Held | undefined }) {
   return (
     <>
       <Text most={200}>{name}</Text>
-      {isAdmin() && value?.isTyped && (
+      {isAdmin() && may("transact") && value?.isTyped && (
         <button type="button" class="quiet edit" onClick={edit} aria-label={`Edit ${visible(name)}`}>
           Edit
         </button>

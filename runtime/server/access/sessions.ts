@@ -3,7 +3,7 @@
 import type { Token } from "../../engines/cluster/data-folder/token-file.js";
 import { digestOf, newSecret } from "./secret.js";
 
-type Session = { token: Token; endsAt: number };
+type Session = { token: Token; endsAt: number; isProxied: boolean };
 
 export const SESSION_MS = 12 * 3_600_000;
 const SESSIONS_MOST = 10_000;
@@ -13,11 +13,11 @@ export class Sessions {
   readonly #sessions = new Map<string, Session>();
 
   /** Begins a session, and returns the name for its cookie. */
-  begin(token: Token, now = Date.now()): string {
+  begin(token: Token, now = Date.now(), isProxied = false): string {
     const [oldest] = this.#sessions.size >= SESSIONS_MOST ? this.#sessions.keys() : [];
     if (oldest !== undefined) this.#sessions.delete(oldest);
     const name = newSecret();
-    this.#sessions.set(nameOf(name), { token, endsAt: now + SESSION_MS });
+    this.#sessions.set(nameOf(name), { token, endsAt: now + SESSION_MS, isProxied });
     return name;
   }
 
@@ -27,6 +27,11 @@ export class Sessions {
     if (session === undefined || now < session.endsAt) return session?.token;
     this.#sessions.delete(nameOf(name));
     return undefined;
+  }
+
+  /** Whether the session began on a page behind a proxy, whose changes the server refuses. */
+  isProxied(name: string): boolean {
+    return this.#sessions.get(nameOf(name))?.isProxied === true;
   }
 
   end(name: string): void {

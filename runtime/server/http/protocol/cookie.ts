@@ -18,6 +18,8 @@ export function cookieIn({ headers }: IncomingMessage, name: string): string | u
 
 /** The header that sets the cookie for so long; 0 removes it. */
 export function cookieFor(incoming: IncomingMessage, name: string, value: string, forMs: number): string {
-  const secure = incoming.socket instanceof TLSSocket ? "; Secure" : "";
+  // A proxy may have ended the TLS connection, and the origin still tells how the page was loaded.
+  const secure =
+    incoming.socket instanceof TLSSocket || incoming.headers.origin?.startsWith("https:") ? "; Secure" : "";
   return `${name}=${value}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${Math.floor(forMs / 1000)}${secure}`;
 }

@@ -13,6 +13,9 @@ export const LOOPBACK_NAMES: Names = {
   known: "localhost, 127.0.0.1 or [::1]",
 };
 
+/** Signing in and out changes no data, so a page behind a proxy may do both. */
+export const SESSION_PATH = "/v1/session";
+
 /** For health checks: Kubernetes, Docker and load balancers ask by an address that no certificate has. */
 export const ANY_NAME: Names = { isOurs: () => true, known: "any name" };
 
@@ -27,16 +30,21 @@ export function refusalOf(incoming: IncomingMessage, names: Names = LOOPBACK_NAM
     return refusal(403, message, `connect to ${names.known}`);
   }
   const site = incoming.headers["sec-fetch-site"];
-  const scheme = incoming.socket instanceof TLSSocket ? "https" : "http";
-  const isOwn = origin === undefined || origin.toLowerCase() === `${scheme}://${host.toLowerCase()}`;
   // Behind a proxy the page has another address than we do; its browser knows that it is the page's own.
-  if (!isOwn && !(site === "same-origin" && isRead(incoming))) return foreign(origin);
+  const mayPassProxy = site === "same-origin" && (isRead(incoming) || incoming.url === SESSION_PATH);
+  if (hasOtherOrigin(incoming) && !mayPassProxy) return foreign(String(origin));
   const isNear = site === undefined || site === "same-origin" || site === "none";
   return isNear || isVisit(incoming) ? undefined : foreign(String(site));
 }
 
+/** Whether the request comes from a page whose address is not the server's: one of another site, or ours behind a proxy. */
+export function hasOtherOrigin({ headers: { host = "", origin }, socket }: IncomingMessage): boolean {
+  const scheme = socket instanceof TLSSocket ? "https" : "http";
+  return origin !== undefined && origin.toLowerCase() !== `${scheme}://${host.toLowerCase()}`;
+}
+
 /**
- * The same for `app.dashboard()`, where a proxy may have changed the host and the scheme. Browsers send `sec-fetch-site` only over
+ * The same as `refusalOf` for `app.dashboard()`, where a proxy may have changed the host and the scheme. Browsers send `sec-fetch-site` only over
  * HTTPS and to localhost. Without it, the origin must have the host of the request. With HTTP/2, that host is only in the URL.
  */
 export function refusalOfOtherSite(incoming: IncomingMessage, urlHost: string): Answer | undefined {

@@ -7,10 +7,9 @@ import type { Authenticator, Client } from "../authenticator.js";
 import { ok } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
 import { cookieFor, cookieIn } from "../protocol/cookie.js";
+import { hasOtherOrigin, SESSION_PATH as path } from "../protocol/guard.js";
 import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-
-const path = "/v1/session";
 
 /** `chaos`: whether admins may ask for faults. */
 type Session = { authenticator: Authenticator; chaos: boolean; offer?: Offer | undefined };
@@ -20,7 +19,11 @@ export const sessionRoutes: readonly Route<Session>[] = [
     operationId: "who",
     method: "get",
     path,
-    answer: async ({ env }, server) => ok(rightsOf(server.authenticator.authenticate(env.incoming), server)),
+    async answer({ env: { incoming } }, server) {
+      const { authenticator } = server;
+      const isProxied = authenticator.sessions.isProxied(cookieIn(incoming, authenticator.cookie) ?? "");
+      return ok(rightsOf(authenticator.authenticate(incoming), server, isProxied));
+    },
   },
   {
     operationId: "signIn",
@@ -32,9 +35,10 @@ export const sessionRoutes: readonly Route<Session>[] = [
       if (typeof token !== "string") throw new AyesError("invalid", "token must be a string");
       const { incoming } = request.env;
       const client = authenticator.clientWith(token.trim(), incoming);
-      const name = client.token ? authenticator.sessions.begin(client.token) : "";
+      const isProxied = hasOtherOrigin(incoming);
+      const name = client.token ? authenticator.sessions.begin(client.token, Date.now(), isProxied) : "";
       const cookie = cookieFor(incoming, authenticator.cookie, name, SESSION_MS);
-      return { ...ok(rightsOf(client, server)), headers: { "set-cookie": cookie } };
+      return { ...ok(rightsOf(client, server, isProxied)), headers: { "set-cookie": cookie } };
     },
   },
   {
@@ -50,7 +54,7 @@ export const sessionRoutes: readonly Route<Session>[] = [
   },
 ];
 
-function rightsOf({ grant: { role, prefixes }, token }: Client, { chaos, offer }: Session): object {
+function rightsOf({ grant: { role, prefixes }, token }: Client, { chaos, offer }: Session, isProxied: boolean): object {
   const named = token && { name: token.name, expiresAt: token.expiresAt };
-  return { role, chaos, ...(prefixes && { prefixes }), ...named, ...offer };
+  return { role, chaos, ...(prefixes && { prefixes }), ...named, ...offer, ...(isProxied && { readOnly: true }) };
 }
