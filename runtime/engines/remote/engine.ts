@@ -1,7 +1,6 @@
 /** The engine of a cluster behind a connection. It chooses transaction ids itself, so that it can ask for the outcome after a lost response. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
-import type { Status } from "../../api/cluster/status.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
@@ -9,6 +8,7 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { Deadline } from "../../async/deadline.js";
 import { underFreshId } from "../../encoding/results.js";
 import { RemoteDispatcher } from "../../jobs/keys/dispatch/remote-dispatcher.js";
 import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
@@ -21,6 +21,7 @@ import { Retries } from "../retries.js";
 import { readAnswer, writeArguments } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
+import { LiveCoordinators } from "./live-coordinators.js";
 import { withWindows } from "./transfer-window.js";
 
 /** How long to wait for a cluster that is being opened. */
@@ -63,21 +64,17 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
 function partsOver(calls: LinkCalls): Parts {
   const parts = partsFrom((method, args) => ask(calls, method, args));
   const { status, changes, count } = parts.cluster;
-  // A status lists all open transactions, so the writes that fail together share one.
-  let asking: Promise<Status> | undefined;
+  const coordinators = new LiveCoordinators(status, () => calls.newId());
   const retries = new Retries(async (node) => {
-    asking ??= status().finally(() => {
-      asking = undefined;
-    });
     // Without a status there is no other try.
-    const seen = await asking.catch(() => undefined);
+    const seen = await coordinators.check();
     // In an up-set the next try does not need this node.
     if (seen?.membership === "up-set") return undefined;
     return seen?.nodes.find(({ id }) => id === node)?.state;
   });
   const cluster: Parts["cluster"] = {
     ...parts.cluster,
-    transact: (operations, options) => retries.run((how) => transact(calls, operations, how), options),
+    transact: (operations, options) => retries.run((how) => transact(calls, coordinators, operations, how), options),
     changes: (query) => changesOf(calls, changes, query),
     count: (prefix, options) =>
       count(prefix, options).catch((error: unknown) => {
@@ -119,6 +116,7 @@ function refuseOlder(error: unknown): never {
 
 async function transact(
   calls: LinkCalls,
+  coordinators: LiveCoordinators,
   operations: readonly Operation[],
   options: TransactOptions | undefined,
 ): Promise<Result> {
@@ -144,7 +142,16 @@ async function transact(
       return { outcome: "unknown", txn, why: error.why };
     }
   };
-  return how.id === undefined ? underFreshId(() => runAs(calls.newId())) : runAs(how.id);
+  if (how.id !== undefined) return runAs(how.id);
+
+  const deadline = new Deadline(how.deadlineMs);
+  const run = (): Promise<Result> => underFreshId(() => runAs(coordinators.newId()));
+  const result = await run();
+  if (result.outcome === "committed") return result;
+  // `open` would have chosen another coordinator at once, so this happens with `retry: false`, too.
+  if (!(await coordinators.mayReroute(result, deadline.patienceMs())) || deadline.patienceMs() <= 0) return result;
+  how.deadlineMs = deadline.deadlineMs;
+  return run();
 }
 
 /** Checks a transaction. Only the cluster knows what was staged, so operations on files cross as they were given. */
