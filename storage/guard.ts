@@ -19,7 +19,8 @@ import { Broken } from "../actors/protocol.js";
 import type { Position, Reach } from "../actors/transaction.js";
 import { sealText, unsealText } from "./codec.js";
 import type { JournalPlace } from "./journal.js";
-import { emptyDiskCache, flushFolder, handOver, replaceFile } from "./system.js";
+import { handOver } from "./ownership.js";
+import { emptyDiskCache, flushFolder, replaceFile } from "./system.js";
 
 /**
  * The format of a node's store. Raised, together with the format of the data folder (`runtime/engines/cluster/data-folder/cluster-file.ts`), when an
@@ -200,7 +201,7 @@ export function writeDurably(folder: string, name: string, text: string): void {
   const draft = join(folder, text === "" ? name : `${name}.draft`);
   const file = openSync(draft, "w", 0o600);
   try {
-    handOver(file, folder);
+    handOver(draft);
     writeFileSync(file, text);
     fsyncSync(file);
   } finally {

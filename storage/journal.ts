@@ -13,7 +13,8 @@ import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, writeSync }
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
-import { flushFolder, handOver, isOutOfSpace, readDurably, removeSync, unlessHeld } from "./system.js";
+import { handOver } from "./ownership.js";
+import { flushFolder, isOutOfSpace, readDurably, removeSync, unlessHeld } from "./system.js";
 
 /** The last frame of an incarnation's journal that the environment holds. */
 export type JournalPlace = { epoch: number; number: number };
@@ -200,6 +201,7 @@ function newJournal(folder: string, epoch: number): Journal | undefined {
   let file: number | undefined;
   try {
     file = openSync(pathOf(folder, epoch), "w+", 0o600);
+    handOver(pathOf(folder, epoch));
     return journalIn(file, folder);
   } catch (error) {
     if (file !== undefined) closeSync(file);
@@ -223,7 +225,6 @@ function journalIn(file: number, folder: string): Journal {
     flush: () => fdatasyncSync(file),
     close: () => closeSync(file),
   });
-  handOver(file, folder);
   // Its length belongs to what a flush of data alone may leave out.
   fsyncSync(file);
   flushFolder(folder);

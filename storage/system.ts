@@ -10,7 +10,6 @@ import {
   constants,
   copyFileSync,
   existsSync,
-  fchownSync,
   fsyncSync,
   linkSync,
   lstatSync,
@@ -94,12 +93,6 @@ export function isOutOfSpace(error: unknown): boolean {
   return (
     error instanceof Error && /\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(error.message)
   );
-}
-
-/** Gives a new file to the owner of its folder: a service has to be able to read what root writes there. */
-export function handOver(file: number, folder: string): void {
-  const { uid, gid } = statSync(folder);
-  if (process.getuid?.() === 0 && uid !== 0) fchownSync(file, uid, gid);
 }
 
 /**

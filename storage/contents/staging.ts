@@ -3,6 +3,7 @@
 import { constants, existsSync, readdirSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { handOver } from "../ownership.js";
 import { asideIn, fileReplaced, ignoreHeld, removeFile, removeOpenFile, removeSync, unlessHeld } from "../system.js";
 import { stagedFolder } from "./contents.js";
 
@@ -23,7 +24,9 @@ export class StagedFile {
   static async create(node: string, name: string): Promise<StagedFile> {
     const folder = stagedFolder(node);
     const path = join(folder, `${name}.part`);
-    return new StagedFile(folder, path, await open(path, O_CREAT | O_EXCL | O_WRONLY | O_NOFOLLOW, 0o600));
+    const handle = await open(path, O_CREAT | O_EXCL | O_WRONLY | O_NOFOLLOW, 0o600);
+    handOver(path);
+    return new StagedFile(folder, path, handle);
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {

@@ -8,6 +8,7 @@ import type { Key, Stored } from "../../actors/transaction.js";
 import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
 import { missingModule } from "../missing-module.js";
+import { handOver } from "../ownership.js";
 import { isOutOfSpace, removeSync } from "../system.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
@@ -68,6 +69,8 @@ function prepareFiles(folder: string, access: Access): void {
   if (existsSync(lock)) return;
   try {
     writeFileSync(lock, Buffer.alloc(LOCK_BYTES), { flag: "ax", mode: 0o600 });
+    // Commands that only read do not lock the data folder.
+    handOver(lock);
   } catch (error) {
     // LMDB reports other errors itself, and reads a read-only disk without the file.
     if (!isOutOfSpace(error)) return;

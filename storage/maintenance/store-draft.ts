@@ -10,6 +10,7 @@ import { type Identity, MARK_FILE, MarkWriter, type Progress, writeIdentity } fr
 import { bytesOf, type Environment, fileOf, openEnvironment, transact } from "../lmdb/environment.js";
 import { addReserve } from "../lmdb/space.js";
 import { stamped, vouchFor } from "../lmdb/untouched.js";
+import { handOver } from "../ownership.js";
 import { flushFolder, removePath, replaceFile } from "../system.js";
 
 /** Rows and bytes of one transaction: about what is held in memory. */
@@ -75,6 +76,7 @@ export function prepareStart(folder: string): void {
  * one.
  */
 export function adopt(folder: string, draft: string): void {
+  handOver(draft);
   replaceFile(join(draft, MARK_FILE), join(folder, MARK_FILE));
   flushFolder(folder);
   // A full disk could not create the lock file again.

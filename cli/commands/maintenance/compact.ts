@@ -10,6 +10,7 @@ import { type RemoteFlags, remote } from "../../terminal/options.js";
 import { isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { requireSchemaFits } from "../../terminal/schema.js";
+import { onStopSignal } from "../../terminal/signals.js";
 
 type CompactFlags = RemoteFlags & { node?: string };
 
@@ -40,6 +41,8 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
 
 async function inFolder(folder: string): Promise<Compacted[]> {
   requireSchemaFits(folder);
+  // Only an orderly exit gives the copy that root has begun to the service.
+  onStopSignal((code) => process.exit(code));
   return (await import("../../../runtime/engines/cluster/maintenance/compaction.js")).compactFolder(folder);
 }
 

@@ -19,8 +19,8 @@ import {
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { handOverLater } from "../../../../storage/ownership.js";
 import {
-  handOver,
   isOutOfSpace,
   openLocked,
   pause,
@@ -32,6 +32,7 @@ import { ERRORS } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
+import { onExit } from "../../../support/on-exit.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { FILE, isAlive, mayBeElsewhere, NOTE_COPY, type Note, noteAt, ownProcess, parsed } from "./lock-note.js";
 
@@ -67,7 +68,14 @@ export function lockFolder(folder: string, name = FILE): () => void {
     writeNote(found);
     if (inodeAt(path) === found.note.inode) {
       held.set(path, found);
-      return () => letGo(found);
+      // The lock of the tokens is taken while a server runs, and its holder writes only through `writeDurably`.
+      const handOverNew = name === FILE ? handOverLater(folder, FILE) : undefined;
+      const forget = handOverNew && onExit(handOverNew);
+      return () => {
+        forget?.();
+        handOverNew?.();
+        letGo(found);
+      };
     }
     // An earlier release took the old note for one that was left behind, and has removed the file.
     closeSync(found.file);
@@ -125,7 +133,7 @@ function letGo({ path, file, note }: Taken): void {
   if (process.platform === "win32") tryOr(undefined, () => removeFile(path + NOTE_COPY));
   // The file may have been removed by hand; then the present one belongs to another owner.
   if (note.copied || inodeAt(path) !== note.inode) closeSync(file);
-  else if (isNeededAgain(path, note) && tryOr(false, () => blank(path, file))) closeSync(file);
+  else if (isNeededAgain(path, note) && tryOr(false, () => blank(file))) closeSync(file);
   else removeLocked(path, file);
 }
 
@@ -135,9 +143,7 @@ function isNeededAgain(path: string, { kept }: Note): boolean {
 }
 
 /** Spaces name no owner, and keep the block for the next note. */
-function blank(path: string, file: number): boolean {
-  // A volume can belong to root and admit the service through its group, so the nodes show who the service is.
-  handOver(file, join(dirname(path), "nodes"));
+function blank(file: number): boolean {
   const { size } = fstatSync(file);
   return writeSync(file, " ".repeat(size), 0) === size;
 }

@@ -3,6 +3,7 @@
 import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isGroupFolder } from "../../../../storage/ownership.js";
 import { removeFile } from "../../../../storage/system.js";
 import type { Key } from "../../../api/composite-keys.js";
 import { AyesError } from "../../../api/errors.js";
@@ -124,6 +125,7 @@ function readPrivately(path: string): string | undefined {
     throw new AyesError("not-writable", `cannot read the token file: ${message}`);
   }
   try {
+    if (isForGroup(file, path)) return readFileSync(file, "utf8");
     undoVolumeGroup(file, path);
     const mode = fstatSync(file).mode & 0o777;
     if ((mode & 0o077) === 0 || process.platform === "win32") return readFileSync(file, "utf8");
@@ -132,6 +134,12 @@ function readPrivately(path: string): string | undefined {
   } finally {
     closeSync(file);
   }
+}
+
+/** Whether root has left the file to the folder's group. That grants nothing new, because the group can replace the file anyway. */
+function isForGroup(file: number, path: string): boolean {
+  const [{ uid, gid, mode }, folder] = [fstatSync(file), statSync(dirname(path))];
+  return uid === 0 && (mode & 0o777) === 0o660 && gid === folder.gid && isGroupFolder(folder);
 }
 
 /**

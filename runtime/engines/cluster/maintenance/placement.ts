@@ -16,6 +16,7 @@ import { isPlacedAtRestart } from "../../../../actors/changes/work.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { IDENTITY_FILE } from "../../../../storage/guard.js";
 import { prepareStart } from "../../../../storage/maintenance/store-draft.js";
+import { handOver } from "../../../../storage/ownership.js";
 import {
   flushFolder,
   isHeld,
@@ -53,6 +54,8 @@ export function prepareDraft(folder: string): void {
 /** Puts the draft in its place. Returns where the old storage is kept, under a name that says what became of it. */
 export function place(folder: string, became: Became): string | undefined {
   try {
+    // The hand-over at the end of a command does not follow the link to a node's own disk.
+    handOver(draftOf(folder));
     if (!hasOwnDisk(folder)) return exchangeFolder(folder, became);
     for (const name of [PLACING, COMPLETE]) removePath(join(folder, name));
     move(draftOf(folder), join(folder, COMPLETE));
@@ -92,6 +95,7 @@ function exchangeEntries(folder: string, became: Became): string | undefined {
   const old = entriesOf(folder);
   const kept = join(folder, stamped(became));
   if (old.length > 0) mkdirSync(kept, { mode: 0o700 });
+  handOver(kept);
   for (const name of old) {
     moveOld(join(folder, name), join(kept, name));
     for (const parent of [kept, folder]) flushFolder(parent);
