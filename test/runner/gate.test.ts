@@ -10,18 +10,19 @@ import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
 import { seedOf } from "../turn.js";
 import { SHORT_SUITE } from "./costs.js";
-import { changedSinceRaise, NODES, type Pass, passesOf } from "./gate.js";
+import { changedSinceRaise, NODES, ONLY_WITH_ALL, type Pass, passesOf } from "./gate.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-const FILES = filesBelow(join(ROOT, "test"))
+const ALL_FILES = filesBelow(join(ROOT, "test"))
   .filter((path) => path.endsWith(".test.ts"))
   .map((path) => `test/${path}`)
   .sort();
+const FILES = ALL_FILES.filter((file) => !ONLY_WITH_ALL.test(file));
 /** Twelve numbers have every pair of a turn and a version of Node. */
 const NUMBERS = Array.from({ length: 12 }, (_, turn) => turn);
 
 const gate = (turn: number, changed: string[] = []) =>
-  passesOf(FILES, { turn, changed: new Set(changed), runsAll: false });
+  passesOf(ALL_FILES, { turn, changed: new Set(changed), runsAll: false });
 const filesOf = (passes: Pass[]) => [...new Set(passes.flatMap(({ files }) => files))].sort();
 const nodesOf = (passes: Pass[], file: string) =>
   passes.filter(({ files, options }) => options.length === 0 && files.includes(file)).map(({ node }) => node);
@@ -102,7 +103,7 @@ t.test("--all runs every file, and the short suite on every version", async (t) 
   const program = fileURLToPath(new URL("./passes.js", import.meta.url));
   const lines = execFileSync(process.execPath, [program, "--all"], { cwd: ROOT, encoding: "utf8" }).trim().split("\n");
   const passes = lines.map((line) => line.split(" "));
-  t.same([...new Set(passes.slice(0, 2).flatMap((words) => words.slice(2)))].sort(), FILES);
+  t.same([...new Set(passes.slice(0, 2).flatMap((words) => words.slice(2)))].sort(), ALL_FILES);
   const complete = passes.filter((words) => [...SHORT_SUITE.keys()].every((file) => words.includes(file)));
   t.same(
     complete.map((words) => words.slice(0, 2).join(" ")),

@@ -19,6 +19,8 @@ const ALWAYS = [
   /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
   /^test\/documents\/(?!.*\.long\.)/,
 ];
+/** The explorer's larger bounds take minutes each, so only `--all` runs them. The gate has the same rows with smaller bounds. */
+export const ONLY_WITH_ALL = /^test\/cli\/prove\/exploration\/large\//;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
 /** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */
@@ -39,7 +41,7 @@ type Depth = { turn: number; changed: ReadonlySet<string>; runsAll: boolean };
 
 /** All paths are relative to the root of the project. */
 export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }: Depth): Pass[] {
-  const chosen = allFiles.filter((file) => runsAll || changed.has(file) || isDue(file, turn));
+  const chosen = allFiles.filter((file) => runsAll || (!ONLY_WITH_ALL.test(file) && (changed.has(file) || isDue(file, turn))));
   const [oldest = 0, newest] = [NODES[0], NODES.at(-1)];
   const isOn = (node: number, file: string): boolean => {
     const isOldestOrNewest = node === oldest || node === newest;
