@@ -37,6 +37,11 @@ export function clusterOptions(command: Command): Command {
     .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
     .option("--retain <n>", RETAIN, count)
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
+    .option(
+      "--watchdog-ms <ms>",
+      "restart a node that has not responded for this long, at least 2000 (default: never)",
+      count,
+    )
     .option("--chaos", CHAOS);
   return withRegister(sized);
 }

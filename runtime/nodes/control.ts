@@ -55,6 +55,8 @@ const QUERIES: ReadonlySet<keyof NodeControl> = new Set([
 export interface NodeControl {
   /** `isBrief`: without details, for which it has to count its keys. A node that has just started first gives its witnesses a moment. */
   inspect(isBrief?: boolean): Promise<NodeReport>;
+  /** Only responds. Unlike `inspect`, it causes neither a turn nor a flush. */
+  ping(): void;
   measured(): Measured;
   /** Begins to report how long each phase of each transaction takes. */
   time(): void;
@@ -168,6 +170,16 @@ export class RemoteControl {
   /** Why the node does not answer, if its disk is the reason. */
   get excuse(): string | undefined {
     return this.#flushSign && excuseOf(this.#flushSign.read(), Date.now());
+  }
+
+  /** When a flush last began or ended. A change shows that the node makes progress. */
+  get flushedAt(): Millis {
+    const { beganAt = 0, endedAt = 0 } = this.#flushSign?.read() ?? {};
+    return Math.max(beganAt, endedAt);
+  }
+
+  get hasExited(): boolean {
+    return this.#exit !== undefined;
   }
 
   get isHungInFlush(): boolean {

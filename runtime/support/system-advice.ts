@@ -6,7 +6,3 @@ const IS_WINDOWS = process.platform === "win32";
 export const TEMPORARY_VARIABLE: string = IS_WINDOWS ? "TEMP" : "TMPDIR";
 /** The command that gives a folder to another user. */
 export const OWNER_COMMAND: string = IS_WINDOWS ? "takeown /R /F" : "chown -R";
-
-export function killCommand(pid: number | undefined): string {
-  return IS_WINDOWS ? `taskkill /F /PID ${pid}` : `kill -9 ${pid}`;
-}

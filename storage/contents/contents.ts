@@ -51,10 +51,13 @@ export class FolderContents implements Contents {
   readonly #kept: string;
   readonly #staged: string;
   readonly #digests: Set<Digest>;
+  readonly #around: (flush: () => void) => void;
   /** Whether all that was taken over is on disk. */
   #flushed = true;
 
-  constructor(node: string) {
+  /** `around` runs each flush, for example to show a supervisor that the node waits for its disk. */
+  constructor(node: string, around: (flush: () => void) => void = (flush) => flush()) {
+    this.#around = around;
     this.#kept = contentsFolder(node);
     this.#staged = stagedFolder(node);
     for (const folder of [this.#kept, this.#staged]) mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -77,7 +80,7 @@ export class FolderContents implements Contents {
 
   flush(): void {
     if (this.#flushed) return;
-    this.#guarded(() => flushFolder(this.#kept));
+    this.#around(() => this.#guarded(() => flushFolder(this.#kept)));
     this.#flushed = true;
   }
 

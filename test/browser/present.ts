@@ -132,11 +132,11 @@ export async function hangInterrupts(t: Test, visit: Visit, stage: Stage): Promi
       return /n2 has not answered for \d\.\d s/.test(`${await visit.texts(".living .delay")}`);
     });
     await visit.see(`${PRESENT} [data-member=n2].is-silent`);
-    await visit.see(".state.is-outage code", `kill -9 ${pid}`);
+    await visit.see(".state.is-outage code", "ayes restart n2");
     await visit.see(".state.is-outage", /has not answered for at least ([3-9]|\d\d+) s/);
     await visit.see(".state.is-outage button", "Remove n2");
     await visit.page.screenshot({ path: join(PICTURES, "outage.png") });
-    await visit.see("[data-node=n2] code", `kill -9 ${pid}`);
+    await visit.see("[data-node=n2] code", "ayes restart n2");
     await fitsLaptop(t, visit);
   } finally {
     process.kill(pid, "SIGCONT");

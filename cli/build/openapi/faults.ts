@@ -55,5 +55,18 @@ export const faultOperations: Operations = {
   },
   pause: onNode("Pause a node's process", { ...BAD, ...DOWN }),
   resume: onNode("Resume a paused node", { ...BAD, ...DOWN }),
-  restart: onNode("Restart a node and wait until it is up", BAD),
+  restart: {
+    summary: "Restart a node that is down or does not respond, and wait until it is up",
+    request: { params: NodePath, body: EMPTY },
+    responses: {
+      200: json(
+        z.object({ node: z.string(), state: z.literal("up"), restarted: z.boolean() }),
+        "The node is up. A node that responds keeps running, and `restarted` is false.",
+      ),
+      404: json(Problem, "The node does not exist."),
+      ...NOT_JSON,
+      ...BAD,
+      ...DOWN,
+    },
+  },
 };

@@ -44,7 +44,7 @@ export function DoubtView() {
   } = usePolled(() => ask<{ doubts: Doubt[] }>("v1/doubt"), "doubt", LOCKS_EVERY_MS);
   const doubts = found?.doubts ?? [];
   if (has("nodes") ? !status : !found && !problem) return <p class="faint">Loading…</p>;
-  const { inDoubt = [], nodes = [], chaos = false } = status ?? {};
+  const { inDoubt = [], nodes = [] } = status ?? {};
   const elsewhere = doubts.filter(
     ({ txn, stores }) => (stores || !status) && !inDoubt.some((doubt) => doubt.txn === txn),
   );
@@ -61,7 +61,7 @@ export function DoubtView() {
       {inDoubt.slice(0, SHOWN_MOST).map((doubt) => {
         const known = doubts.find(({ txn, state }) => txn === doubt.txn && state === "undecided");
         const forcing = known && may("resolveDoubt") && <Forcing doubt={known} again={again} />;
-        const shown = { doubt, nodes, locks: answer?.locks ?? [], chaos, forcing };
+        const shown = { doubt, nodes, locks: answer?.locks ?? [], forcing };
         return <DoubtCard key={doubt.txn} {...shown} />;
       })}
       {elsewhere.map((doubt) => (
@@ -122,12 +122,11 @@ type DoubtProps = {
   doubt: InDoubtStatus;
   nodes: readonly NodeStatus[];
   locks: readonly LockStatus[];
-  chaos: boolean;
   /** Buttons that decide by force, if the session has the right to. */
   forcing: ComponentChildren;
 };
 
-function DoubtCard({ doubt, nodes, locks, chaos, forcing }: DoubtProps) {
+function DoubtCard({ doubt, nodes, locks, forcing }: DoubtProps) {
   const { txn, ageMs, phases, waitingFor } = doubt;
   const missing = missingFor(doubt, nodes);
   return (
@@ -145,7 +144,7 @@ function DoubtCard({ doubt, nodes, locks, chaos, forcing }: DoubtProps) {
         </dd>
         <dt>Waits for</dt>
         <dd class="chips">
-          <Awaited names={waitingFor} missing={missing} nodes={nodes} chaos={chaos} />
+          <Awaited names={waitingFor} missing={missing} nodes={nodes} />
         </dd>
         <dt>Locked</dt>
         <dd class="chips">
@@ -164,10 +163,9 @@ type AwaitedProps = {
   names: readonly string[];
   missing: readonly string[];
   nodes: readonly NodeStatus[];
-  chaos: boolean;
 };
 
-function Awaited({ names, missing, nodes, chaos }: AwaitedProps) {
+function Awaited({ names, missing, nodes }: AwaitedProps) {
   if (names.length === 0) return <span class="faint">no node: it is under way</span>;
   return (
     <>
@@ -177,7 +175,7 @@ function Awaited({ names, missing, nodes, chaos }: AwaitedProps) {
           <span class={missing.includes(node) ? "bad" : "good"}>{awayText(node, nodes)?.replace(/^/, "is ")}</span>
         </span>
       ))}
-      {chaos &&
+      {may("restart") &&
         missing
           .filter((node) => needsRestart(node, nodes))
           .map((node) => (

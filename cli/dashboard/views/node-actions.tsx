@@ -1,4 +1,4 @@
-/** Actions on a node: repair or remove it, and with chaos crash, pause or restart it. */
+/** Actions on a node: restart, repair or remove it, and with chaos crash or pause it. */
 
 import { useState } from "preact/hooks";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
@@ -118,7 +118,7 @@ const REMEDIES = {
 } as const;
 
 export function mayApply({ action }: Remedy, chaos: boolean): boolean {
-  return action === "repair" ? may("repair") : action === "remove" ? may("removeNode") : chaos;
+  return action === "resume" ? chaos : may(action === "remove" ? "removeNode" : action);
 }
 
 export function RemedyButton({ action, node, force }: Remedy) {

@@ -7,6 +7,7 @@ import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
+import { may } from "../live/session.js";
 import { countText } from "../parts/amounts.js";
 import { Chips, filesAmong } from "../parts/key.js";
 import { hrefOf } from "../parts/route.js";
@@ -86,9 +87,9 @@ function hasEnded({ end, startedAt, times }: Diagram): boolean {
 /** For the nodes that a transaction of this cluster waits for. */
 function RestartButtons({ diagram: { waits } }: { diagram: Diagram }) {
   const names = new Set(waits.filter(({ isOver }) => !isOver).map(({ missing }) => missing));
-  const { nodes = [], chaos = false } = cluster.value ?? {};
+  const { nodes = [] } = cluster.value ?? {};
   const down = nodes.filter(({ id, state }) => names.has(id) && state !== "up");
-  if (!chaos || down.length === 0) return null;
+  if (!may("restart") || down.length === 0) return null;
   return (
     <p class="filters">
       {down.map(({ id }) => (

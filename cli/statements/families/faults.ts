@@ -39,8 +39,11 @@ export const FAULTS = {
     },
     restart: {
       usage: "restart NODE",
-      says: "restart a node, or cancel its planned crash (needs --chaos)",
-      details: ["If the node has not reached the point set with `crash NODE at POINT` yet, it keeps running."],
+      says: "restart a node that is down or does not respond",
+      details: [
+        "A node that responds keeps running. A crash that was planned with `crash NODE at POINT` is cancelled.",
+        "For a node on another machine, restart `ayes participant` there.",
+      ],
       examples: ["restart n1"],
       names: "node",
       parse: (input) => ({ kind: "restart", node: input.text("the node") }),
@@ -124,13 +127,19 @@ export const FAULTS = {
       // A replica of an up-set may run for long before it serves.
       const how =
         status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
-      const isUntold = session.isAtTerminal && !session.showsReplays && status?.epoch !== before?.epoch;
+      const restarted = status?.epoch !== before?.epoch;
+      if (!restarted) {
+        const text =
+          status?.state === "up" ? "is up and responding, so it was not restarted" : `${how}. It was not restarted`;
+        return { kind: "done", text: `${node} ${text}`, facts: { node, restarted } };
+      }
+      const isUntold = session.isAtTerminal && !session.showsReplays;
       const replay = isUntold && status?.state === "up" ? ". It has replayed its log" : "";
       const abort =
         undecided.length > 0
           ? `${node} has no decision for ${listed(undecided)} in its log, so it presumes an abort\n`
           : "";
-      return { kind: "done", text: `${abort}${node} ${how}${replay}`, facts: { node, restarted: true } };
+      return { kind: "done", text: `${abort}${node} ${how}${replay}`, facts: { node, restarted } };
     },
     pause: async ({ node, on }, session) => {
       const cluster = await session.cluster();

@@ -51,8 +51,8 @@ const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   Transactions: ["tx", "start", "begin", "commit", "rollback", "race", "outcome"],
   Inspection: ["status", "trace", "locks", "log"],
   "Manual voting": ["validator", "ballots", "vote"],
-  Recovery: ["doubt", "repair", "node"],
-  "With --chaos": ["crash", "restart", "pause", "resume", "cut", "mend", "delay", "step"],
+  Recovery: ["doubt", "restart", "repair", "node"],
+  "With --chaos": ["crash", "pause", "resume", "cut", "mend", "delay", "step"],
   "This prompt": ["help", "timing", "quit"],
 };
 
@@ -64,7 +64,7 @@ const TOPICS: Readonly<Record<string, string>> = {
     "Each write is its own transaction. `tx` and `begin` combine several writes, which commit together or not at all. See also `help 2pc` and `help 3pc`.",
   Inspection: "These commands show the nodes, their locks and their logs, and the messages of a transaction.",
   "Manual voting": "A rule or a person can decide how a replica votes.",
-  Recovery: "These commands resolve in-doubt transactions, and repair or replace nodes.",
+  Recovery: "These commands resolve in-doubt transactions, and restart, repair or replace nodes.",
   "With --chaos": "These commands inject faults. They need a cluster that was started with --chaos.",
   "This prompt": "These commands control the prompt, and do not reach the cluster.",
   "Other names": "Each of these names means the same as the command next to it.",

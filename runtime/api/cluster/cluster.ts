@@ -181,7 +181,10 @@ export interface Cluster<Joined = NoStores>
   log(node: string, limit?: number): Promise<object[]>;
   /** Crashes a node, immediately or at a crash point of a later transaction. Requires the option `chaos`. */
   crash(node: string, plan?: CrashPlan): Promise<void>;
-  /** Starts a node that is down, and resolves when it is serving. Over a connection it requires `chaos`. */
+  /**
+   * Starts a node that is down, and resolves when it is serving. A `silent` node is ended first, and a node that responds keeps running.
+   * Rejects with `unavailable` for an unreachable node on another machine, and for a node that is stuck on its disk.
+   */
   restart(node: string): Promise<void>;
   /**
    * Sets the validator of a node: a rule or a function that decides how the node votes. Resolves when the validator is

@@ -66,6 +66,11 @@ export type OpenOptions = {
   register?: string | undefined;
   /** The CA certificates to trust for an `etcds://` register, as PEM. Default: Node's built-in certificates. */
   registerCa?: string | undefined;
+  /**
+   * Ends and restarts a thread or process that has not responded for this many milliseconds: 2,000 to 86,400,000. A flush to disk
+   * gets at least five seconds. Default: none, so a node that hangs stays until `restart()`.
+   */
+  watchdogMs?: Millis | undefined;
   /** Allows fault injection: `crash()`, `pause()`, `cut()`, `delay()` and `step()`. Default: false. */
   chaos?: boolean | undefined;
   /**
@@ -132,6 +137,7 @@ export const OPEN_RULES: OptionRules<OpenOptions> = {
   acceptUnsafe3pc: "flag",
   register: "text",
   registerCa: "text",
+  watchdogMs: "number",
   chaos: "flag",
   detour: "text",
   aborts: "checked",

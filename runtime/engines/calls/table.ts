@@ -100,7 +100,7 @@ export const CALLS = {
   resume: { ...FAULT, takes: ["node"], deadlineMs: LOG_MS },
   cut: { ...FAULT, takes: ["node", "node", "any"], deadlineMs: LOG_MS },
   delay: { ...FAULT, takes: ["node", "node", "any"], deadlineMs: LOG_MS },
-  restart: { ...FAULT, takes: ["node"], deadlineMs: LOG_MS },
+  restart: { ...RULE, takes: ["node"], deadlineMs: LOG_MS },
   validate: { ...RULE, takes: ["node", "rule"], deadlineMs: LOG_MS },
   validator: { ...READ_ALL, takes: ["node"] },
   ballots: { ...READ_ALL, takes: ["node?"] },

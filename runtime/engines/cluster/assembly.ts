@@ -17,6 +17,7 @@ import { ROUTER } from "../../nodes/node-spec.js";
 import { FaultInjector } from "../../nodes/supervisor/fault-injector.js";
 import { StepControl } from "../../nodes/supervisor/step-control.js";
 import { Supervisor } from "../../nodes/supervisor/supervisor.js";
+import { Watchdog } from "../../nodes/supervisor/watchdog.js";
 import { SocketTransport } from "../../nodes/transport/socket.js";
 import { type Deliver, PortTransport } from "../../nodes/transport/transport.js";
 import { StoreReports } from "../../participants/recovery/reports.js";
@@ -107,6 +108,7 @@ export class Assembly {
   readonly nodes: NodeService;
   readonly inspection: Inspection;
   readonly faults: FaultInjector;
+  readonly #watchdog: Watchdog;
   readonly tally = new Tally();
   readonly metrics: Metrics;
   readonly monitor: Monitor;
@@ -147,7 +149,8 @@ export class Assembly {
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
-    this.metrics = new Metrics(supervisor, this.tally, this.#commits.counter.phases, this.#stores);
+    this.#watchdog = new Watchdog(supervisor, (host) => this.faults.isPaused(host));
+    this.metrics = new Metrics(supervisor, this.tally, this.#commits.counter.phases, this.#stores, this.#watchdog);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
@@ -348,7 +351,8 @@ export class Assembly {
 
   /** Finishes what the last run has left, and begins the background work. The nodes must be serving. */
   async resume(): Promise<void> {
-    const { folder, shape, isRebuilt } = this.#parts;
+    const { folder, shape, isRebuilt, options } = this.#parts;
+    if (options.watchdogMs !== undefined) this.#watchdog.begin(options.watchdogMs);
     if (isRebuilt) await this.repairs.rebuild(shape.coordinators.join());
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);
@@ -380,6 +384,7 @@ export class Assembly {
     this.sharing.close();
     this.metrics.close();
     const monitored = this.monitor.close();
+    this.#watchdog.close();
     this.faults.close();
     if (this.#parts.shape.membership === "up-set") await stopInSync(this.supervisor, this.#epochs);
     else await this.supervisor.stop();

@@ -8,6 +8,7 @@ import { DOUBT_METRICS, TRANSACTION_METRICS } from "../../diagnostics/transactio
 import { EventLoopDelay, type Measured } from "../../nodes/instrumentation/node-meter.js";
 import { PHASES } from "../../nodes/instrumentation/phases.js";
 import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
+import type { Watchdog } from "../../nodes/supervisor/watchdog.js";
 import { STORE_METRICS } from "../../participants/recovery/metrics.js";
 import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
@@ -51,7 +52,7 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
 ];
 
 /** A node with its figures; none if it does not answer. */
-export type NodeSeen = { node: NodeStatus; measured: Measured | undefined };
+export type NodeSeen = { node: NodeStatus; measured: Measured | undefined; watchdogRestarts?: number | undefined };
 
 const STATES: readonly NodeState[] = ["starting", "catching-up", "up", "silent", "down", "held", "gave-up", "stopped"];
 
@@ -71,6 +72,12 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
     help: "Restarts of a node since the cluster was opened.",
     type: "counter",
     samples: (seen) => seen.map(({ node: { id, restarts } }) => ({ labels: { node: id }, value: restarts })),
+  },
+  {
+    name: "ayes_node_watchdog_restarts_total",
+    help: "Times that the watchdog has ended a node because it did not respond, since the cluster was opened.",
+    type: "counter",
+    samples: (seen) => seen.map(({ node, watchdogRestarts: value = 0 }) => ({ labels: { node: node.id }, value })),
   },
   {
     name: "ayes_flush_duration_seconds",
@@ -174,13 +181,16 @@ export class Metrics {
   readonly #reads = new Buckets();
   readonly #lateness = new EventLoopDelay();
   readonly #counted: VoteCounter["phases"];
+  readonly #watchdog: Watchdog | undefined;
 
   constructor(
     supervisor: Pick<Supervisor, "host">,
     tally: Tally,
     counted: VoteCounter["phases"],
     stores = new StoreReports(),
+    watchdog?: Watchdog,
   ) {
+    this.#watchdog = watchdog;
     this.#counted = counted;
     this.#stores = stores;
     this.#supervisor = supervisor;
@@ -223,7 +233,8 @@ export class Metrics {
   async #ask(node: NodeSeen["node"]): Promise<NodeSeen> {
     const host = node.details && this.#supervisor.host(node.id);
     const measured = await host?.control.call((control) => control.measured()).catch(() => undefined);
-    return { node, measured: measured && this.#withCounted(node.id, measured) };
+    const watchdogRestarts = this.#watchdog?.restarts.get(node.id);
+    return { node, measured: measured && this.#withCounted(node.id, measured), watchdogRestarts };
   }
 
   /** VOTE1. Adds the transactions on which this program has counted the votes itself. */

@@ -7,12 +7,14 @@ import { removeSync } from "../../../storage/system.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
+import { ANSWER_MS } from "../../nodes/control.js";
 import type { RegisterPlace } from "../../nodes/node-spec.js";
 import { makeSocketFolder, removeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
 import { TEMPORARY_VARIABLE } from "../../support/system-advice.js";
 import { messageOf } from "../../support/thrown-values.js";
+import { checkMs } from "../../validation/numbers.js";
 import {
   checkRegister,
   checkShapeOptions,
@@ -99,6 +101,7 @@ export function requireStartable(folder: string, shape: Shape, options: OpenOpti
 /** `ayes doctor` calls this too. It returns the place of the external decision log. */
 export function checkSettings(options: OpenOptions): RegisterPlace | undefined {
   checkDetour(options);
+  if (options.watchdogMs !== undefined) checkMs(options.watchdogMs, "watchdogMs", ANSWER_MS, 86_400_000);
   checkShapeOptions(options);
   return registerPlace(options);
 }

@@ -120,7 +120,8 @@ export class HostedNode implements NodeControl {
     this.#meter = meter;
     this.#reporter = new JournalReporter(this.#journal, host.notify);
     if (!spec.replicas.includes(spec.self)) return;
-    this.#contents = new NodeContents(new FolderContents(spec.folder), storage, core, spec.keepsContents);
+    const contents = new FolderContents(spec.folder, (flush) => meter.flushes.show(flush));
+    this.#contents = new NodeContents(contents, storage, core, spec.keepsContents);
   }
 
   /** Links the node to the others, and lets its first turn begin. */
@@ -193,6 +194,10 @@ export class HostedNode implements NodeControl {
     const flushes = { ...this.#meter.flushTimes, ...(flushedAt !== undefined && { flushedAt }) };
     const logTail = this.#parts.logTail.entries;
     return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes, logTail };
+  }
+
+  ping(): void {
+    // The response itself shows that the node runs.
   }
 
   measured(): Measured {

@@ -47,6 +47,13 @@ export class Flushes {
     this.#onFlush(endedAt, endedAt - beganAt);
   }
 
+  /** Shows the supervisor a flush that is no commit, and so does not count in the figures. */
+  show(flush: () => void): void {
+    this.#sign.began(this.#clock.now());
+    flush();
+    this.#sign.ended(this.#clock.now());
+  }
+
   /** The mean of the recent flushes. */
   get meanMs(): Millis {
     return this.#recent.reduce((sum, ms) => sum + ms, 0) / Math.max(1, this.#recent.length);
@@ -149,7 +156,7 @@ export function excuseOf({ beganAt, endedAt }: LastFlush, now: Millis): string |
 }
 
 /** A flush that outlasts the default deadline of a write may never end: the disk hangs, or the process was stopped in it. */
-const HUNG_MS = 5000;
+export const HUNG_MS = 5000;
 
 export function isHung({ beganAt, endedAt }: LastFlush, now: Millis): boolean {
   return beganAt > endedAt && now - beganAt > HUNG_MS;

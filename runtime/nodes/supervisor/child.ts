@@ -4,7 +4,7 @@ import type { NodeState } from "../../api/cluster/status.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { Waiters } from "../../async/wake-up.js";
 import { compact } from "../../support/defined-properties.js";
-import type { Call } from "../control.js";
+import { ANSWER_MS, type Call } from "../control.js";
 import type { Host } from "../hosts/host.js";
 import type { TraceFilter } from "../instrumentation/trace-filter.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -99,6 +99,20 @@ export async function isDying(child: ChildRecord, clock: Clock): Promise<boolean
     .call((control) => control.doubts())
     .catch(() => new Promise<void>((resolve) => clock.after(SEEN_WITHIN_MS, resolve)));
   return Promise.race([gone, answer.then(() => false)]);
+}
+
+/** Whether a node that is up fails to respond, as the status judges that. A slow flush delays the result until it ends or hangs. */
+export async function isSilent({ control }: Host): Promise<boolean> {
+  for (;;) {
+    const hasResponded = await control
+      .call((node) => node.inspect(true), ANSWER_MS)
+      .then(
+        () => true,
+        () => false,
+      );
+    if (hasResponded) return false;
+    if (control.excuse === undefined || control.isHungInFlush || control.hasExited) return true;
+  }
 }
 
 export function newChild(spec: NodeSpec): ChildRecord {

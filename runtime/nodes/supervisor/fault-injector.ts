@@ -20,7 +20,7 @@ export class FaultInjector implements Disturbing {
   readonly #shape: Shape;
   /** Throws when faults are not allowed, or the cluster is closed. */
   readonly #allow: () => void;
-  readonly #paused = new Set<Host>();
+  readonly #paused = new WeakSet<Host>();
   #links: LinkStatus[] = [];
   #armed = false;
 
@@ -37,7 +37,7 @@ export class FaultInjector implements Disturbing {
 
   /** Whether no link is faulty and no node paused. */
   get none(): boolean {
-    return this.#links.length === 0 && this.#paused.size === 0;
+    return this.#links.length === 0 && this.#pausedHosts().length === 0;
   }
 
   /** Whether a node was ever to crash at a point of a protocol. */
@@ -82,8 +82,15 @@ export class FaultInjector implements Disturbing {
 
   /** Wakes paused nodes, so that they can hear that they have to stop. */
   close(): void {
-    for (const { pid } of this.#paused) if (pid !== undefined) wake(pid);
-    this.#paused.clear();
+    for (const host of this.#pausedHosts()) {
+      if (host.pid !== undefined) wake(host.pid);
+      this.#paused.delete(host);
+    }
+  }
+
+  /** A pause ends with its process, for example at a restart. */
+  #pausedHosts(): Host[] {
+    return this.#supervisor.children().flatMap(({ host }) => (host && this.#paused.has(host) ? [host] : []));
   }
 
   #process(name: string): { host: Host; pid: number } {

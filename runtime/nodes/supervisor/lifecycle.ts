@@ -24,6 +24,7 @@ type Phase = "starting" | "dialling" | "up";
 type Ending = { phase: Phase } & (
   | ({ is: "fencing" } & Fence)
   | { is: "condemned"; verdict: Failure }
+  | { is: "restarting"; reason: string }
   | { is: "stopping"; abandons: boolean }
 );
 type Hosted = { is: "starting" | "dialling"; failure: Failure } | { is: "up" | "crashing" } | Ending;
@@ -42,6 +43,7 @@ export type Event =
   | { kind: "timeout" }
   | { kind: "plan-crash"; staysDown: boolean; at?: CrashPoint | undefined }
   | { kind: "condemn"; verdict: Failure }
+  | { kind: "silent"; reason: string }
   | { kind: "fence"; keeper: string }
   | { kind: "release"; start: boolean; scrubbed: boolean }
   | { kind: "unstuck" }
@@ -142,6 +144,8 @@ function changeOf(node: Context, event: Event): Change {
       return onPlanCrash(node, event);
     case "condemn":
       return onCondemn(state, event.verdict);
+    case "silent":
+      return onSilent(state, event.reason);
     case "fence":
       return onFence(state, event.keeper);
     case "release":
@@ -207,19 +211,21 @@ function onExit(node: Context, failure: Failure, at: Millis): Change {
   const isAwaited = phaseOf(state) === "starting" && node.epoch === undefined;
   // UP5. After a clean stop, no log may say that its node has outlived the others.
   const isReported = (phaseOf(state) === "up" || isAwaited) && state.is !== "stopping";
-  const change = isEnding(state) ? finishEnding(state, failure) : applyPolicy(node, failure, at);
+  const cause = state.is === "restarting" && failure.code === undefined ? { reason: state.reason } : failure;
+  const change =
+    isEnding(state) && state.is !== "restarting" ? finishEnding(state, failure) : applyPolicy(node, cause, at);
   const reports: (Effect | false)[] = [node.isConnected && { do: "disconnect" }, isReported && { do: "report-down" }];
   return { ...change, ...NO_HOST, effects: [...reports, ...(change?.effects ?? [])] };
 }
 
 /** A host that survives its kill is stuck in a call to its disk. */
 function onTimeout(state: State): Change {
-  if (state.is === "fencing" || (state.is === "stopping" && state.abandons))
+  if (state.is === "fencing" || state.is === "restarting" || (state.is === "stopping" && state.abandons))
     return { isAbandoned: true, effects: [{ do: "abandon" }] };
   return state.is === "starting" || state.is === "stopping" ? { effects: [KILL] } : undefined;
 }
 
-function finishEnding(state: Ending, failure: Failure): Change {
+function finishEnding(state: Exclude<Ending, { is: "restarting" }>, failure: Failure): Change {
   if (state.is === "stopping") return { state: { is: "stopped", failure }, effects: [LOG, SETTLE] };
   if (state.is === "condemned") return { state: { is: "gave-up", failure: state.verdict }, effects: [LOG, SETTLE] };
   const reason = `${failure.reason}, and it is ${state.keeper}`;
@@ -263,6 +269,13 @@ function onCondemn(state: State, verdict: Failure): Change {
   return { state: parked, effects: [LOG, SETTLE] };
 }
 
+/** The node stays up until its exit, because the other nodes may treat it as dead only when it can take no further turn. */
+function onSilent(state: State, reason: string): Change {
+  if (phaseOf(state) !== "up") return undefined;
+  if (isEnding(state)) return UNCHANGED;
+  return { state: { is: "restarting", phase: "up", reason }, effects: [END_LIMIT, KILL] };
+}
+
 function onFence(state: State, keeper: string): Change {
   if ("keeper" in state) return undefined;
   if (isStopping(state)) return UNCHANGED;
@@ -299,7 +312,7 @@ function onStop({ state, isRemote }: Context): Change {
   const phase = phaseOf(state);
   if (!phase) return { state: { is: "stopped", failure: failureOf(state) }, effects: [SETTLE] };
   const effects: Effect[] = [END_LIMIT, isRemote ? KILL : { do: "shut-down" }];
-  return { state: { is: "stopping", phase, abandons: state.is === "fencing" }, effects };
+  return { state: { is: "stopping", phase, abandons: state.is === "fencing" || state.is === "restarting" }, effects };
 }
 
 function fenced({ keeper, parked }: Fence): State {

@@ -21,6 +21,7 @@ import {
   callIfUp,
   isDying,
   isRunning,
+  isSilent,
   lifeOf,
   listenTo,
   newChild,
@@ -53,6 +54,15 @@ export type Release = (start: boolean, scrubbed?: boolean) => Promise<void>;
 
 /** How long work on the folder of an abandoned node waits for a slow disk. */
 const DISK_MS = 20_000;
+
+/** The error of a restart that only an operator on the node's machine can carry out. */
+function elsewhere({ spec: { self: node, machine }, reason = "it does not respond", code, remedy }: Child): AyesError {
+  return new AyesError(code ?? "unavailable", `${node} runs at ${machine} and was not restarted: ${reason}`, {
+    node,
+    next:
+      remedy ?? "check the network, and restart `ayes participant` on that machine. The coordinator then reconnects",
+  });
+}
 
 export class Supervisor {
   readonly #options: SupervisorOptions;
@@ -153,16 +163,45 @@ export class Supervisor {
     await gone;
   }
 
-  /** Starts a node that is down, and waits until it serves. For a node that is up, it cancels a planned crash. */
+  /** Starts a node that is down or silent, and waits until it serves. For a node that responds, it cancels a planned crash. */
   async restart(node: NodeId): Promise<void> {
     const child = this.#child(node);
     if (child.life.isAbandoned) await this.requireEnded(node);
-    const isAlive = child.state === "up" && !(await isDying(child, this.#clock));
+    const isAlive = child.state === "up" && !(await isDying(child, this.#clock)) && (await this.#survives(child));
     if (child.keeper !== undefined)
       throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
     if (isAlive) return this.#disarm(child);
+    if (child.life.isAbandoned)
+      throw new AyesError("unavailable", `${node} cannot start yet: ${STUCK}`, {
+        node,
+        next: "fix its disk. The node then starts by itself. Run `ayes status` to see how to go on without it",
+      });
     this.#handle(child, { kind: "start", scrubbed: false });
-    await this.#serving(child);
+    await this.#serving(child).catch((error: unknown) => {
+      throw child.spec.machine !== undefined && child.state === "down" ? elsewhere(child) : error;
+    });
+  }
+
+  /** Ends a thread or process that is up, and restarts it after the usual backoff. Returns false if it is ending already. */
+  endSilent(node: NodeId, reason: string): boolean {
+    const child = this.#child(node);
+    const isEnding = "phase" in child.life.state;
+    this.#handle(child, { kind: "silent", reason });
+    return !isEnding;
+  }
+
+  /** Ends a node that is silent. Resolves with false once its host has ended, for whatever reason. */
+  async #survives(child: ChildRecord): Promise<boolean> {
+    const { host } = child;
+    if (!host || child.state !== "up") return false;
+    const responds = !(await isSilent(host));
+    if (child.host !== host) return false;
+    if (responds) return true;
+    if (host.kind === "machine") throw elsewhere(child);
+    const gone = child.gone.wait();
+    this.endSilent(child.spec.self, "an operator has restarted it, because it did not respond");
+    await gone;
+    return false;
   }
 
   /** Ends a node, if it runs, and keeps it down until the returned function is called. */

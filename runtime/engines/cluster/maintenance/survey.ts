@@ -5,7 +5,6 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
-import { killCommand } from "../../../support/system-advice.js";
 
 export async function sightingOf({ spec, state, host }: Child, absent: NodeId | undefined): Promise<Sighting> {
   const node = spec.self;
@@ -19,7 +18,7 @@ export async function sightingOf({ spec, state, host }: Child, absent: NodeId | 
     return { node, isDown: false, open, ...(need && { need }) };
   } catch {
     // A node that hangs may go on later, so ending it is left to the user.
-    const cure = host.kind === "process" ? ` (if it hangs, stop it with \`${killCommand(host.pid)}\`)` : "";
+    const cure = host.kind === "machine" ? "" : ` (if it hangs, run \`ayes restart ${node}\`)`;
     return { node, isDown: false, open: [], silence: `${node} is not responding${cure}` };
   }
 }

@@ -9,7 +9,6 @@ import { LIMITS } from "../../../api/limits.js";
 import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
 import type { Child } from "../../../nodes/supervisor/child.js";
 import { compact } from "../../../support/defined-properties.js";
-import { killCommand } from "../../../support/system-advice.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { brokenLinkOf } from "../data-folder/own-disk.js";
 import { isDecision } from "../decisions/decision-log.js";
@@ -58,15 +57,14 @@ function ofResponding(child: Child, report: NodeReport, seen: Seen): Diagnosis {
 
 /** A slow disk is no silence, but a hung one is. */
 function ofSilent(child: Child, seen: Seen): Diagnosis {
-  const { kind = "thread", pid, control } = child.host ?? {};
+  const { kind, control } = child.host ?? {};
   const excuse = control?.excuse;
   if (excuse !== undefined && !control?.isHungInFlush) return { state: "up", reason: excuse };
-  const cures = {
-    process: `restart its process with \`${killCommand(pid)}\``,
-    thread: "restart the process that hosts its thread",
-    machine: "restart the participant on its machine",
-  };
-  const next = `if it does not recover, ${removalOr(cures[kind], child, seen)}`;
+  const restart = `${excuse === undefined ? "" : "check its disk and "}run \`ayes restart ${child.spec.self}\``;
+  // A participant's own server refuses `restart`.
+  const isOwnServer = seen.children.length === 1 && seen.shape.coordinators.some((node) => node !== child.spec.self);
+  const cure = kind === "machine" || isOwnServer ? "restart the participant on its machine" : restart;
+  const next = `if it does not recover, ${removalOr(cure, child, seen)}`;
   return { state: "silent", reason: excuse ?? `it has not answered within ${ANSWER_MS / 1000} s`, next };
 }
 

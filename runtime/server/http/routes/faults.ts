@@ -1,4 +1,4 @@
-/** Routes for faults on purpose, where a cluster allows them. */
+/** Routes for faults on purpose, where a cluster allows them, and for the restart of a node. */
 
 import { checkDamage, checkPlan } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
@@ -6,7 +6,7 @@ import { readObject } from "../protocol/request.js";
 import { fromBody, type Route } from "../route.js";
 
 /** A call that needs no more than a node. */
-function callOf(call: "pause" | "resume" | "restart", done: object): Route {
+function callOf(call: "pause" | "resume", done: object): Route {
   return {
     operationId: call,
     method: "post",
@@ -48,5 +48,18 @@ export const faultRoutes: readonly Route[] = [
       return ok({ node, crash: plan.at ?? "now" });
     },
   },
-  callOf("restart", { state: "up" }),
+  {
+    operationId: "restart",
+    method: "post",
+    path: "/v1/nodes/{id}/restart",
+    call: "restart",
+    // A restart needs no --chaos, but released clients send this word.
+    word: "chaos",
+    answer: fromBody([], async (_, { cluster }, node) => {
+      const epoch = async () => (await cluster.status()).nodes.find(({ id }) => id === node)?.epoch;
+      const before = await epoch();
+      await cluster.restart(node);
+      return { node, state: "up", restarted: (await epoch()) !== before };
+    }),
+  },
 ];

@@ -218,7 +218,7 @@ t.test("faults pass only where they are allowed", async (t) => {
   t.teardown(() => quiet.close());
   const link = await linked(t, quiet.url);
   await t.rejects(link.crash("n1"), { code: "no-chaos" });
-  await t.rejects(link.restart("n1"), { code: "no-chaos" });
+  await link.restart("n1");
   const chaotic = await linked(t, serving.url);
   await chaotic.crash("n1", { restart: false });
   t.match(await link.put("a", 1), { outcome: "aborted", why: { code: "unavailable", node: "n1" } });

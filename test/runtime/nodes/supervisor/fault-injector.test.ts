@@ -62,7 +62,7 @@ t.test("a quick status does not wait for a hung node, and has advice only after 
     t.equal(late?.next, undefined);
   }
   const silent = await poll(overLink, (node) => node?.state === "silent" && node.unansweredMs !== undefined);
-  t.match(silent, { state: "silent", unansweredMs: Number, next: /kill -9/ });
+  t.match(silent, { state: "silent", unansweredMs: Number, next: /`ayes restart n\d`/ });
   t.equal(silent?.details, undefined);
 });
 

@@ -27,6 +27,7 @@ const EVENTS: { [Kind in Event["kind"]]: Event & { kind: Kind } } = {
   timeout: { kind: "timeout" },
   "plan-crash": { kind: "plan-crash", staysDown: true },
   condemn: { kind: "condemn", verdict },
+  silent: { kind: "silent", reason: failure.reason },
   fence: { kind: "fence", keeper: fence.keeper },
   release: { kind: "release", start: false, scrubbed: false },
   unstuck: { kind: "unstuck" },
@@ -58,11 +59,18 @@ const TABLE: { [Is in State["is"]]: [State & { is: Is }, Legal] } = {
     { is: "dialling", failure },
     { ...LAUNCHING, start: "dialling" },
   ],
-  up: [{ is: "up" }, { ...HOSTED, start: "up", exit: "backoff", "plan-crash": "crashing" }],
-  crashing: [{ is: "crashing" }, { ...HOSTED, ...staying("crashing", "start", "plan-crash"), exit: "held" }],
+  up: [{ is: "up" }, { ...HOSTED, start: "up", exit: "backoff", "plan-crash": "crashing", silent: "restarting" }],
+  crashing: [
+    { is: "crashing" },
+    { ...HOSTED, ...staying("crashing", "start", "plan-crash"), exit: "held", silent: "restarting" },
+  ],
   condemned: [
     { is: "condemned", phase: "up", verdict },
-    { ...HOSTED, ...staying("condemned", "start", "plan-crash"), exit: "gave-up" },
+    { ...HOSTED, ...staying("condemned", "start", "plan-crash", "silent"), exit: "gave-up" },
+  ],
+  restarting: [
+    { is: "restarting", phase: "up", ...failure },
+    { ...HOSTED, ...staying("restarting", "start", "plan-crash", "silent", "timeout"), exit: "backoff" },
   ],
   fencing: [
     { is: "fencing", phase: "starting", ...fence },
@@ -70,7 +78,7 @@ const TABLE: { [Is in State["is"]]: [State & { is: Is }, Legal] } = {
   ],
   stopping: [
     { is: "stopping", phase: "up", abandons: false },
-    { ...staying("stopping", ...IGNORED_AT_STOP, "plan-crash", "timeout"), exit: "stopped" },
+    { ...staying("stopping", ...IGNORED_AT_STOP, "plan-crash", "silent", "timeout"), exit: "stopped" },
   ],
   backoff: [
     { is: "backoff", failure },

@@ -188,6 +188,7 @@ class World {
       crash: () => supervisor.crash(node, { restart: random.chance(0.5) }),
       arm: () => supervisor.crash(node, { at: "after-vote", restart: random.chance(0.5) }),
       restart: () => supervisor.restart(node),
+      endSilent: () => supervisor.host(node)?.kind === "process" && supervisor.endSilent(node, "it is silent"),
       configure: () => supervisor.configure(node, {}, (control) => control.time()),
       keepDown: () => supervisor.keepDown(node, "being repaired").then(hold),
       fence: () => supervisor.fence(node, "being removed").then(hold),

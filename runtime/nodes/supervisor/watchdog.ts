@@ -1,0 +1,67 @@
+/** Ends a thread or process that has been silent for too long. The supervisor then restarts the node as after a crash. */
+
+import type { Millis, NodeId } from "../../../actors/transaction.js";
+import type { Host } from "../hosts/host.js";
+import { HUNG_MS } from "../state/slow-disks.js";
+import { type Clock, callIfUp, isRunning, REAL_CLOCK, type Running } from "./child.js";
+import type { Supervisor } from "./supervisor.js";
+
+const CHECK_EVERY_MS = 200;
+
+/** `flushedAt` is the node's latest flush at the previous check. */
+type Silence = { ms: Millis; isAsked: boolean; flushedAt: Millis };
+
+export class Watchdog {
+  /** How often the watchdog has ended each node. */
+  readonly restarts = new Map<NodeId, number>();
+  readonly #supervisor: Supervisor;
+  readonly #isPaused: (host: Host) => boolean;
+  readonly #clock: Clock;
+  readonly #silences = new WeakMap<Host, Silence>();
+  #cancel: (() => void) | undefined;
+
+  constructor(supervisor: Supervisor, isPaused: (host: Host) => boolean, clock: Clock = REAL_CLOCK) {
+    this.#supervisor = supervisor;
+    this.#isPaused = isPaused;
+    this.#clock = clock;
+  }
+
+  begin(limitMs: Millis): void {
+    const since = this.#clock.now();
+    this.#cancel = this.#clock.after(CHECK_EVERY_MS, () => {
+      // A late timer means that this process has stood still. The nodes may have stood still too, so that time does not count.
+      const passedMs = Math.min(this.#clock.now() - since, 2 * CHECK_EVERY_MS);
+      this.begin(limitMs);
+      // A node that replays its log is not up yet, and a repair or a compaction keeps its node down.
+      for (const child of this.#supervisor.children()) if (isRunning(child)) this.#check(child, passedMs, limitMs);
+    });
+  }
+
+  close(): void {
+    this.#cancel?.();
+  }
+
+  #check(child: Running, passedMs: Millis, limitMs: Millis): void {
+    const { host, spec } = child;
+    // Nothing here can end a node on another machine. That node counts as down when its connection times out.
+    if (host.kind === "machine") return;
+    const { flushedAt, excuse } = host.control;
+    const silence = this.#silences.get(host) ?? { ms: 0, isAsked: false, flushedAt: Number.NaN };
+    this.#silences.set(host, silence);
+    const isExcused = flushedAt !== silence.flushedAt || spec.step !== undefined || this.#isPaused(host);
+    silence.ms = isExcused ? 0 : silence.ms + passedMs;
+    silence.flushedAt = flushedAt;
+    // As in the status, a flush counts as slow until it has lasted for `HUNG_MS`.
+    if (silence.ms < Math.max(limitMs, excuse === undefined ? 0 : HUNG_MS)) return this.#ask(child, silence);
+    const why = excuse ?? `it has not responded for ${(silence.ms / 1000).toFixed(1)} s`;
+    if (this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`))
+      this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);
+  }
+
+  /** A node has at most one request outstanding, and its response counts however late it is. */
+  #ask(child: Running, silence: Silence): void {
+    if (silence.isAsked) return;
+    silence.isAsked = true;
+    void callIfUp(child, (control) => control.ping().finally(() => Object.assign(silence, { ms: 0, isAsked: false })));
+  }
+}
