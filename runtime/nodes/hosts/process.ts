@@ -1,12 +1,14 @@
 /** Runs a node in a child process, so that a crash is a real one. */
 
 import { type ChildProcess, execFile, fork } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { missingModule } from "../../../storage/missing-module.js";
 import { AyesError } from "../../api/errors.js";
 import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../support/child-programs.js";
 import { programOf } from "../../support/entry-files.js";
+import { tryOr } from "../../support/thrown-values.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { FlushSignReader } from "../state/slow-disks.js";
@@ -55,7 +57,8 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     board.abandon(spec.self);
     return ended;
   };
-  return { kind: "process", pid: child.pid, control, abandon, kill: () => killChild(child) };
+  const isStopped = () => tryOr(false, () => /^State:\s+T/m.test(readFileSync(`/proc/${child.pid}/status`, "utf8")));
+  return { kind: "process", pid: child.pid, control, abandon, isStopped, kill: () => killChild(child) };
 }
 
 function forkNode(flushSign: FlushSignReader): ChildProcess {

@@ -45,14 +45,16 @@ export class Watchdog {
     const { host, spec } = child;
     // Nothing here can end a node on another machine. That node counts as down when its connection times out.
     if (host.kind === "machine") return;
-    const { flushedAt, excuse } = host.control;
+    const { flushedAt } = host.control;
     const silence = this.#silences.get(host) ?? { ms: 0, isAsked: false, flushedAt: Number.NaN };
     this.#silences.set(host, silence);
     const isExcused = flushedAt !== silence.flushedAt || spec.step !== undefined || this.#isPaused(host);
     silence.ms = isExcused ? 0 : silence.ms + passedMs;
     silence.flushedAt = flushedAt;
+    if (silence.ms < limitMs) return this.#ask(child, silence);
     // As in the status, a flush counts as slow until it has lasted for `HUNG_MS`.
-    if (silence.ms < Math.max(limitMs, excuse === undefined ? 0 : HUNG_MS)) return this.#ask(child, silence);
+    const excuse = host.isStopped?.() ? undefined : host.control.excuse;
+    if (excuse !== undefined && silence.ms < HUNG_MS) return;
     const why = excuse ?? `it has not responded for ${(silence.ms / 1000).toFixed(1)} s`;
     if (this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`))
       this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);

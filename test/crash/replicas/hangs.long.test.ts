@@ -150,7 +150,8 @@ for (const [setup, nodes] of [
       const { committed } = ledger;
       await until("the clients write", () => ledger.committed >= committed + 5);
       process.kill(Number(nodeOf(await cluster.status(), node).pid), "SIGSTOP");
-      await until("the log has the reason", () => server.log().includes(`${node} is down: the watchdog has ended it`));
+      const reason = `${node} is down: the watchdog has ended it, because it has not responded`;
+      await until("the log has the reason", () => server.log().includes(reason));
       t.match(await cluster.metrics(), contains(`ayes_node_watchdog_restarts_total{node="${node}"} 1`));
       t.match(await becomes(cluster, node, "up"), { state: "up" });
       t.match(await cluster.put(node, 1), COMMITTED);

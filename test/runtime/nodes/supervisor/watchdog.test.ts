@@ -23,6 +23,7 @@ class Scene {
   /** How long the node takes to respond, to replay its log, and to end after a kill. */
   takesMs = { response: 0, replay: 0, end: 0 };
   isPaused = false;
+  isStopped = false;
   launches = 0;
   kills = 0;
 
@@ -84,7 +85,13 @@ class Scene {
       agenda.after(this.takesMs.end, () => [exit(), ended.resolve()]);
     };
     const abandon = () => Promise.resolve(exit()).then(() => ended.promise);
-    return { kind: machine ? "machine" : "process", control, kill, abandon } as unknown as Host;
+    return {
+      kind: machine ? "machine" : "process",
+      control,
+      kill,
+      abandon,
+      isStopped: () => this.isStopped,
+    } as unknown as Host;
   }
 }
 
@@ -124,6 +131,14 @@ t.test("slow flushes are progress, but a flush that does not end is not", async 
   t.equal(scene.kills, 0);
   await scene.pass(400);
   t.match(scene.lives[0], /the watchdog has ended it, because it has been flushing to disk for 5\.\d s/);
+});
+
+t.test("a process that was stopped in a flush gets no extra time", async (t) => {
+  const scene = await Scene.begin();
+  scene.freeze();
+  Object.assign(scene, { isStopped: true, flush: { beganAt: scene.agenda.now, endedAt: 0 } });
+  await scene.pass(LIMIT_MS + 201);
+  t.match(scene.lives, [/it has not responded for 3\.0 s/]);
 });
 
 const SPARED: Record<string, (scene: Scene) => unknown> = {
