@@ -1,6 +1,6 @@
 /**
- * `node dist/test/bench/hangs.js table [RUNS]` measures the table in `docs/operations/replicas.md`.
- * `node dist/test/bench/hangs.js overload [MINUTES]` overloads a cluster, and fails if the watchdog restarts a node.
+ * `npm run hangs -- table [RUNS]` measures the table in `docs/operations/replicas.md`.
+ * `npm run hangs -- overload [MINUTES]` overloads a cluster, and fails if the watchdog restarts a node.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

@@ -8,6 +8,7 @@ import type { NodeSpec } from "../../../../runtime/nodes/node-spec.js";
 import { excuseOf } from "../../../../runtime/nodes/state/slow-disks.js";
 import { Supervisor } from "../../../../runtime/nodes/supervisor/supervisor.js";
 import { Watchdog } from "../../../../runtime/nodes/supervisor/watchdog.js";
+import { timeLimit } from "../../../limits.js";
 import { t } from "../../../tap.js";
 
 const LIMIT_MS = 3000;
@@ -61,7 +62,8 @@ class Scene {
   async pass(ms: number): Promise<void> {
     const until = this.agenda.now + ms;
     this.agenda.add(until, () => undefined);
-    while (this.agenda.step(until)) await setImmediate();
+    const inTime = timeLimit("the simulated time passes");
+    while (this.agenda.step(until) && inTime()) await setImmediate();
   }
 
   #host({ machine }: NodeSpec, events: HostEvents): Host {
