@@ -129,6 +129,7 @@ const entries = new Set([
   "test/formats/make.ts",
   "test/golden/rewrite.ts",
   "test/bench/bench.ts",
+  "test/bench/hangs.ts",
   "test/bench/recovery/run.ts",
   "test/browser/keep-pictures.ts",
   "test/combinations/run.ts",

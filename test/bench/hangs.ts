@@ -1,5 +1,5 @@
 /**
- * `npm run hangs -- table [RUNS]` measures the table in `docs/operations/replicas.md`.
+ * `npm run hangs -- table [RUNS [SETUP]]` measures the table in `docs/operations/replicas.md`.
  * `npm run hangs -- overload [MINUTES]` overloads a cluster, and fails if the watchdog restarts a node.
  */
 
@@ -13,15 +13,22 @@ import { Ledger, violationsOf } from "../crash/replicas/ledger.js";
 const WATCHDOG_MS = 3000;
 /** Writes count as stopped if none commits for this long. */
 const STOPPED_MS = 10_000;
-const SETUPS: [name: string, options: OpenOptions, coordinator: string][] = [
+/** With `isKeyed`, the timed write has an idempotency key, so it needs its coordinator. */
+type Setup = OpenOptions & { isKeyed?: boolean };
+const SETUPS: [name: string, setup: Setup, coordinator: string][] = [
   ["two-phase commit", {}, "c1"],
+  ["idempotency keys", { isKeyed: true }, "c1"],
   ["three-phase commit", { protocol: "3pc" }, "c1"],
   ["in-sync replicas", { membership: "up-set" }, "leader"],
 ];
 const FAULTS = ["crashes", "stays down", "freezes", "freezes, with the watchdog"] as const;
 
 /** Returns the time from the fault to the commit of a later write, while four other clients write too. */
-async function outageMs(options: OpenOptions, victim: string, fault: (typeof FAULTS)[number]): Promise<number> {
+async function outageMs(
+  { isKeyed = false, ...options }: Setup,
+  victim: string,
+  fault: (typeof FAULTS)[number],
+): Promise<number> {
   const watchdogMs = fault === "freezes, with the watchdog" ? WATCHDOG_MS : undefined;
   await using cluster = await open({ ...options, temporary: true, hosts: "processes", chaos: true, watchdogMs });
   const ledger = new Ledger(cluster);
@@ -33,7 +40,7 @@ async function outageMs(options: OpenOptions, victim: string, fault: (typeof FAU
   const beganAt = performance.now();
   if (fault.startsWith("freezes")) process.kill(Number(nodeOf(status, node).pid), "SIGSTOP");
   else await cluster.crash(node, { restart: fault === "crashes" });
-  const tookMs = (await commitsAgain(cluster)) ? performance.now() - beganAt : Number.POSITIVE_INFINITY;
+  const tookMs = (await commitsAgain(cluster, isKeyed)) ? performance.now() - beganAt : Number.POSITIVE_INFINITY;
   await cluster.restart(node);
   await ledger.stop();
   const violations = [...ledger.staleReads, ...(await violationsOf(cluster, ledger.told))];
@@ -41,15 +48,19 @@ async function outageMs(options: OpenOptions, victim: string, fault: (typeof FAU
   return tookMs;
 }
 
-async function commitsAgain(cluster: Cluster): Promise<boolean> {
+async function commitsAgain(cluster: Cluster, isKeyed: boolean): Promise<boolean> {
   for (let key = 0, end = performance.now() + STOPPED_MS; performance.now() < end; key += 1) {
-    if ((await cluster.put(`probe/${key}`, 1, { deadlineMs: 500 })).outcome === "committed") return true;
+    if (
+      (await cluster.put(`probe/${key}`, 1, { deadlineMs: 500, ...(isKeyed && { id: `probe-${key}` }) })).outcome ===
+      "committed"
+    )
+      return true;
   }
   return false;
 }
 
 async function table(runs = 5): Promise<void> {
-  for (const [name, options, coordinator] of SETUPS) {
+  for (const [name, options, coordinator] of SETUPS.filter(([name]) => name.startsWith(only))) {
     for (const victim of ["replica", coordinator]) {
       for (const fault of FAULTS) {
         const times: number[] = [];
@@ -83,5 +94,5 @@ async function overload(minutes = 10): Promise<void> {
   }
 }
 
-const [mode, amount] = process.argv.slice(2);
+const [mode, amount, only = ""] = process.argv.slice(2);
 await (mode === "overload" ? overload : table)(amount === undefined ? undefined : Number(amount));
