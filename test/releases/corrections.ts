@@ -6,7 +6,7 @@
 import type { Release } from "../runtime/released.js";
 import type { ProgramName } from "./programs.js";
 
-export const LAST_RELEASE: Release = "0.8.0";
+export const LAST_RELEASE: Release = "0.9.0";
 
 /** `right` is an earlier release that observes the right values, or the values themselves. `changelog` is part of a line there. */
 type Correction = { right: Release | readonly string[]; changelog: string };
