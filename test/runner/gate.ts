@@ -41,7 +41,9 @@ type Depth = { turn: number; changed: ReadonlySet<string>; runsAll: boolean };
 
 /** All paths are relative to the root of the project. */
 export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }: Depth): Pass[] {
-  const chosen = allFiles.filter((file) => runsAll || (!ONLY_WITH_ALL.test(file) && (changed.has(file) || isDue(file, turn))));
+  const chosen = allFiles.filter(
+    (file) => runsAll || (!ONLY_WITH_ALL.test(file) && (changed.has(file) || isDue(file, turn))),
+  );
   const [oldest = 0, newest] = [NODES[0], NODES.at(-1)];
   const isOn = (node: number, file: string): boolean => {
     const isOldestOrNewest = node === oldest || node === newest;

@@ -1,10 +1,8 @@
-/** One write with its repeated sends and questions, in each variant, while nodes crash or forget. `requests-large` has larger bounds. */
+/** One write with its repeated sends and questions, in each variant, while nodes crash or forget. `large/` has larger bounds. */
 
-import { exploreRequests } from "../../../../cli/prove/exploration/report.js";
-import type { RequestsOptions } from "../../../../cli/prove/exploration/requests/requests.js";
-import { t } from "../../../tap.js";
+import { testRows } from "./rows.js";
 
-const ROWS: Record<string, Partial<RequestsOptions>> = {
+testRows({
   "the default commit with a crash": { crashes: 1 },
   "the default commit with a node that forgets": { forget: 1 },
   "a batch": { first: "batch" },
@@ -13,12 +11,4 @@ const ROWS: Record<string, Partial<RequestsOptions>> = {
   "three-phase commit with nodes that forget": { first: "3pc", forget: 3 },
   "one id under both protocols": { bothProtocols: true },
   "an id of the application under both protocols": { first: "3pc", bothProtocols: true, ownId: true },
-};
-
-for (const [name, row] of Object.entries(ROWS)) {
-  t.test(name, { timeout: 600_000 }, async (t) => {
-    const { violation, distinctStates } = exploreRequests({ first: "counted", participants: 2, crashes: 0, ...row });
-    t.equal(violation, null);
-    t.ok(distinctStates > 100, `${distinctStates} states`);
-  });
-}
+});
