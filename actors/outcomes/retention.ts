@@ -46,6 +46,8 @@ export class Retention {
   endTurn(env: Env): Output {
     const { retainedOutcomes } = env.settings;
     const roles = ROLES.filter((role) => this.#ledgers[role].isDue(retainedOutcomes, env.lean));
+    // A full disk can have room again before any answer. No request would follow then, and the old one would end in refusals.
+    for (const role of ROLES) if (this.#asked[role] && !roles.includes(role)) delete this.#asked[role];
     if (roles.length === 0) return SILENCE;
     const hasData = env.isUpSet === true || env.replicas.includes(env.self);
     const alone = roles.filter((role) => this.#forgetsAlone || (hasData && role === "participant"));
