@@ -8,7 +8,7 @@
 import { Hash } from "../../../actors/data/hash.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
-import { Deadline } from "../../async/deadline.js";
+import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { Engine } from "../../engines/engine.js";
 import { idReused, RETENTION_MS, sqlRecord } from "../../engines/idempotency.js";
@@ -26,6 +26,8 @@ type Write = {
 };
 
 const ABORTED_MOST = 100_000;
+/** How long the lookup of an abort may take at least. Such an abort usually arrives at the deadline. */
+const LOOKUP_MS = 1000;
 
 export class KeyedWrites {
   readonly #engine: Engine;
@@ -70,7 +72,7 @@ export class KeyedWrites {
     const earlier = await this.#earlier(write);
     if (earlier) return withPosition(write, earlier);
     if (!this.#aborted.get(id)) {
-      const first = await this.#confirmed(await this.#first(write));
+      const first = await this.#confirmed(await this.#first(write), deadline);
       if (!(await this.#leavesKeyUnused(first))) return first;
       this.#aborted.set(id, {});
       const code = first.outcome === "aborted" ? first.why.code : undefined;
@@ -93,12 +95,13 @@ export class KeyedWrites {
   }
 
   /** ID2. A coordinator aborts without votes while a replica is down, although a three-phase commit may have used the key. */
-  async #confirmed(first: Result): Promise<Result> {
+  async #confirmed(first: Result, deadline: Deadline): Promise<Result> {
     if (first.outcome !== "aborted" || !("admin" in this.#engine)) return first;
     const { txn, why } = first;
     if (why.code !== "unavailable" && why.code !== "abandoned") return first;
     // A lookup that fails proves nothing.
-    const { outcome } = await this.#engine.outcome(txn).catch(() => ({ outcome: "undecided" }));
+    const answer = await within(Math.max(deadline.leftMs, LOOKUP_MS), this.#engine.outcome(txn)).catch(() => undefined);
+    const outcome = answer === undefined || answer === TIMED_OUT ? "undecided" : answer.outcome;
     if (outcome === "committed") return { ...first, why: idReused(txn).why };
     return outcome === "undecided" ? { outcome: "unknown", txn, why } : first;
   }
