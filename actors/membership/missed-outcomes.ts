@@ -42,7 +42,7 @@ export function discard(
   env: Env,
 ): Output {
   const state = ledger.look(txn);
-  if (!view || state.protocol !== "3pc" || state.duty.is !== "recovering") return SILENCE;
+  if (!view || state.protocol !== "3pc" || !ledger.isOpen(txn)) return SILENCE;
   const { attempt, fingerprint } = state;
   const about = { txn, attempt, membership: { fingerprint } };
   const record: Concluded = { kind: "concluded", ...about, outcome: "aborted", why: { code: "expired" } };

@@ -4,7 +4,7 @@ import { OWN } from "../data/key-order.js";
 import type { Begin } from "../message.js";
 import type { Survived } from "../record.js";
 import { lastGroup } from "../three-phase/up-set.js";
-import type { Key, NodeId, Position, TxnId, Value } from "../transaction.js";
+import type { Key, NodeId, Position, Stored, TxnId, Value } from "../transaction.js";
 
 export type View = {
   /** Each view has a higher number than those before. */
@@ -65,6 +65,13 @@ export function changeId(number: number, { self, epoch }: { self: NodeId; epoch:
 /** Whether this is the id of a change of members. No client's id is. */
 export function isChangeId(txn: TxnId): boolean {
   return txn.startsWith(CHANGE);
+}
+
+/** UP7. Whether this is the id of a change to a later view than the stored one. View numbers only rise, so it has not committed here. */
+export function isBeyondView(txn: TxnId, stored: Stored | undefined): boolean {
+  return (
+    isChangeId(txn) && Number.parseInt(txn.slice(CHANGE.length), 10) > (stored ? decodeView(stored.value).number : 0)
+  );
 }
 
 export function encodeView(view: View): Value {
