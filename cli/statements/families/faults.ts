@@ -2,6 +2,8 @@
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
+import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
+import { AyesError } from "../../../runtime/api/errors.js";
 import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
 import { listed } from "../../../runtime/support/text.js";
 import { pointsOf } from "../../../runtime/validation/crash-points.js";
@@ -124,15 +126,9 @@ export const FAULTS = {
       if (armed !== undefined && before?.state === "up" && status?.armed === undefined) {
         return { kind: "done", text: `${node} will not crash at ${armed}`, facts: { node, disarmed: armed } };
       }
-      // A replica of an up-set may run for long before it serves.
-      const how =
-        status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
       const restarted = status?.epoch !== before?.epoch;
-      if (!restarted) {
-        const text =
-          status?.state === "up" ? "is up and responding, so it was not restarted" : `${how}. It was not restarted`;
-        return { kind: "done", text: `${node} ${text}`, facts: { node, restarted } };
-      }
+      const how = stateAfterRestart(status, restarted);
+      if (!restarted) return { kind: "done", text: `${node} ${how}`, facts: { node, restarted } };
       const isUntold = session.isAtTerminal && !session.showsReplays;
       const replay = isUntold && status?.state === "up" ? ". It has replayed its log" : "";
       const abort =
@@ -209,4 +205,17 @@ async function changeLink(cluster: Cluster, { between, state }: LinkStatement): 
   if (state === "whole") await cluster.delay(...between, 0);
   const text = state === "cut" ? `${named} is cut. ${mend}` : `${named} is restored`;
   return { kind: "done", text, facts: { between, link: state } };
+}
+
+/** Throws if the node was not restarted and does not respond. A server up to 0.9.0 leaves a silent node as it is, and reports no error. */
+function stateAfterRestart(status: NodeStatus | undefined, restarted: boolean): string {
+  // A replica of an up-set may run for long before it serves.
+  if (status?.state === "catching-up") return `is running but not serving requests yet: ${whyAway(status)}`;
+  if (restarted) return "is up";
+  if (status === undefined || status.state === "up") return "is up and responding, so it was not restarted";
+  const { id: node, state, next } = status;
+  throw new AyesError("unavailable", `${node} was not restarted (its state is ${state})`, {
+    node,
+    ...(next && { next }),
+  });
 }
