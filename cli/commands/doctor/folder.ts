@@ -27,11 +27,16 @@ export const rights: Check = {
       ];
     }
     if (!existsSync(folder)) return [{ says: `${folder} does not exist yet and can be created` }];
-    const { mode, uid } = statSync(folder);
+    const { mode, uid, gid } = statSync(folder);
+    // The service may enter root's folder through its group. It must own the folder before the group loses access.
+    const isShared = uid === 0 && gid !== 0 && (mode & 0o070) === 0o070;
+    const chown = isShared
+      ? `chown -R USER ${folder} (USER is the user that runs ayes)`
+      : `chown -R --reference=${folder} ${folder}`;
     const found: CheckResult[] = [];
     if (mode & 0o077) {
       const says = `other users have access to ${folder} (mode ${(mode & 0o777).toString(8)})`;
-      found.push({ says, fix: `chmod -R go-rwx ${folder}` });
+      found.push({ says, fix: `${isShared ? `${chown}, and then ` : ""}chmod -R go-rwx ${folder}` });
     }
     const paths = pathsIn(folder);
     const strange = paths.filter((path) => (statSync(path, MAYBE)?.uid ?? uid) !== uid);
@@ -39,7 +44,7 @@ export const rights: Check = {
       const says =
         `${strange.length} ${strange.length === 1 ? "file has" : "files have"} a different owner than the data ` +
         `folder, for example ${strange[0]}`;
-      found.push({ says, fix: `chown -R --reference=${folder} ${folder}` });
+      found.push({ says, fix: chown });
     }
     return found.length > 0
       ? found

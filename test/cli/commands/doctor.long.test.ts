@@ -91,6 +91,10 @@ t.test("rights: others may look in, files of somebody else, a folder that cannot
   if (process.getuid?.() === 0) {
     chownSync(join(copy, "epochs"), 65_534, 65_534);
     t.match(await look(rights, { folder: copy }), [{ says: /1 file has a different owner .*epochs/, fix: /chown -R/ }]);
+    chownSync(copy, 0, 65_534);
+    chmodSync(copy, 0o770);
+    const toService = [{ fix: /^chown -R USER .*chmod -R go-rwx/ }, { fix: /^chown -R USER / }];
+    t.match(await look(rights, { folder: copy }), toService, "the advice does not lock out a member of the group");
   } else {
     t.match(await look(rights, { folder: "/ayes", ground: "/" }), [{ says: /do not have write permission for \// }]);
   }
