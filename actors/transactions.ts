@@ -9,7 +9,7 @@ import { ALWAYS, type Rule, type Validator } from "./data/validator.js";
 import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./in-doubt/doubt.js";
 import { type ForcedOrder, orderOf } from "./in-doubt/forced.js";
 import { type HeldLocks, LockTable } from "./locks.js";
-import { adopt, discard, type Outcomes } from "./membership/missed-outcomes.js";
+import { adopt, answerFromView, discard, type Outcomes } from "./membership/missed-outcomes.js";
 import { refusal } from "./membership/request-queue.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
 import { withNewest } from "./outcomes/forgotten-ids.js";
@@ -273,8 +273,8 @@ export class Transactions {
   }
 
   #onSubject(source: Address, body: Subject | VerdictReport, turn: Turn): Output {
-    const waiting = this.#openParts.answer(source, body);
-    if (waiting) return waiting;
+    const answer = this.#openParts.answer(source, body) ?? answerFromView(source, body, this.#participating, turn);
+    if (answer) return answer;
     if (body.kind === "undecided" && body.obsolete) return discard(body, this.#participating, this.positions, turn);
     switch (body.kind) {
       case "prepare":

@@ -18,20 +18,23 @@ import { dirname, join } from "node:path";
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 const MAYBE = { throwIfNoEntry: false } as const;
 
-/** Whether a folder of root admits one group and nobody else. The folder does not show which member is the service. */
+/** Whether a folder of root lets one group write, and nobody else. The folder does not show which member is the service. */
 export function isGroupFolder({ uid, gid, mode }: Stats): boolean {
-  return uid === 0 && gid !== 0 && (mode & 0o1077) === 0o070;
+  return uid === 0 && gid !== 0 && (mode & 0o1072) === 0o070;
 }
 
 /** Hands over a new file, or a new folder with its contents. It does nothing unless root runs it in the folder of a service. */
 export function handOver(path: string): void {
-  const service = serviceOf(dirname(path));
+  const service = serviceOf(dirname(path), true);
   if (service) give(path, service, new Map());
 }
 
-/** Returns a function that hands over the nodes, the lock file, and all that is new in the data folder. Older files may be root's own, and stay so. */
-export function handOverLater(folder: string, lock: string): () => void {
-  const service = serviceOf(folder);
+/**
+ * Returns a function that hands over the nodes, the lock file, and all that is new in the data folder. Older files may be root's own, and
+ * stay so. A cluster that root creates is root's own too, so only a restore gives the folder's group access to new nodes.
+ */
+export function handOverLater(folder: string, lock: string, isRestore: boolean): () => void {
+  const service = serviceOf(folder, isRestore);
   if (!service) return () => undefined;
   const identityOf = (name: string): string => {
     const found = lstatSync(join(folder, name), MAYBE);
@@ -46,10 +49,11 @@ export function handOverLater(folder: string, lock: string): () => void {
 }
 
 /** A volume can admit the service through its group, so the owner of the nodes comes before the owner of the folder. */
-function serviceOf(folder: string): Stats | undefined {
+function serviceOf(folder: string, mayLackNodes: boolean): Stats | undefined {
   if (process.geteuid?.() !== 0) return undefined;
-  const found = [statSync(join(folder, "nodes"), MAYBE), statSync(folder, MAYBE)];
-  return found.find((one) => one?.uid) ?? (found[1] && isGroupFolder(found[1]) ? found[1] : undefined);
+  const [nodes, own] = [statSync(join(folder, "nodes"), MAYBE), statSync(folder, MAYBE)];
+  const isShared = own && isGroupFolder(own) && (nodes ? isGroupFolder(nodes) : mayLackNodes);
+  return [nodes, own].find((one) => one?.uid) ?? (isShared ? own : undefined);
 }
 
 /**

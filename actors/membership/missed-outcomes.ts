@@ -1,13 +1,14 @@
-/** Brings the outcomes that a replica remembers up to date while that replica catches up (UP2, UP6). */
+/** Brings the outcomes that a replica remembers up to date while that replica catches up (UP2, UP6, UP7). */
 
-import type { Ends, Undecided } from "../message.js";
+import type { Ends, Message, Undecided } from "../message.js";
 import { forgetting, isForgotten, isTimeOrdered } from "../outcomes/forgotten-ids.js";
 import type { Ledger } from "../outcomes/ledger.js";
 import type { AnyParticipant } from "../participation.js";
-import { both, type Env, type Output, SILENCE } from "../protocol.js";
+import { both, type Env, type Output, SILENCE, say } from "../protocol.js";
 import type { Positions } from "../reads/positions.js";
 import type { Concluded, HandRecord, Horizon, ParticipantRecord } from "../record.js";
-import { encodeView, isChange, VIEW_KEY } from "./view.js";
+import type { Address } from "../transaction.js";
+import { encodeView, isBeyondView, isChange, VIEW_KEY } from "./view.js";
 
 export type Outcomes = Pick<Ends, "records" | "horizon">;
 
@@ -52,4 +53,13 @@ export function discard(
   const writes = isChange(state.writes) ? [{ key: VIEW_KEY, value: encodeView(view), version: "" }] : [];
   const released: Output = { records: [{ record, forced: true }], writes, messages: [] };
   return both(released, forgetting([ledger.forgetNow([txn], env.now)], env));
+}
+
+/** UP7. Answers a voter in doubt about a change that this replica has forgotten, if the stored view shows that it has aborted. */
+export function answerFromView(target: Address, body: Message, ledger: Participating, env: Env): Output | undefined {
+  const isAsked = body.kind === "state-request" || (body.kind === "consult" && !body.bystander);
+  if (!isAsked || !env.isUpSet || ledger.knows(body.txn)) return undefined;
+  const { txn, attempt } = body;
+  if (!isBeyondView(txn, env.read(VIEW_KEY)) || !isForgotten(txn, env)) return undefined;
+  return say({ target, body: { kind: "decide", txn, attempt, outcome: "aborted" }, rests: true });
 }

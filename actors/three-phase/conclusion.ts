@@ -1,6 +1,5 @@
 /** Ends a transaction at a process: the record, the data, and the answers to all that wait. */
 
-import { isBeyondView, VIEW_KEY } from "../membership/view.js";
 import type { Decide } from "../message.js";
 import { isNeverForgotten } from "../outcomes/forgotten-ids.js";
 import { assert, cannotRecall, type Env, type Outgoing } from "../protocol.js";
@@ -81,9 +80,6 @@ export function giveUp(state: ProcessState, source: Address, attempt: number): S
  */
 export function answerUnknown(state: ProcessState, source: Address, attempt: number, env: Env): Step {
   const { txn, memory } = state;
-  // UP7. The cluster may need the asker's vote before any replica serves, so UP6 would come too late.
-  if (env.isUpSet && memory === "expired" && isBeyondView(txn, env.read(VIEW_KEY)))
-    return still(state, { ...tell(state, source, attempt), rests: true });
   const isUnseen = memory === "unseen" || (memory === "unsure" && isNeverForgotten(txn, env));
   return isUnseen ? giveUp(state, source, attempt) : cannotTell(state, source, env);
 }

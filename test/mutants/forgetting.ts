@@ -58,12 +58,7 @@ export const FORGETTING_MUTANTS: readonly Mutant[] = [
   planted("id-an-expired-id-is-no-abort", PROTOCOL, 'why?.code === "expired" || ', ""),
   planted("id-a-reused-id-is-no-abort", PROTOCOL, ' || why?.code === "id-reused"', ""),
   planted("3pc-a-no-for-a-settled-id-is-on-disk", "actors/three-phase/participant.js", "why), rests }", "why) }"),
-  planted(
-    "up-set-a-forgotten-first-view-has-aborted",
-    "actors/three-phase/conclusion.js",
-    "env.isUpSet && ",
-    "false && ",
-  ),
+  planted("up-set-a-forgotten-first-view-has-aborted", "actors/membership/missed-outcomes.js", "!env.isUpSet", "true"),
   planted(
     "up-set-a-newcomer-discards-a-forgotten-admission",
     "actors/membership/missed-outcomes.js",

@@ -20,7 +20,7 @@ const ALWAYS = [
   /^test\/documents\/(?!.*\.long\.)/,
 ];
 /** The explorer's larger bounds take minutes each, so only `--all` runs them. The gate has the same rows with smaller bounds. */
-export const ONLY_WITH_ALL = /^test\/cli\/prove\/exploration\/large\//;
+export const ONLY_WITH_ALL = /^test\/cli\/prove\/exploration\/requests\/large-/;
 /** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
 /** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */

@@ -60,7 +60,7 @@ const held = new Map<string, Taken>();
  * Locks a folder, or a file in it under another name. Throws `in-use` with the owner, or `live-copy` for a copy of a
  * folder that is in use. Returns how to unlock it.
  */
-export function lockFolder(folder: string, name = FILE): () => void {
+export function lockFolder(folder: string, name = FILE, { isRestore = false } = {}): () => void {
   const path = join(folder, name);
   for (;;) {
     const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
@@ -69,7 +69,7 @@ export function lockFolder(folder: string, name = FILE): () => void {
     if (inodeAt(path) === found.note.inode) {
       held.set(path, found);
       // The lock of the tokens is taken while a server runs, and its holder writes only through `writeDurably`.
-      const handOverNew = name === FILE ? handOverLater(folder, FILE) : undefined;
+      const handOverNew = name === FILE ? handOverLater(folder, FILE, isRestore) : undefined;
       const forget = handOverNew && onExit(handOverNew);
       return () => {
         forget?.();

@@ -1,4 +1,4 @@
-/** One write with its repeated sends and questions, in each variant, while nodes crash or forget. `large/` has larger bounds. */
+/** One write with its repeated sends and questions, in each variant, while nodes crash or forget. `requests/` has larger bounds. */
 
 import { testRows } from "./rows.js";
 

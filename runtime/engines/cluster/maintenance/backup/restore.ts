@@ -44,7 +44,7 @@ export async function restore(file: string, target: string, options: RestoreOpti
   const shape = shapeFor(beginning.shape, options);
   const isNew = !existsSync(folder);
   makeFolder(folder);
-  const unlock = lockFolder(folder);
+  const unlock = lockFolder(folder, undefined, { isRestore: true });
   try {
     // Another restore may have completed meanwhile, and its files must not be cleared.
     requireFree(folder);

@@ -67,15 +67,27 @@ t.test("a volume that the service enters through its group, with a node on anoth
 for (const [name, uid, mode] of [
   ["the service", SERVICE, 0o700],
   ["its group", 0, 0o770],
+  ["its group, which others may list", 0, 0o2775],
 ] as const) {
   t.test(`a restore into an empty folder of ${name}`, asRoot, async (t) => {
-    const data = folderOf(`restored-${uid}`, uid, mode);
+    const data = folderOf(`restored-${uid}-${mode}`, uid, mode);
     ayes({}, "restore", "backup.ayes", data);
     ayes({}, "token", "add", "ann", "--role", "admin", "--data", data);
     t.equal(execute(AS_SERVICE, data, "get stock"), "5");
     t.match(ayes(AS_SERVICE, "token", "list", "--data", data), /ann/);
   });
 }
+
+t.test("a cluster that root has created in the folder of a group stays private", asRoot, async (t) => {
+  const data = folderOf("private", 0, 0o770);
+  execute({}, data, "put secret 1", "--replicas", "1");
+  ayes({}, "token", "add", "ann", "--role", "admin", "--data", data);
+  ayes({}, "compact", data);
+  t.same(
+    ["nodes", "tokens.json"].map((name) => fs.statSync(join(data, name)).mode & 0o077),
+    [0, 0],
+  );
+});
 
 t.test("an application that exits without closing", asRoot, async (t) => {
   const data = folderOf("exited", SERVICE, 0o700);
