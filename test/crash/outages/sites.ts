@@ -32,7 +32,9 @@ export async function oneServer(folder: string, flags: string[]): Promise<Site> 
       server = await startAyes(folder, ["up", "--data", "data", "--port", `${port}`, "--hosts", "processes", ...flags]);
     },
     async kill() {
-      await Promise.all([server?.kill(), killProcesses([...pids.values()])]);
+      // A node that has crashed has no process to kill.
+      const ended = (error: NodeJS.ErrnoException) => (error.code === "ESRCH" ? undefined : Promise.reject(error));
+      await Promise.all([server?.kill(), ...[...pids.values()].map((pid) => killProcesses([pid]).catch(ended))]);
       pids.clear();
     },
     async survey(app) {
