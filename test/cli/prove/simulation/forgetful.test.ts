@@ -5,7 +5,7 @@ import { simulate } from "../../../../cli/prove/simulation/run.js";
 import { t } from "../../../tap.js";
 
 const SEEDS = {
-  "UP2: an id that was forgotten while a replica was down does not run again": 54,
+  "UP2: an id that was forgotten while a replica was down does not run again": 100,
   "UP6: a replica that has discarded a change of the view is not accused": 122,
   "UP6: a replica that has prepared one attempt does not rule out another one": 718,
 };
@@ -14,7 +14,7 @@ for (const [name, seed] of Object.entries(SEEDS)) {
   t.test(name, async (t) => {
     const plan = planOf(seed, "3pc", { membership: "up-set", operator: true, forgets: true });
     plan.settings.retainedOutcomes = 8;
-    // A member that loses a decision could ask after the others have forgotten it.
+    // These seeds show their cases without lost messages.
     plan.weather.loss = 0;
     const lines: string[] = [];
     t.same(simulate(plan, (line) => lines.push(line)).violations, []);
