@@ -32,7 +32,7 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   {
     name: "files: the place of a content is not on disk before the vote",
     test: ORDER,
-    patches: [{ file: CONTENTS, find: "this.#guarded(() => flushFolder(this.#kept));", put: "" }],
+    patches: [{ file: CONTENTS, find: "flushFolder(this.#kept)));", put: "undefined));" }],
   },
   {
     name: "files: metadata before content",

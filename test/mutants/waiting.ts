@@ -79,8 +79,8 @@ export const WAITING_MUTANTS: readonly Mutant[] = [
   ),
   impatient("JOINT4, a part of a batch", "joint-a-part-waits-for-its-batch", {
     file: "actors/transactions.js",
-    find: "if (waiting)",
-    put: `if (waiting && turn.now < ${HOUR})`,
+    find: "if (answer)",
+    put: `if (answer && turn.now < ${HOUR})`,
   }),
   impatient(
     "REG1, a coordinator that has claimed",
