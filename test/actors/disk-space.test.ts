@@ -23,7 +23,7 @@ function votesOn(operations: readonly ClientOperation[], spare: number): string[
   const events = bodies.map((body): Event => ({ kind: "message", source: "c1", body }));
   const { messages } = node.turn(events, {
     now: 0,
-    read: () => ({ value: "1", version: "t" }),
+    read: (key) => (key.startsWith("k") ? { value: "1", version: "t" } : undefined),
     scan: () => [],
     changes: () => ({ begin: 0 }),
     room: () => 0,

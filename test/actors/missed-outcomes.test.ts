@@ -6,6 +6,7 @@ import { Ledger } from "../../actors/outcomes/ledger.js";
 import { Participation } from "../../actors/participation.js";
 import type { Env } from "../../actors/protocol.js";
 import { Positions } from "../../actors/reads/positions.js";
+import { answerAsBystander } from "../../actors/three-phase/conclusion.js";
 import { member } from "../../actors/three-phase/member.js";
 import { participant } from "../../actors/two-phase/variants/ways.js";
 import { comparableText } from "../../runtime/engines/cluster/history/comparison.js";
@@ -28,6 +29,15 @@ t.test("the history begins after a later commit that the replica had applied bef
   positions.close(9);
   positions.resume(10);
   t.equal(positions.begin, 5);
+});
+
+t.test("a bystander that has prepared one attempt does not rule out another one", async (t) => {
+  const group = ["n1", "n2"];
+  const about = { coordinator: "n1", attempt: 1, participants: group, membership: { group, fingerprint: 1 }, at: 0 };
+  const record = { kind: "prepared" as const, txn: "order-1", writes: [], reads: [], position: 1, ...about };
+  const prepared = member.apply(member.blank("order-1", "unseen"), record);
+  const [, { messages }] = answerAsBystander(prepared, "n3", 2, { self: "n2", replicas: group } as unknown as Env);
+  t.match(messages, [{ target: "n3", body: { kind: "undecided" } }]);
 });
 
 t.test("an outcome that the sponsor forgets during its last round still reaches the newcomer", async (t) => {

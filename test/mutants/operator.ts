@@ -34,7 +34,7 @@ function changed(name: string, file: string, find: string, put: string, faults: 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
   forgotten("UP2, the horizon is not copied", SIMULATED, MISSED, "= horizon ? adopt", "= false ? adopt"),
   forgotten("UP6, the history counts as whole", HISTORY, MISSED, "positions.disown();", ""),
-  forgotten("UP6, a bystander rules out", SIMULATED, CONCLUSION, "return knows ?", 'return state.phase !== "blank" ?'),
+  forgotten("UP6, a bystander rules out", HISTORY, CONCLUSION, "return knows ?", 'return state.phase !== "blank" ?'),
   forgotten("UP6, the old view stays", REAL, MISSED, "= isChange(state.writes)", "= false"),
   restored("VOUCH1, no node is checked", VOUCHING, "options.epoch === 1 ? 0 : NEVER", "0"),
   restored("VOUCH1, a node acts while it waits", VOUCHING, "return this.#awaited.length > 0;", "return false;"),

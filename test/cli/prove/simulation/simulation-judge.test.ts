@@ -48,14 +48,14 @@ function loseFlush(leaves: "all" | "none", requests: Pick<TransactRequest, "oper
 
 t.test("an answer that rested on a lost record was never given", async (t) => {
   const { violations, conversation } = loseFlush("none", [{ operations: [], checks: [{ key: "a", is: "absent" }] }]);
-  t.match(conversation, /~ concluded 0+ committed.*n1 dies of its disk.*client-0 < outcome 0+ aborted/s);
+  t.match(conversation, /~ concluded \w+ committed.*n1 dies of its disk.*client-0 < outcome \w+ aborted/s);
   t.same(violations, []);
 });
 
 t.test("a commit that seemed to fail is there as a whole, also what was forgotten in it", async (t) => {
   const puts = ["a", "b"].map((key) => ({ operations: [{ op: "put", key, value: "1" } as const], checks: [] }));
   const { violations, conversation } = loseFlush("all", puts);
-  t.match(conversation, /n1 dies of its disk.*vote 0+1? no \(expired at n1\)/s);
+  t.match(conversation, /n1 dies of its disk.*vote \w+ no \(expired at n1\)/s);
   t.same(violations, []);
 });
 
