@@ -70,7 +70,9 @@ function untrue({ node, begin, changes }: ReportedChanges, evidence: Evidence): 
 function outOfTime({ changes }: ReportedChanges, history: History): string[] {
   const known = changes.flatMap(({ txn, position }) => {
     const deed = history.transactions.get(txn);
-    return deed ? [{ txn, position, began: deed.began, ended: deed.ended ?? Number.POSITIVE_INFINITY }] : [];
+    // An abort is not the end of a commit. Whether the id was allowed to run again is judged with the answers to clients.
+    const ended = deed?.told === "aborted" ? undefined : deed?.ended;
+    return deed ? [{ txn, position, began: deed.began, ended: ended ?? Number.POSITIVE_INFINITY }] : [];
   });
   const byEnd = [...known].sort((left, right) => left.ended - right.ended);
   let highest: Position = 0;

@@ -58,6 +58,13 @@ t.test("EXP7: a read that has waited for a catch-up shows no expired key next to
   t.same(simulate(planOf(304063, "3pc", { membership: "up-set", operator: true })).violations, []);
 });
 
+t.test("MEM9: an id whose abort has left with a storage takes its position when it commits", async (t) => {
+  const lines: string[] = [];
+  const { violations } = simulate(planOf(900059, "mixed", { operator: true }), (line) => lines.push(line));
+  t.match(lines.join("\n"), /outcome r2 aborted[\s\S]*concluded r2 committed/, "this seed still has that id");
+  t.same(violations, []);
+});
+
 t.test("VOTE12: a coordinator that has lost its commit does not report it as aborted", async (t) => {
   t.match(simulate(planOf(27, "2pc", { restore: true })), { restore: "harmless", violations: [] });
 });
