@@ -331,6 +331,7 @@ export class Node {
       const passes = this.#requests.pass(request, this.#membership, this.#membership.leader(nodes), self, turn.now);
       if (typeof passes !== "boolean") turn.send([passes]);
       if (passes !== true) return;
+      if (request.body.kind === "begin") this.#membership.leapOverFailed();
     }
     this.#serve(request, turn);
   }

@@ -43,6 +43,8 @@ export class Membership {
   /** The members that have not failed since. */
   #up: readonly NodeId[] = [];
   #survived: Survived | undefined;
+  /** POS8. The number of failed members of this view for which this incarnation has leapt. */
+  #leaps = 0;
   #serves = false;
   /**
    * The changes of members on which this incarnation has voted, with the incarnations of the others: only these make it
@@ -135,6 +137,15 @@ export class Membership {
     return awaited.length > 0 ? `${self} is waiting for ${awaited.join(", ")}` : `${self} is catching up`;
   }
 
+  /**
+   * POS8. The leader calls this before it begins a transaction with `group`. It leaps once for each other member of the view,
+   * so it passes every earlier leader, which has left out fewer. If the others leapt too, they could add their leaps to the leader's.
+   */
+  leapOverFailed(group: readonly NodeId[] = this.#up): void {
+    const failed = (this.#view?.members.length ?? 0) - group.length;
+    for (; this.#leaps < failed; this.#leaps += 1) this.#positions.leap();
+  }
+
   /** Notes that this incarnation has promised a change of members. */
   promised(txn: TxnId, incarnations: readonly Incarnation[]): void {
     this.#promised.set(txn, incarnations);
@@ -157,6 +168,7 @@ export class Membership {
     }
     this.#incarnations = incarnations ?? [];
     this.#promised.clear();
+    this.#leaps = 0;
     this.#reports = [];
     this.#dismiss();
     this.#applicants = this.#applicants.filter(({ node }) => !this.#view?.members.includes(node));
@@ -279,6 +291,7 @@ export class Membership {
   /** UP2. Makes the newcomer a member. */
   #admit(messages: Output["messages"], local: LocalTransactions, env: Env): Output {
     if (!this.#sponsor?.isReady || !local.isQuiet()) return say(...messages);
+    this.leapOverFailed();
     return both(say(...messages), this.#change([...this.#up, this.#sponsor.newcomer], local, env, this.#sponsor.told));
   }
 
@@ -290,6 +303,7 @@ export class Membership {
     const { last, known } = this.#survey(env.self);
     const isWhole = last.length > 0 && last.every((node) => known.includes(node));
     if (!isWhole || inOrder(env.nodes, last)[0] !== env.self || !local.isQuiet()) return say();
+    this.leapOverFailed(last);
     return this.#change(last, local, env);
   }
 
@@ -315,8 +329,6 @@ export class Membership {
     const isSame = up.length === this.#up.length && up.every((node) => this.#up.includes(node));
     if (isSame || !this.#view) return say();
     this.#up = up;
-    // POS8. One that has failed may have told followers of a position that only it had reached.
-    this.#positions.leap();
     const record: Survived = { kind: "survived", number: this.#view.number, up: [...up] };
     return forcing(record);
   }

@@ -142,7 +142,9 @@ class Draw {
     for (const [index, txn] of txns.entries()) {
       const request = this.#transact(txn, thinkMs);
       if (index % this.#setting.ledEvery === 0) Object.assign(request, { isLed: true });
-      if (index % joinsEvery === 1) Object.assign(request, { joined: joinedTo(request) });
+      // JOINT1. A transaction that only reads waits for no key, so no client puts it into a batch.
+      const writes = request.kind === "transact" && request.operations.length > 0;
+      if (writes && index % joinsEvery === 1) Object.assign(request, { joined: joinedTo(request) });
       random.pick(clients).requests.push(request);
     }
     for (let read = 0; read < reads; read += 1) {
