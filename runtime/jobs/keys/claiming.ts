@@ -5,7 +5,6 @@
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import type { KeyOperation } from "../../api/store.js";
 import { encodeValue } from "../../encoding/values.js";
 import type { Claim, ClaimRequest, KeyAccess } from "../job-store.js";
 import { BATCH_SIZE, isTooLarge } from "../key-requests.js";
@@ -13,7 +12,7 @@ import { heartbeatWrite, type LeaseTerms, leaseFields } from "./heartbeat.js";
 import { dataKey, pauseKey, type RunningRow, runningKey } from "./layout.js";
 import { type Allowance, ClaimLimits } from "./limits.js";
 import { Poller, unchanged, type WaitingJob } from "./polling.js";
-import { del, type LeasedJob, leasedJob, plainRow, put } from "./rows.js";
+import { del, type KeyWrite, type LeasedJob, leasedJob, plainRow, put } from "./rows.js";
 
 /** How often an idle worker polls if no notification comes. */
 export const IDLE_POLL_MS = 30_000;
@@ -187,7 +186,7 @@ export class Claimer {
   }
 
   /** The workers of one process can have the same heartbeat. */
-  #heartbeatWrites(slots: readonly Slot[]): KeyOperation[] {
+  #heartbeatWrites(slots: readonly Slot[]): KeyWrite[] {
     const due = slots.map(({ order }) => order.terms).filter(({ beat }) => beat !== undefined);
     const byName = new Map(due.map((terms) => [terms.heartbeat, terms]));
     return [...byName.values()].map((terms) => heartbeatWrite(this.#keys, terms));

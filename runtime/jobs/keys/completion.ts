@@ -1,7 +1,7 @@
 /** Ends leases. Jobs that no other job waits for need no reads, so many of them share a commit. */
 
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { KeyCheck, KeyOperation } from "../../api/store.js";
+import type { KeyCheck } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { isRefusal } from "../../diagnostics/outages.js";
@@ -11,14 +11,14 @@ import { BATCH_SIZE, commit } from "../key-requests.js";
 import { variantsOf } from "../policy.js";
 import { historyWrites } from "./history.js";
 import { dataKey, runningKey } from "./layout.js";
-import { del, type LeasedJob, requeueWrites } from "./rows.js";
+import { del, type KeyWrite, type LeasedJob, requeueWrites } from "./rows.js";
 import { Transitions } from "./transitions.js";
 
 /** The most commits in progress, for all queues together. */
 const CONCURRENCY = 16;
 
 /** `writes` is set if they are right for as long as the job's row has not changed. */
-type Planned = { ending: Ending; writes: KeyOperation[] | undefined; isHeld: boolean };
+type Planned = { ending: Ending; writes: KeyWrite[] | undefined; isHeld: boolean };
 
 export class Completion {
   readonly #keys: KeyAccess;
@@ -100,7 +100,7 @@ export class Completion {
   }
 }
 
-function blindWrites(ending: Ending): KeyOperation[] | undefined {
+function blindWrites(ending: Ending): KeyWrite[] | undefined {
   const job = ending.job as LeasedJob;
   const { queue, id, row, data } = job;
   if (row.isCancelled || row.isReplaced || needsNotice(ending)) return undefined;

@@ -2,14 +2,13 @@
 
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
-import type { KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { newId, newProgram } from "../../encoding/ids.js";
 import { workerOf } from "../claim.js";
 import type { ClaimedJob, ClaimRequest, KeyAccess, LeaseState } from "../job-store.js";
 import { chunksOf, readAll } from "../key-requests.js";
 import { type RunningRow, renewalKey, runningKey, signKey } from "./layout.js";
-import { type LeasedJob, leasedJob, put } from "./rows.js";
+import { type KeyWrite, type LeasedJob, leasedJob, put } from "./rows.js";
 
 /** How far the clocks of the processes may differ where they decide when a key expires. */
 export const CLOCK_SKEW_MS = 60_000;
@@ -41,7 +40,7 @@ export function leaseFields({ lease, leaseMs, worker, heartbeat, isRenewed }: Le
 export function heartbeatWrite(
   keys: Pick<KeyAccess, "expiresByClientClocks">,
   { heartbeat, leaseMs, isRenewed, beat = 0 }: Omit<LeaseTerms, "lease" | "worker">,
-): KeyOperation {
+): KeyWrite {
   return put(signKey(heartbeat), beat, leaseMs + (isRenewed && keys.expiresByClientClocks ? CLOCK_SKEW_MS : 0));
 }
 
@@ -104,7 +103,7 @@ export class Heartbeats {
     for (const heartbeat of heartbeats) heartbeat.writtenAt = startedAt;
   }
 
-  #writeOf({ name, leaseMs }: Heartbeat): KeyOperation {
+  #writeOf({ name, leaseMs }: Heartbeat): KeyWrite {
     return heartbeatWrite(this.#keys, { heartbeat: name, leaseMs, isRenewed: true, beat: ++this.#count });
   }
 

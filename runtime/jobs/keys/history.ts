@@ -1,12 +1,11 @@
 /** The records of done and cancelled jobs. They are keys with a time to live, so the engine removes them. */
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
-import type { KeyOperation } from "../../api/store.js";
 import { newId } from "../../encoding/ids.js";
 import type { JobRecord } from "../job-store.js";
 import { isSmall, type KeyReader, readEncoded } from "../key-requests.js";
 import { type FinishedState, finishedKey, finishedPartKey, type IndexEntry, indexKey, type JobRow } from "./layout.js";
-import { del, plainRow, put, putEncoded, recordOf, type StoredJob } from "./rows.js";
+import { del, type KeyWrite, plainRow, put, putEncoded, recordOf, type StoredJob } from "./rows.js";
 
 /** `data` and `result` are JSON text. `true` stands for a value at `finishedPartKey`. */
 export type FinishedRow = {
@@ -23,7 +22,7 @@ type Stamp = { serial: string; finishedAt: number; keptUntil: number };
 export type Finished = { state: FinishedState; serial: string; finished: FinishedRow };
 
 /** Records a job that has ended, and points its index entry to the record. With a `keepMs` of zero it only deletes that entry. */
-export function historyWrites(job: StoredJob, outcome: Outcome, stamp?: Stamp): KeyOperation[] {
+export function historyWrites(job: StoredJob, outcome: Outcome, stamp?: Stamp): KeyWrite[] {
   const { queue, id } = job;
   const { state, keepMs } = outcome;
   const { data, error: _, ...row } = plainRow(job.row);
@@ -46,7 +45,7 @@ function stampNow(serial: string, keepMs: number): Stamp {
   return { serial, finishedAt, keptUntil: finishedAt + keepMs };
 }
 
-export function forgettingWrites(queue: string, { state, serial, finished }: Finished): KeyOperation[] {
+export function forgettingWrites(queue: string, { state, serial, finished }: Finished): KeyWrite[] {
   const parts = (["data", "result"] as const).map((part) => finishedPartKey(queue, serial, part));
   return [finishedKey(queue, state, serial), indexKey(queue, finished.id), ...parts].map(del);
 }

@@ -10,13 +10,13 @@ import type { Key } from "../../api/composite-keys.js";
 import type { RateLimit } from "../../api/jobs.js";
 import { LIMITS } from "../../api/limits.js";
 import type { ScanPage } from "../../api/reads.js";
-import type { KeyCheck, KeyOperation } from "../../api/store.js";
+import type { KeyCheck } from "../../api/store.js";
 import type { ClaimRequest, KeyAccess } from "../job-store.js";
 import { entriesOf } from "../key-requests.js";
 import { internalKindOf } from "../sagas/layout.js";
 import { CLOCK_SKEW_MS } from "./heartbeat.js";
 import { allOf, claimsKey, idIn, limitKey } from "./layout.js";
-import { put } from "./rows.js";
+import { type KeyWrite, put } from "./rows.js";
 
 /** No notification tells that another process has ended a lease, or that a key has expired. */
 const POLL_MS = 200;
@@ -33,7 +33,7 @@ export type Allowance = {
   /** When to ask again if there was no room for a job. */
   retryMs: number;
   checks: KeyCheck[];
-  writes(claimed: readonly { id: string }[]): KeyOperation[];
+  writes(claimed: readonly { id: string }[]): KeyWrite[];
   committed(claimed: readonly { id: string }[]): void;
 };
 
@@ -94,7 +94,7 @@ export class ClaimLimits {
     return count;
   }
 
-  #countingWrites(row: LimitRow, { perMs }: RateLimit, count: number): KeyOperation[] {
+  #countingWrites(row: LimitRow, { perMs }: RateLimit, count: number): KeyWrite[] {
     if (count === 0) return [];
     const now = Date.now();
     const isLongest = perMs >= row.windowMs || now > row.windowUsedAt + row.windowMs + UNUSED_WINDOW_MS;

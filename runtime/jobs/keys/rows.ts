@@ -20,6 +20,9 @@ import {
   waitingKey,
 } from "./layout.js";
 
+/** The only kinds of operation that `applyWrites` can pass on to a transaction function. */
+export type KeyWrite = Extract<KeyOperation, { op: "put" | "del" }>;
+
 /** The lease of a job that an earlier release has claimed. */
 const RELEASED_LEASE_MS = 8000;
 
@@ -109,13 +112,13 @@ export function indexed(id: string, row: JobRow): JobRow {
   return isPlain ? row : { ...row, isIndexed: true };
 }
 
-export function indexWrites({ queue, id, row }: StoredJob): KeyOperation[] {
+export function indexWrites({ queue, id, row }: StoredJob): KeyWrite[] {
   const { sentAt, dueAt, priority, group, place, isIndexed } = row;
   return isIndexed ? [put(indexKey(queue, id), { sentAt, dueAt, priority, group, place } satisfies Position)] : [];
 }
 
 /** Makes a job wait that is the first of its group, or has none. */
-export function waitingWrites({ queue, id, row: given }: StoredJob): KeyOperation[] {
+export function waitingWrites({ queue, id, row: given }: StoredJob): KeyWrite[] {
   const row = indexed(id, given);
   return [put(waitingKey(queue, id, row), row), ...indexWrites({ queue, id, row })];
 }
@@ -143,23 +146,20 @@ export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "d
 }
 
 /** Makes a job wait for its next attempt, or dead-letters it. */
-export function requeueWrites(
-  { queue, id, row }: LeasedJob,
-  ending: Exclude<Ending, { kind: "done" }>,
-): KeyOperation[] {
+export function requeueWrites({ queue, id, row }: LeasedJob, ending: Exclude<Ending, { kind: "done" }>): KeyWrite[] {
   const next = rowAfter(row, ending);
   if (ending.kind === "released" || ending.retryMs !== undefined) return waitingWrites({ queue, id, row: next });
   return [put(failedKey(queue, id), { ...next, failedAt: Date.now() } satisfies FailedRow)];
 }
 
-export function put(key: string, value: WritableValue, ttlMs?: number): KeyOperation {
+export function put(key: string, value: WritableValue, ttlMs?: number): KeyWrite {
   return ttlMs === undefined ? { op: "put", key, value } : { op: "put", key, value, ttlMs };
 }
 
-export function putEncoded(key: string, value: Encoded, ttlMs?: number): KeyOperation {
+export function putEncoded(key: string, value: Encoded, ttlMs?: number): KeyWrite {
   return put(key, decodeValue(value), ttlMs);
 }
 
-export function del(key: string): KeyOperation {
+export function del(key: string): KeyWrite {
   return { op: "del", key };
 }

@@ -2,7 +2,6 @@
 
 import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { Value } from "../../api/operations.js";
-import type { KeyOperation } from "../../api/store.js";
 import { idAt } from "../../encoding/ids.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { JobRecord, KeyAccess } from "../job-store.js";
@@ -25,7 +24,7 @@ import {
   WAITING_RANGES,
   waitingKey,
 } from "./layout.js";
-import { indexed, indexWrites, inlineData, isInline, put, putEncoded, recordOf } from "./rows.js";
+import { indexed, indexWrites, inlineData, isInline, type KeyWrite, put, putEncoded, recordOf } from "./rows.js";
 
 type Taken = { id: string; state: "waiting" | "failed"; row: JobRow };
 
@@ -178,6 +177,6 @@ function rowOf({
   };
 }
 
-function entriesOf(writes: readonly KeyOperation[]): JobEntry[] {
+function entriesOf(writes: readonly KeyWrite[]): JobEntry[] {
   return writes.flatMap((write) => (write.op === "put" ? { key: String(write.key), value: write.value as Value } : []));
 }

@@ -2,7 +2,6 @@
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { DEDUPLICATION_MS } from "../../api/limits.js";
-import type { KeyOperation } from "../../api/store.js";
 import { decodeValue } from "../../encoding/values.js";
 import { needsNotice, noticeOf } from "../failure-notices.js";
 import type { ClaimedJob, Ending, KeyAccess, NewJob, Withdrawal } from "../job-store.js";
@@ -33,6 +32,7 @@ import {
   inlineData,
   isClaimedByEarlierRelease,
   isInline,
+  type KeyWrite,
   type LeasedJob,
   leasedJob,
   plainRow,
@@ -44,7 +44,7 @@ import {
 
 /** What is left out, step by step, when a transaction is too large: index entries of waiting jobs, then results, then records. */
 const OMISSIONS = ["nothing", "index", "result", "record"] as const;
-type OptionalWrites = (omitted: (typeof OMISSIONS)[number]) => KeyOperation[];
+type OptionalWrites = (omitted: (typeof OMISSIONS)[number]) => KeyWrite[];
 
 export class Transitions {
   readonly #t: KeyTransaction;
@@ -61,7 +61,7 @@ export class Transitions {
   }
 
   /** Must be called last. It makes as many of the optional writes as `hasRoomFor` allows. */
-  end(hasRoomFor: (writes: readonly KeyOperation[]) => boolean = () => true): void {
+  end(hasRoomFor: (writes: readonly KeyWrite[]) => boolean = () => true): void {
     for (const omitted of OMISSIONS) {
       const writes = [...this.#optional.values()].flatMap((optional) => optional(omitted));
       if (writes.length > 0 && !hasRoomFor(writes)) continue;
@@ -330,12 +330,12 @@ export class Transitions {
     this.#optional.delete(key);
   }
 
-  #apply(writes: readonly KeyOperation[]): void {
+  #apply(writes: readonly KeyWrite[]): void {
     applyWrites(this.#t, writes);
   }
 }
 
-export function applyWrites(t: Pick<KeyTransaction, "put" | "del">, writes: readonly KeyOperation[]): void {
+export function applyWrites(t: Pick<KeyTransaction, "put" | "del">, writes: readonly KeyWrite[]): void {
   for (const write of writes) {
     if (write.op !== "put") t.del(write.key);
     else t.put(write.key, write.value as null, write.ttlMs === undefined ? {} : { ttlMs: write.ttlMs });
