@@ -7,6 +7,7 @@ import type { Env } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { Expire, Key, KeyRange, Millis, Operation, TxnId, Write } from "../transaction.js";
 import { OWN, prefixRange } from "./key-order.js";
+import { lifetimeOf } from "./operations.js";
 
 const ROWS = `${OWN}expires/`;
 /** The index: one row for each key that expires. */
@@ -58,7 +59,8 @@ export function isRemovalId(txn: TxnId): boolean {
 }
 
 export function mayExpire(operation: Operation): boolean {
-  return operation.op === "put" && (operation.ttlMs !== undefined || operation.expiresAt !== undefined);
+  const { ttlMs, expiresAt } = lifetimeOf(operation);
+  return ttlMs !== undefined || expiresAt !== undefined;
 }
 
 /** EXP2. The changes to the index when a write replaces the expiry `before` by the expiry `after`. */
@@ -80,10 +82,8 @@ export function expired({ key, at }: Expire, version: TxnId, env: Pick<Env, "rea
 
 /** The rows that an operation locks. The row that a write deletes needs no check, because a transaction that locks a row also locks its key. */
 export function rowsOf(operation: Operation): Key[] {
-  if (operation.op === "expire") return [expiryKey(operation.at, operation.key)];
-  return operation.op === "put" && operation.expiresAt !== undefined
-    ? [expiryKey(operation.expiresAt, operation.key)]
-    : [];
+  const at = operation.op === "expire" ? operation.at : lifetimeOf(operation).expiresAt;
+  return at === undefined ? [] : [expiryKey(at, operation.key)];
 }
 
 type Rows = Pick<Env, "scan">;

@@ -72,6 +72,8 @@ export function contentIn(row: Value | undefined): Digest | undefined {
   return chunks === undefined ? undefined : digest;
 }
 
+/** The only kinds that reach the row of a file. Validation keeps all other kinds away from it. */
+export type RowOperation = Extract<Operation, { op: "put" | "del" | "copy" }>;
 type Put = Extract<Operation, { op: "put" }>;
 
 /** Whether a put writes a file without a time. */

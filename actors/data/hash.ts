@@ -4,6 +4,7 @@
  */
 
 import type { Check, Incarnation, Millis, Operation, TxnId } from "../transaction.js";
+import { parametersOf, payloadOf } from "./operations.js";
 
 /** Two 32-bit multiplicative hashes side by side (the construction known as cyrb53). */
 export class Hash {
@@ -56,24 +57,11 @@ export function fingerprint(operations: readonly Operation[], checks: readonly C
   return hash.digest();
 }
 
-/** Leaves out the instant at which a time to live ends: a request that is sent again has another one, and is the same. */
 function addOperation(hash: Hash, operation: Operation): void {
   hash.text(operation.op).text(operation.key);
-  switch (operation.op) {
-    case "put":
-      hash.value(operation.value);
-      if (operation.ttlMs !== undefined) hash.text(String(operation.ttlMs));
-      else if (operation.expiresAt !== undefined) hash.text("at").text(String(operation.expiresAt));
-      break;
-    case "add":
-      hash.text(String(operation.delta));
-      break;
-    case "copy":
-      hash.text(operation.source);
-      break;
-    case "expire":
-      hash.text(String(operation.at));
-  }
+  const payload = payloadOf(operation);
+  if (payload !== undefined) hash.value(payload);
+  for (const parameter of parametersOf(operation)) hash.text(parameter);
 }
 
 function addCheck(hash: Hash, check: Check): void {

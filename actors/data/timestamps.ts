@@ -2,10 +2,11 @@
 
 import type { Millis, Operation } from "../transaction.js";
 import { dated, isUndated } from "./file.js";
+import { lifetimeOf } from "./operations.js";
 
 /** Whether an operation needs a time that it does not name. */
 export function isTimed(operation: Operation): boolean {
-  return operation.op === "put" && (operation.ttlMs !== undefined || isUndated(operation));
+  return lifetimeOf(operation).ttlMs !== undefined || (operation.op === "put" && isUndated(operation));
 }
 
 /** Adds when keys expire, and when files were written. */
@@ -25,6 +26,7 @@ export function withExpiry(operations: Operation[], now: Millis): Operation[] {
   });
 }
 
-function lacksExpiry(operation: Operation): operation is Extract<Operation, { op: "put" }> & { ttlMs: Millis } {
-  return operation.op === "put" && operation.ttlMs !== undefined && operation.expiresAt === undefined;
+function lacksExpiry(operation: Operation): operation is Extract<Operation, { ttlMs?: Millis }> & { ttlMs: Millis } {
+  const { ttlMs, expiresAt } = lifetimeOf(operation);
+  return ttlMs !== undefined && expiresAt === undefined;
 }

@@ -2,7 +2,7 @@
 
 import { isUint8Array } from "node:util/types";
 import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
-import { addTo } from "../../actors/data/value.js";
+import { isDeletion, isReading, writeOf } from "../../actors/data/operations.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { FileOperation } from "../api/files.js";
@@ -11,7 +11,7 @@ import type { Check, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
 import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
-import { isFileOperation } from "../validation/file-operations.js";
+import { hasField, isFileOperation } from "../validation/file-operations.js";
 import { checkKey } from "../validation/keys.js";
 import { nextAfter } from "../validation/reads.js";
 import { TransactionSize } from "../validation/transaction-size.js";
@@ -57,7 +57,7 @@ export class Draft {
   /** Whether the key exists after these writes. Undefined if they do not touch it. */
   leavesValue(key: string): boolean | undefined {
     const operation = this.#operations.get(key);
-    return operation && operation.op !== "del";
+    return operation && !isDeletion(operation);
   }
 
   get size(): number {
@@ -66,7 +66,7 @@ export class Draft {
 
   operations(): Operation[] {
     const keys = [...this.#operations.values()].map((operation): Operation => {
-      return shownEntry(operation.op === "put" ? { ...operation, value: decodeValue(operation.value) } : operation);
+      return shownEntry("value" in operation ? { ...operation, value: decodeValue(operation.value) } : operation);
     });
     return [...keys, ...this.#files.values()];
   }
@@ -83,7 +83,7 @@ export class Draft {
   /** Whether the new value of a key is known without reading it. */
   settles(key: string): boolean {
     const operation = this.#operations.get(key);
-    return operation !== undefined && operation.op !== "add";
+    return operation !== undefined && !isReading(operation);
   }
 
   /** The value of a key after these writes. */
@@ -114,7 +114,7 @@ export class Draft {
 
   /** What stands in place of its value where only keys are read. */
   #nothingAt(key: string): null | undefined {
-    return this.#operations.get(key)?.op === "del" ? undefined : null;
+    return this.leavesValue(key) === false ? undefined : null;
   }
 }
 
@@ -129,7 +129,7 @@ function asArguments<T>(check: () => T): T {
 /** Stands for a file operation in the size of a transaction. The commit counts its row, which is somewhat larger. */
 function weighed(operation: FileOperation | undefined): CoreOperation | undefined {
   if (!operation) return undefined;
-  const content = operation.op === "writeFile" ? operation.content : "";
+  const content = hasField(operation, "content") ? operation.content : "";
   return {
     op: "put",
     key: String(operation.path),
@@ -137,25 +137,16 @@ function weighed(operation: FileOperation | undefined): CoreOperation | undefine
   };
 }
 
+/** Merges two operations on one key. */
 function after(before: KeyOperation, next: KeyOperation): KeyOperation {
-  if (next.op !== "add") return next;
-  if (before.op === "add") return { ...next, delta: Number(sum(String(before.delta), next.delta)) };
-  return { op: "put", key: next.key, value: sum(before.op === "put" ? before.value : undefined, next.delta) };
+  if (!isReading(next)) return next;
+  // Only sums can be merged without the stored value. Another kind that reads does not compile here until it has a rule.
+  if (isReading(before)) return { ...next, delta: Number(resolve(next, String(before.delta))) };
+  return { op: "put", key: next.key, value: resolve(next, resolve(before, undefined)) as CoreValue };
 }
 
 function resolve(operation: KeyOperation, stored: CoreValue | undefined): CoreValue | undefined {
-  switch (operation.op) {
-    case "put":
-      return operation.value;
-    case "add":
-      return sum(stored, operation.delta);
-    case "del":
-      return undefined;
-  }
-}
-
-function sum(value: CoreValue | undefined, delta: number): string {
-  const result = addTo(value, delta);
-  if (typeof result === "string") return result;
-  throw new AyesError(result.code === "not-a-number" ? "not-a-number" : "out-of-range", result.detail);
+  const write = writeOf(operation, "", () => stored);
+  if ("code" in write) throw new AyesError(write.code, write.detail);
+  return write.value;
 }

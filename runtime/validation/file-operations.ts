@@ -1,10 +1,11 @@
 /** Checks operations and checks on files, and turns them into the form of the core and back. */
 
-import { type FileRow, fileKey, pathIn } from "../../actors/data/file.js";
+import { type FileRow, fileKey, pathIn, type RowOperation } from "../../actors/data/file.js";
 import type { Check as CoreCheck, ClientOperation as CoreOperation, Key } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { FileCheck, FileOperation } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
+import type { Operation } from "../api/operations.js";
 import { type Content, describedBy, inlineContent } from "../encoding/file-contents.js";
 import { mustBe, requireWellFormed } from "./expectations.js";
 import { checkPath } from "./file-paths.js";
@@ -34,6 +35,14 @@ export function isFileOperation<Other extends { op?: unknown }>(
   return isFileOperationName(operation.op);
 }
 
+/** Whether this is an operation on a file whose kind carries a content, or names another file as its source. */
+export function hasField<Name extends "content" | "source">(
+  operation: Operation,
+  name: Name,
+): operation is Extract<FileOperation, Record<Name, unknown>> {
+  return isFileOperation(operation) && FILE_OPERATION_FIELDS[operation.op].includes(name);
+}
+
 export function isFileOperationName(op: unknown): op is FileOperation["op"] {
   return typeof op === "string" && Object.hasOwn(FILE_OPERATION_FIELDS, op);
 }
@@ -44,7 +53,7 @@ export function checkFileOperation(
   record: Record<string, unknown>,
   name: string,
   contentOf: ContentOf,
-): CoreOperation {
+): RowOperation {
   const path = checkPath(record.path, `${name}.path`);
   const key = fileKey(path);
   switch (op) {
@@ -84,9 +93,12 @@ export function checkType(type: unknown, name = "type"): string {
 /** An operation of the core as programs write it, without staged bytes. */
 export function shownOperation(operation: CoreOperation): FileOperation | undefined {
   const path = pathIn(operation.key);
-  if (path === undefined) return undefined;
+  return path === undefined ? undefined : shownAt(path, operation as RowOperation);
+}
+
+function shownAt(path: string, operation: RowOperation): FileOperation {
   if (operation.op === "copy") return { op: "copyFile", path, source: pathIn(operation.source) ?? "" };
-  if (operation.op !== "put") return { op: "deleteFile", path };
+  if (operation.op === "del") return { op: "deleteFile", path };
   const { size, digest, type, modified, mode, inline } = JSON.parse(String(operation.value)) as FileRow;
   return {
     op: "writeFile",

@@ -1,5 +1,6 @@
 /** Adds up the size of a transaction entry by entry, so that one beyond the limit is refused before all of it is in memory. */
 
+import { payloadOf } from "../../actors/data/operations.js";
 import type { Check, ClientOperation } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
@@ -34,7 +35,8 @@ function operationsIn(entry: Entry | undefined): number {
 function bytesOf(entry: Entry | undefined): number {
   if (!entry) return 0;
   const key = "key" in entry ? entry.key : `${entry.range.start ?? ""}${entry.range.end ?? ""}`;
-  return Buffer.byteLength(key) + ("value" in entry ? Buffer.byteLength(entry.value) : 0);
+  const value = "op" in entry ? payloadOf(entry) : "value" in entry ? entry.value : undefined;
+  return Buffer.byteLength(key) + (value === undefined ? 0 : Buffer.byteLength(value));
 }
 
 function tooLarge(total: number, overhead: number): AyesError {

@@ -1,6 +1,8 @@
 /** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
 
 import { poll } from "../../cli/terminal/polling.js";
+import type { Value } from "../../runtime/api/operations.js";
+import type { KeyOperation } from "../../runtime/api/store.js";
 import { openCluster } from "../../runtime/engines/cluster/open.js";
 import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
@@ -77,6 +79,27 @@ const codeOf = (ending: Promise<object>) =>
     (error) => error.code,
   );
 
+/** What an operation makes of a key. An undefined value is an absent key, and `code` is the reason for an abort. */
+type Case<Of> = { fields: Omit<Of, "op" | "key">; before: Value | undefined; after: Value | undefined; code?: string };
+
+/** A new kind of operation does not compile without a case, so every engine has to show what it does with that kind. */
+const CASES: { [Of in KeyOperation as Of["op"]]: [Case<Of>, ...Case<Of>[]] } = {
+  put: [
+    { fields: { value: "new" }, before: undefined, after: "new" },
+    { fields: { value: Uint8Array.of(0, 255) }, before: 1, after: Uint8Array.of(0, 255) },
+  ],
+  del: [
+    { fields: {}, before: undefined, after: undefined },
+    { fields: {}, before: 1, after: undefined },
+  ],
+  add: [
+    { fields: { delta: 2 }, before: undefined, after: 2 },
+    { fields: { delta: -2 }, before: 5, after: 3 },
+    { fields: { delta: 1 }, before: "text", after: "text", code: "not-a-number" },
+    { fields: { delta: 1 }, before: Number.MAX_SAFE_INTEGER, after: Number.MAX_SAFE_INTEGER, code: "out-of-range" },
+  ],
+};
+
 const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   "transact commits all operations or none": async (t, engine) => {
     const { outcome, txn } = await engine.transact([put("a/1", 1), put("a/2", 2)]);
@@ -85,6 +108,31 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     const failed = await engine.transact([put("a/1", 3), put("a/3", 3)], { checks: [{ key: "a/2", is: "absent" }] });
     t.match(failed, { outcome: "aborted", why: { code: "check-failed", key: "a/2" } });
     t.strictSame(await valuesOf(engine, "a/1", "a/2", "a/3"), [1, 2, undefined]);
+  },
+
+  "each kind of operation has the same result in every engine": async (t, engine) => {
+    const cases = Object.entries(CASES).flatMap(([op, cases]) => cases.map((one) => ({ op, ...one })));
+    // PostgreSQL computes results in a stored function, unless the transaction also changes a file.
+    for (const others of [[], [{ op: "deleteFile", path: "absent" }]] as const) {
+      const keys = cases.map((_, index) => `kinds/${others.length}/${index}`);
+      await engine.transact(
+        cases.flatMap(({ before: value }, index) =>
+          value === undefined ? [] : { op: "put", key: `${keys[index]}`, value },
+        ),
+      );
+      for (const [index, { op, fields, code }] of cases.entries()) {
+        const operation = { op, key: keys[index], ...fields } as KeyOperation;
+        const why = { code, key: operation.key };
+        t.match(
+          await engine.transact([operation, ...others]),
+          code ? { outcome: "aborted", why } : { outcome: "committed" },
+        );
+      }
+      t.strictSame(
+        await valuesOf(engine, ...keys),
+        cases.map(({ after }) => after),
+      );
+    }
   },
 
   "snapshot reads keys and ranges together, and checks earlier reads": async (t, engine) => {

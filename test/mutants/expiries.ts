@@ -18,8 +18,8 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: BALLOT,
-        find: "? operation.expiresAt :",
-        put: "? operation.ttlMs && Math.ceil(env.now + operation.ttlMs) :",
+        find: "const { expiresAt } = lifetimeOf(operation);",
+        put: "const expiresAt = operation.ttlMs && Math.ceil(env.now + operation.ttlMs);",
       },
     ],
   },

@@ -113,7 +113,7 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   {
     name: "files: the source of a copy is not locked",
     test: GOLDEN,
-    patches: [{ file: BALLOT, find: "[operation.source, ...folders]", put: "folders" }],
+    patches: [{ file: BALLOT, find: "[source, ...folders]", put: "folders" }],
   },
   {
     name: "files: a digest is not checked on read",

@@ -157,8 +157,8 @@ export const READS: readonly Mutant[] = [
     patches: [
       {
         file: "actors/vote.js",
-        find: "return { key, value: operation.value, version };",
-        put: 'return { key, value: operation.value, version: env.read(key) ? version : "new" };',
+        find: "writeOf(operation, txn, read)",
+        put: 'writeOf(operation, operation.op !== "put" || sight.read(operation.key) ? txn : "new", read)',
       },
     ],
   },

@@ -2,6 +2,7 @@
 
 import { type RouteConfig, z } from "@hono/zod-openapi";
 import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, LIMITS } from "../../../runtime/api/limits.js";
+import type { Operation as ApiOperation } from "../../../runtime/api/operations.js";
 import { grouped, inUnits } from "../../../runtime/support/text.js";
 
 /** Descriptions by the `operationId` of their routes, which are in the file of the same name in `runtime/server/http/routes`. */
@@ -83,38 +84,37 @@ export const Mode = z
 export const Digest = z.string().describe("SHA-256 in hexadecimal.");
 export const Staged = z.object({ staged: z.string(), size: Size, digest: Digest }).openapi("Staged");
 
-export const Operation = z
-  .union([
-    z.object({
-      op: z.literal("put"),
-      key: Key,
-      value: Json.optional(),
-      bytes: Bytes.optional(),
-      ttlMs: Ttl.optional(),
-      expiresAt: z
-        .int()
-        .min(1)
-        .optional()
-        .describe("When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs."),
-    }),
-    z.object({ op: z.literal("del"), key: Key }),
-    z.object({ op: z.literal("add"), key: Key, delta: z.int() }),
-    z.object({
-      op: z.literal("writeFile"),
-      path: Path,
-      content: z.union([z.string(), Staged]).optional().describe("A string, or the response of POST /v1/contents."),
-      bytes: z
-        .string()
-        .optional()
-        .describe(`At most ${inUnits(LIMITS.inlineBytes)} of binary data in base64. An alternative to content.`),
-      type: z.string().optional().describe("The file's content type."),
-      modifiedAt: z.int().optional().describe("Milliseconds since the Unix epoch. Default: now."),
-      mode: Mode.optional(),
-    }),
-    z.object({ op: z.literal("copyFile"), path: Path, source: Path }),
-    z.object({ op: z.literal("deleteFile"), path: Path }),
-  ])
-  .openapi("Operation");
+const OPERATION_KINDS = {
+  put: z.object({
+    op: z.literal("put"),
+    key: Key,
+    value: Json.optional(),
+    bytes: Bytes.optional(),
+    ttlMs: Ttl.optional(),
+    expiresAt: z
+      .int()
+      .min(1)
+      .optional()
+      .describe("When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs."),
+  }),
+  del: z.object({ op: z.literal("del"), key: Key }),
+  add: z.object({ op: z.literal("add"), key: Key, delta: z.int() }),
+  writeFile: z.object({
+    op: z.literal("writeFile"),
+    path: Path,
+    content: z.union([z.string(), Staged]).optional().describe("A string, or the response of POST /v1/contents."),
+    bytes: z
+      .string()
+      .optional()
+      .describe(`At most ${inUnits(LIMITS.inlineBytes)} of binary data in base64. An alternative to content.`),
+    type: z.string().optional().describe("The file's content type."),
+    modifiedAt: z.int().optional().describe("Milliseconds since the Unix epoch. Default: now."),
+    mode: Mode.optional(),
+  }),
+  copyFile: z.object({ op: z.literal("copyFile"), path: Path, source: Path }),
+  deleteFile: z.object({ op: z.literal("deleteFile"), path: Path }),
+} satisfies { [Name in ApiOperation["op"]]: z.ZodType<{ op: Name }> };
+export const Operation = z.union(Object.values(OPERATION_KINDS)).openapi("Operation");
 export const Check = z
   .union([
     z.object({ key: Key, is: z.enum(["exists", "absent"]) }),

@@ -13,6 +13,7 @@ import { newId } from "../../../runtime/encoding/ids.js";
 import { retryBackoffMs } from "../../../runtime/engines/retries.js";
 import { pauseKey } from "../../../runtime/jobs/keys/layout.js";
 import { importRuleFor, pausedText } from "../../../runtime/uploads/copies.js";
+import { hasField } from "../../../runtime/validation/file-operations.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { type Asked, askedBy, type LargeFile } from "./line.js";
@@ -134,7 +135,7 @@ export class Importer {
     const weight = this.#weightOf(operation);
     const isFull = this.#weight + weight > most || this.#characters + characters > size;
     // Each may stand in a transaction once, and a copy is made of what is committed.
-    if (isFull || this.#subjects.has(subject) || operation.op === "copyFile") await this.#flush(this.#number - 1);
+    if (isFull || this.#subjects.has(subject) || hasField(operation, "source")) await this.#flush(this.#number - 1);
     if (expired) this.imported.expired += 1;
     else {
       this.#batch.push(operation);

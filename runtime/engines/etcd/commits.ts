@@ -13,6 +13,7 @@ import { shownWhy } from "../../encoding/user-keys.js";
 import type { Answer, EtcdClient } from "../../network/etcd/client.js";
 import type { Action, Condition, EtcdEntry } from "../../network/etcd/messages.js";
 import { committedText, decisionIn } from "../../participants/database/decision-rows.js";
+import { keysToRead } from "../files/layout.js";
 import type { FileTransaction } from "../files/vote.js";
 import { etcdRecord, idReused, RETENTION_MS } from "../idempotency.js";
 import { Forgetting } from "./decision-cleanup.js";
@@ -235,20 +236,20 @@ export class EtcdCommits {
     return this.#send(named, [...conditions, ...guards], steps);
   }
 
-  /** The checks as conditions, and that keys to which it adds have not changed. Reads what is not known. */
+  /** The checks as conditions, and that the keys which its operations read have not changed. Reads what is not known. */
   async #conditionsFor(
     { operations, checks, isAgain, until }: Named,
     seen: Map<string, Stored | undefined>,
   ): Promise<Condition[] | Why | undefined> {
     const { known, moments, history } = this.#parts;
     if (checks.length > 0) await history.confirm();
-    const sums = operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
-    const conditions = sums.length === 0 && !isAgain ? known.conditions(checks) : undefined;
+    const keys = keysToRead(operations);
+    const conditions = keys.length === 0 && !isAgain ? known.conditions(checks) : undefined;
     if (conditions) return conditions;
-    const { values, flaw, unchanged } = await moments.read({ keys: sums, ranges: [], checks, withinMs: restOf(until) });
+    const { values, flaw, unchanged } = await moments.read({ keys, ranges: [], checks, withinMs: restOf(until) });
     if (flaw) return shownWhy({ code: "check-failed", ...flaw });
-    for (const [index, key] of sums.entries()) seen.set(key, values[index]);
-    return known.conditions([...unchanged, ...sums.map((key) => unchangedAt(key, seen.get(key)))]);
+    for (const [index, key] of keys.entries()) seen.set(key, values[index]);
+    return known.conditions([...unchanged, ...keys.map((key) => unchangedAt(key, seen.get(key)))]);
   }
 
   async #send(named: Named, conditions: readonly Condition[], steps: Action[]): Promise<Tried> {

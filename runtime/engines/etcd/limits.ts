@@ -1,8 +1,10 @@
 /** Refuses what etcd cannot do in one transaction, before any store has promised. */
 
 import { pathIn } from "../../../actors/data/file.js";
+import { isDeletion, payloadOf } from "../../../actors/data/operations.js";
 import { AyesError } from "../../api/errors.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
+import { keysToRead } from "../files/layout.js";
 
 /** Conditions, and steps, that etcd takes in one transaction. */
 export const STEPS_MOST = 128;
@@ -11,10 +13,10 @@ const BYTES_MOST = 1_500 * 1024;
 
 export function requireFit({ operations, checks }: Pick<CheckedTransaction, "operations" | "checks">): void {
   // The outcome is one more step.
-  const steps = 1 + operations.reduce((sum, { op }) => sum + (op === "del" ? 2 : 1), 0);
-  // The program's own entry and that of the outcome are two more; an `add` is checked, too.
-  const sums = operations.filter(({ op }) => op === "add").length;
-  const conditions = 2 + sums + checks.reduce((sum, { is }) => sum + (is === "rangeUnchanged" ? 2 : 1), 0);
+  const steps = 1 + operations.reduce((sum, operation) => sum + (isDeletion(operation) ? 2 : 1), 0);
+  // The program's own entry and that of the outcome are two more; a key that an operation reads is checked, too.
+  const reads = keysToRead(operations).length;
+  const conditions = 2 + reads + checks.reduce((sum, { is }) => sum + (is === "rangeUnchanged" ? 2 : 1), 0);
   if (Math.max(steps, conditions) > STEPS_MOST) {
     const detail = `the transaction needs ${steps} operations and ${conditions} comparisons, and etcd allows ${STEPS_MOST} of each`;
     const ofFiles = operations.some(({ key }) => pathIn(key) !== undefined) ? ", and a file up to six times" : "";
@@ -27,7 +29,7 @@ export function requireFit({ operations, checks }: Pick<CheckedTransaction, "ope
 }
 
 function sizeOf(operation: CheckedTransaction["operations"][number]): number {
-  const value = "value" in operation ? operation.value : "";
+  const value = payloadOf(operation) ?? "";
   const bytes = typeof value === "string" ? Buffer.byteLength(value) : Math.ceil((value.length * 4) / 3);
   return bytes + 2 * Buffer.byteLength(operation.key) + 100;
 }

@@ -1,7 +1,7 @@
 /** Turns the operations of a transaction into steps of etcd. */
 
 import { isHiddenKey } from "../../../actors/data/key-order.js";
-import { addTo } from "../../../actors/data/value.js";
+import { lifetimeOf, writeOf } from "../../../actors/data/operations.js";
 import type { ClientOperation, Stored, TxnId, Why } from "../../../actors/transaction.js";
 import type { EtcdClient } from "../../network/etcd/client.js";
 import type { Action } from "../../network/etcd/messages.js";
@@ -9,7 +9,7 @@ import { DELETED, entryOf } from "./key-layout.js";
 import { grantLease, type LastingLease, SharedLeases } from "./leases.js";
 import { valueText } from "./values.js";
 
-/** `begunAt`: from when keys live, by the clock here. `seen`: the keys to which it adds. `leases`: of keys that expire, by when they do, for all tries. */
+/** `begunAt`: from when keys live, by the clock here. `seen`: the keys that its operations read. `leases`: of keys that expire, by when they do, for all tries. */
 export type Writing = {
   txn: TxnId;
   begunAt: number;
@@ -34,19 +34,20 @@ export class Steps {
   async of({ txn, begunAt, operations, seen, leases }: Writing): Promise<Action[] | Why> {
     const steps: Action[] = [];
     for (const operation of operations) {
-      const { key } = operation;
-      if (operation.op === "del") {
+      const write = writeOf(operation, txn, (key) => seen.get(key)?.value);
+      if ("code" in write) return write;
+      const { key, value } = write;
+      if (value === undefined) {
         const lease = await this.#marked.get();
         steps.push({ remove: entryOf(key) }, { put: DELETED + key, value: txn, lease });
-      } else if (operation.op === "add") {
-        const sum = addTo(seen.get(key)?.value, operation.delta);
-        if (typeof sum !== "string") return { ...sum, key };
-        steps.push({ put: entryOf(key), value: valueText(txn, sum) });
-      } else if (operation.op === "put") {
+      } else {
         const expiresAt = expiryIn(operation, begunAt);
         const lease = expiresAt === undefined ? undefined : await this.#leaseOf(key, expiresAt, leases);
-        const value = valueText(txn, operation.value, expiresAt);
-        steps.push({ put: entryOf(key), value, ...(lease !== undefined && { lease }) });
+        steps.push({
+          put: entryOf(key),
+          value: valueText(txn, value, expiresAt),
+          ...(lease !== undefined && { lease }),
+        });
       }
     }
     return steps;
@@ -73,6 +74,6 @@ export class Steps {
 
 /** When a key that is written expires, if it does. */
 export function expiryIn(operation: ClientOperation, begunAt: number): number | undefined {
-  if (operation.op !== "put") return undefined;
-  return operation.ttlMs === undefined ? operation.expiresAt : begunAt + operation.ttlMs;
+  const { ttlMs, expiresAt } = lifetimeOf(operation);
+  return ttlMs === undefined ? expiresAt : begunAt + ttlMs;
 }

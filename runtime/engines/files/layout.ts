@@ -11,8 +11,9 @@
  * None of these keys appears in the change feed, so the watches of releases without files cannot see them either.
  */
 
-import type { FileRow } from "../../../actors/data/file.js";
+import { type FileRow, pathIn } from "../../../actors/data/file.js";
 import { isHiddenKey, isOwnKey, OWN, prefixRange, type RangeQuery } from "../../../actors/data/key-order.js";
+import { keyReadBy } from "../../../actors/data/operations.js";
 import type { Page } from "../../../actors/message.js";
 import type { ClientOperation, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { UPLOAD_IDLE_MS } from "../../api/limits.js";
@@ -35,6 +36,16 @@ export type ReadKeys = (
 /** Whether this is the row of a file or a key of an upload. */
 export function belongsToFiles(key: Key): boolean {
   return isOwnKey(key) && !isHiddenKey(key);
+}
+
+/** The keys whose values an engine must read for these operations. `FileVote` does the reads for files. */
+export function keysToRead(operations: readonly ClientOperation[]): Key[] {
+  const keys: Key[] = [];
+  for (const operation of operations) {
+    const key = keyReadBy(operation);
+    if (key !== undefined && pathIn(operation.key) === undefined) keys.push(key);
+  }
+  return keys;
 }
 
 export function chunkKey(upload: string, index: number): Key {

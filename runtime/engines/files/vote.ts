@@ -2,6 +2,7 @@
 
 import { folderKeys, markKey, obstacleTo, pathIn } from "../../../actors/data/file.js";
 import { prefixRange, type RangeQuery } from "../../../actors/data/key-order.js";
+import { isDeletion, keyReadBy, writeOf } from "../../../actors/data/operations.js";
 import type { ClientOperation, Entry, Key, Stored, Why, Write } from "../../../actors/transaction.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { TransactionSize } from "../../validation/transaction-size.js";
@@ -28,8 +29,8 @@ export class FileVote {
   constructor(operations: readonly ClientOperation[], staged: ReadonlyMap<string, StagedUpload>) {
     this.#operations = operations.filter(({ key }) => pathIn(key) !== undefined);
     this.#staged = staged;
-    this.#sources = new Set(operations.flatMap((operation) => (operation.op === "copy" ? [operation.source] : [])));
-    const folders = this.#operations.flatMap(({ op, key }) => (op === "del" ? [] : folderKeys(key)));
+    this.#sources = new Set(this.#operations.flatMap((operation) => keyReadBy(operation) ?? []));
+    const folders = this.#operations.flatMap((operation) => (isDeletion(operation) ? [] : folderKeys(operation.key)));
     this.locks = {
       written: [...this.#operations.map(({ key }) => key), ...this.#earlier.map(({ upload }) => HEADERS + upload)],
       read: [...new Set([...this.#sources, ...folders])],
@@ -54,9 +55,9 @@ export class FileVote {
       (!countsChunks || seen.lists.get(chunksOf(one.upload).start)?.length === countOf(one));
     const writes: Write[] = [];
     for (const operation of this.#operations) {
-      const value = this.#rowAfter(operation, seen, isComplete);
-      if (typeof value === "object") return value;
-      writes.push({ key: operation.key, value, version: "" });
+      const write = this.#rowAfter(operation, seen, isComplete);
+      if ("code" in write) return write;
+      writes.push(write);
     }
     const file = obstacleTo(writes, {
       read: (key) => seen.values.get(key),
@@ -66,20 +67,17 @@ export class FileVote {
     return [...all.filter(({ key }) => pathIn(key) === undefined), ...this.#withMarks(writes, seen)];
   }
 
-  #rowAfter(
-    operation: ClientOperation,
-    seen: Seen,
-    isComplete: (one: StagedUpload) => boolean,
-  ): string | Why | undefined {
-    if (operation.op === "copy") {
-      const source = seen.values.get(operation.source);
-      return source ? String(source.value) : { code: "not-found", key: operation.source };
-    }
-    if (operation.op !== "put") return undefined;
+  #rowAfter(operation: ClientOperation, seen: Seen, isComplete: (one: StagedUpload) => boolean): Write | Why {
+    const write = writeOf(operation, "", (key) => seen.values.get(key)?.value);
+    // Only a put brings a new row, which still lacks its date and its upload.
+    if ("code" in write || operation.op !== "put") return write;
     const row = JSON.parse(String(operation.value)) as StoredRow;
     const staged = row.chunks === undefined ? undefined : this.#staged.get(row.digest);
     if (staged && !staged.isInBranch && !isComplete(staged)) return { code: "no-content", key: operation.key };
-    return JSON.stringify({ ...row, modified: row.modified ?? Date.now(), upload: staged?.upload });
+    return {
+      ...write,
+      value: JSON.stringify({ ...row, modified: row.modified ?? Date.now(), upload: staged?.upload }),
+    };
   }
 
   #withMarks(writes: readonly Write[], { uploads }: Seen): ClientOperation[] {
@@ -103,10 +101,10 @@ export class FileVote {
   /** Asks for one more file below each new file than the transaction deletes there. */
   #folderRanges(): RangeQuery[] {
     const deleted = new Map<Key, number>();
-    for (const { op, key } of this.#operations) {
-      if (op === "del") for (const folder of folderKeys(key)) deleted.set(folder, (deleted.get(folder) ?? 0) + 1);
+    for (const { key } of this.#operations.filter(isDeletion)) {
+      for (const folder of folderKeys(key)) deleted.set(folder, (deleted.get(folder) ?? 0) + 1);
     }
-    const written = this.#operations.filter(({ op }) => op !== "del");
+    const written = this.#operations.filter((operation) => !isDeletion(operation));
     return written.map(({ key }) => firstKeys(prefixRange(`${key}/`), (deleted.get(key) ?? 0) + 1));
   }
 

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isOwnKey } from "../../../actors/data/key-order.js";
+import { lifetimeOf } from "../../../actors/data/operations.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../api/operations.js";
@@ -379,7 +380,7 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart,
     },
     committed: () => {
       if (part.operations.some(({ key }) => mayBeWatched(key))) changes.news.note();
-      for (const operation of part.operations) if ("ttlMs" in operation) maintenance.wake(operation.ttlMs ?? 0);
+      for (const { ttlMs } of part.operations.map(lifetimeOf)) if (ttlMs !== undefined) maintenance.wake(ttlMs);
       return numbered === undefined
         ? undefined
         : textOf(member.scope ?? "", { number: numbered, mark: markOf(part.txn), beyond: [] });

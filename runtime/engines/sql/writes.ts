@@ -5,7 +5,7 @@
 
 import { pathIn } from "../../../actors/data/file.js";
 import { isOwnKey } from "../../../actors/data/key-order.js";
-import { addTo } from "../../../actors/data/value.js";
+import { isReading, lifetimeOf, writeOf } from "../../../actors/data/operations.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
@@ -15,7 +15,7 @@ import type { Closing, KeyBranch, KeyTables, Locks, WrittenKey } from "../../par
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import { requireRoom } from "../../participants/database/statements.js";
-import { belongsToFiles, HEADERS, type ReadKeys } from "../files/layout.js";
+import { belongsToFiles, HEADERS, keysToRead, type ReadKeys } from "../files/layout.js";
 import type { FileVote } from "../files/vote.js";
 import type { KeyReader } from "./reads.js";
 
@@ -62,20 +62,18 @@ export class KeyWriter {
     const locks = locksOf(part);
     const { write: stored } = this.#tables;
     if (part.files) return this.#enterWithFiles(branch, part, part.files, locks, numbered);
-    // The stored function adds all that it writes to the change feed.
-    const write = locks.isAlone || operations.some(({ key }) => belongsToFiles(key)) ? undefined : stored;
-    const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
+    const write = locks.isAlone || !operations.every(fitsStoredFunction) ? undefined : stored;
+    const keys = write ? [] : keysToRead(operations);
     const append = (first: readonly Statement[], needed?: Locks, seen?: Seen): void => {
       if (operations.length === 0) return this.#appendRows(branch, first, part.rows, needed);
-      const written = operations.map(writtenBy);
-      const closing = write?.(part.txn, written, needed);
+      const closing = write?.(part.txn, operations.map(forStoredFunction), needed);
       const last: Closing | Statement[] = closing
         ? (decision) => [...first, ...closing(decision), ...rows]
-        : this.#fitting([...first, ...this.#statements(part.txn, summed(written, seen), needed), ...rows]);
+        : this.#fitting([...first, ...this.#statements(part.txn, operations, seen, needed), ...rows]);
       branch.append(last, ([row]) => numbered(Number(row?.[0])));
     };
-    const blind = added.length > 0 || once ? undefined : this.#blindChecks(checks, locks);
-    if (!blind) return this.#read(branch, part, added, locks).then((seen) => append([], undefined, seen));
+    const blind = keys.length > 0 || once ? undefined : this.#blindChecks(checks, locks);
+    if (!blind) return this.#read(branch, part, keys, locks).then((seen) => append([], undefined, seen));
     append([...(part.rows?.guards ?? []), ...blind], blind.length === 0 ? locks : undefined);
     return undefined;
   }
@@ -87,8 +85,7 @@ export class KeyWriter {
     locks: Locks,
     numbered: (number: number) => void,
   ): Promise<void> {
-    const added = part.operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
-    const seen = await this.#read(branch, part, added, locks);
+    const seen = await this.#read(branch, part, keysToRead(part.operations), locks);
     const read: ReadKeys = (keys, ranges) =>
       this.#reader.readLocked({ keys, ranges, checks: [] }, [], (texts) => branch.ask(texts));
     const operations = await files.cast(part.operations, read, true);
@@ -96,7 +93,7 @@ export class KeyWriter {
     // Only the vote finds the headers of the replaced files. Marks need no locks, because the rows of their files are locked.
     const headers = locks.isAlone ? [] : operations.map(({ key }) => key).filter((key) => key.startsWith(HEADERS));
     const more = headers.length > 0 ? { written: headers, read: [], isAlone: false } : undefined;
-    const statements = this.#statements(part.txn, summed(operations.map(writtenBy), seen), more);
+    const statements = this.#statements(part.txn, operations, seen, more);
     branch.append(this.#fitting([...statements, ...(part.rows?.statements ?? [])]), ([row]) =>
       numbered(Number(row?.[0])),
     );
@@ -128,8 +125,8 @@ export class KeyWriter {
   }
 
   /** Takes the locks and reads these keys. Throws what the checks and an earlier transaction under its id refuse. */
-  async #read(branch: KeyBranch, { checks, once, rows }: KeyPart, added: readonly Key[], locks: Locks): Promise<Seen> {
-    const keys = once ? [...added, once.key] : added;
+  async #read(branch: KeyBranch, { checks, once, rows }: KeyPart, wanted: readonly Key[], locks: Locks): Promise<Seen> {
+    const keys = once ? [...wanted, once.key] : wanted;
     const { dialect } = this.#tables;
     const asked = new Set([...keys, ...checks.flatMap((check) => ("key" in check ? [check.key] : []))]);
     const both = locks.written.filter((key) => asked.has(key) || pathIn(key) !== undefined);
@@ -157,7 +154,8 @@ export class KeyWriter {
     branch.append([`delete from ${late}`, ...dialect.insertChange(place + CHANGES_TABLE, txn, gone)], () => undefined);
   }
 
-  #statements(txn: string, written: readonly WrittenKey[], locks: Locks | undefined): string[] {
+  #statements(txn: string, operations: readonly ClientOperation[], seen: Seen | undefined, locks?: Locks): string[] {
+    const written = operations.map((operation) => writtenBy(operation, seen));
     const place = this.#place;
     const { dialect } = this.#tables;
     const change = dialect.insertChange(
@@ -195,29 +193,27 @@ function locksOf({ operations, checks, rows, files }: KeyPart): Locks {
   for (const key of rows?.locked ?? []) written.add(key);
   for (const key of files?.locks.written ?? []) written.add(key);
   const read = new Set(checks.flatMap((check) => ("key" in check && !written.has(check.key) ? [check.key] : [])));
-  for (const key of files?.locks.read ?? []) if (!written.has(key)) read.add(key);
+  for (const key of [...keysToRead(operations), ...(files?.locks.read ?? [])]) if (!written.has(key)) read.add(key);
   const isAlone = checks.some(({ is }) => is === "rangeUnchanged") || written.size + read.size > LOCKS_MOST;
   return { written: [...written], read: [...read], isAlone };
 }
 
-function writtenBy(operation: ClientOperation): WrittenKey {
-  const { op, key } = operation;
-  const name = nameOf(key);
-  if (op === "add") return { key, name, delta: operation.delta };
-  if (op !== "put") return { key, name };
-  const { value, ttlMs, expiresAt } = operation;
-  return { key, name, value, ttlMs, expiresAt };
+/** The stored function can compute only sums, and it adds all that it writes to the change feed. */
+function fitsStoredFunction(operation: ClientOperation): boolean {
+  return (operation.op === "add" || !isReading(operation)) && !belongsToFiles(operation.key);
 }
 
-/** The same with sums in place of what is added. */
-function summed(written: readonly WrittenKey[], seen: Seen | undefined): WrittenKey[] {
-  return written.map((one) => {
-    const { key, name, delta } = one;
-    if (delta === undefined) return one;
-    const value = addTo(seen?.get(key)?.value, delta);
-    if (typeof value !== "string") throw refusal({ ...value, key });
-    return { key, name, value };
-  });
+function forStoredFunction(operation: ClientOperation): WrittenKey {
+  const { op, key } = operation;
+  return op === "add" ? { key, name: nameOf(key), delta: operation.delta } : writtenBy(operation, undefined);
+}
+
+/** `seen` must have the key that the operation reads. Throws the reason for an abort. */
+function writtenBy(operation: ClientOperation, seen: Seen | undefined): WrittenKey {
+  const write = writeOf(operation, "", (key) => seen?.get(key)?.value);
+  if ("code" in write) throw refusal(write);
+  const { ttlMs, expiresAt } = lifetimeOf(operation);
+  return { key: write.key, name: nameOf(write.key), value: write.value, ttlMs, expiresAt };
 }
 
 /** A key as people read it. */

@@ -2,6 +2,7 @@
 
 import { fileKey, pathIn } from "../../../actors/data/file.js";
 import type { Operation } from "../../api/operations.js";
+import { hasField } from "../../validation/file-operations.js";
 import { subjectOf } from "./turn-taking.js";
 
 export type Subjects = {
@@ -22,7 +23,7 @@ export function subjectsOf(operations: readonly Operation[]): Subjects {
     if (key === undefined) continue;
     written.push(key);
     folders.push(...foldersOf(key));
-    if (operation.op === "copyFile") sources.push(keyOf(operation.source));
+    if (hasField(operation, "source")) sources.push(keyOf(operation.source));
   }
   return { written, sources, folders };
 }

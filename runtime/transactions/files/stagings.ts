@@ -9,6 +9,7 @@ import type { Source } from "../../encoding/source.js";
 import type { Engine, FunctionFiles } from "../../engines/engine.js";
 import { flawOf } from "../../engines/retries.js";
 import type { Branches } from "../../participants/branches.js";
+import { hasField } from "../../validation/file-operations.js";
 import type { FunctionDeadline } from "../function-deadline.js";
 import { isStaged } from "./files.js";
 import { FunctionSources } from "./function-sources.js";
@@ -84,7 +85,7 @@ export class Stagings {
   store(written: () => readonly Operation[]): Promise<Why | undefined> | undefined {
     if (!this.#store || this.#staged.length === 0) return undefined;
     const ids = written().flatMap((one) =>
-      one.op === "writeFile" && isStaged(one.content) ? [one.content.staged] : [],
+      hasField(one, "content") && isStaged(one.content) ? [one.content.staged] : [],
     );
     return this.#store([...new Set(ids)]).then(
       () => undefined,
@@ -97,7 +98,7 @@ export class Stagings {
     if (this.#firstStagedAt === undefined || asAyesError(error).code !== "no-content") return error;
     const own = new Set(this.#staged.map(({ staged }) => staged));
     const isForeign = (operation: Operation): boolean =>
-      operation.op === "writeFile" && isStaged(operation.content) && !own.has(operation.content.staged);
+      hasField(operation, "content") && isStaged(operation.content) && !own.has(operation.content.staged);
     const mayHaveExpired = performance.now() - this.#firstStagedAt >= UPLOAD_IDLE_MS;
     return mayHaveExpired || operations.some(isForeign) ? error : uploadLost(error);
   }

@@ -1,6 +1,7 @@
 /** Commits several transactions with one prepare record (JOINT1). The rules are in `actors/two-phase/variants/joint-ballot.ts`. */
 
 import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
+import { payloadOf } from "../../../../actors/data/operations.js";
 import { isTimeOrdered } from "../../../../actors/outcomes/forgotten-ids.js";
 import type { Key, Millis, Why } from "../../../../actors/transaction.js";
 import { jointOf, standingOf } from "../../../../actors/two-phase/variants/vote-count.js";
@@ -105,7 +106,7 @@ function isFit({ operations, checks }: Write): boolean {
   let size = 0;
   for (const operation of operations) {
     if (operation.op === "expire" || !isPlain(operation.key)) return false;
-    size += operation.key.length + (operation.op === "put" ? operation.value.length : 0);
+    size += operation.key.length + (payloadOf(operation)?.length ?? 0);
   }
   return size <= SMALL && checks.every((check) => "key" in check && isPlain(check.key));
 }

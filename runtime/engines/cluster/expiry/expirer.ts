@@ -2,6 +2,7 @@
 
 import { dueAt, EXPIRIES, expiryIn, expiryKey, removalId } from "../../../../actors/data/expiry.js";
 import { afterKey } from "../../../../actors/data/key-order.js";
+import { lifetimeOf } from "../../../../actors/data/operations.js";
 import { withExpiry } from "../../../../actors/data/timestamps.js";
 import type { Expire, Key, KeyRange, Millis, NodeId, Operation, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
@@ -86,8 +87,7 @@ export class Expirer {
   /** Takes the stamped operations of a transaction that has committed, or may have. */
   note(operations: readonly Operation[]): void {
     let first = Number.POSITIVE_INFINITY;
-    for (const operation of operations)
-      if (operation.op === "put") first = Math.min(first, operation.expiresAt ?? first);
+    for (const operation of operations) first = Math.min(first, lifetimeOf(operation).expiresAt ?? first);
     this.#rounds.wake(pauseFor(first - this.#options.clock.now()));
   }
 

@@ -79,7 +79,8 @@ function operationText(operation: Operation): string {
       return `add ${operation.delta} to ${key}`;
     case "copy":
       return `copy ${shortened(keyLabel(operation.source), 60)} to ${key}`;
-    default:
+    case "del":
+    case "expire":
       return `delete ${key}`;
   }
 }

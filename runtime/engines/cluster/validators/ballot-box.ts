@@ -6,6 +6,7 @@
  */
 
 import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import { payloadOf } from "../../../../actors/data/operations.js";
 import { type Validator, validatorText } from "../../../../actors/data/validator.js";
 import type { Consider, VerdictReport } from "../../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
@@ -182,8 +183,8 @@ function nameOf(txn: TxnId, node: NodeId): string {
 
 function sizeOf({ operations, checks }: Consider): number {
   let size = 0;
-  for (const entry of [...operations, ...checks]) {
-    size += ("key" in entry ? entry.key.length : 0) + ("value" in entry ? entry.value.length : 0);
-  }
+  for (const operation of operations) size += operation.key.length + (payloadOf(operation)?.length ?? 0);
+  for (const check of checks)
+    size += ("key" in check ? check.key.length : 0) + ("value" in check ? check.value.length : 0);
   return size;
 }

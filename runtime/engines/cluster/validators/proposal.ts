@@ -14,7 +14,7 @@ export function proposalOf({ txn, operations, checks }: Consider, node: NodeId):
     if (operation.op === "expire") return [];
     const onFile = shownOperation(operation);
     if (onFile || operation.op === "copy" || isOwnKey(operation.key)) return onFile ? [onFile] : [];
-    if (operation.op !== "put") return [shownEntry(operation)];
+    if (!("value" in operation)) return [shownEntry(operation)];
     const { op, key, value, ttlMs, expiresAt } = operation;
     const life = ttlMs !== undefined ? { ttlMs } : expiresAt !== undefined && { expiresAt };
     return [shownEntry({ op, key, value: decodeValue(value), ...life })];
