@@ -1,5 +1,6 @@
 /** Checks strict serializability of a run with a known version order: dependencies and real time have no cycle (Adya). */
 
+import { keyReadBy } from "../../../../actors/data/operations.js";
 import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
 import { entryOf } from "../../cached.js";
 import type { History, Reading, Transaction } from "../history.js";
@@ -103,7 +104,10 @@ function aroundExpiries(acts: readonly Act[], evidence: Evidence): [Act, Act][] 
 function readBy({ deed, found }: Act): Key[] {
   if (deed.kind === "reading") return [...found.keys()];
   const checked = deed.checks.flatMap((check) => ("key" in check ? [check.key] : []));
-  return [...checked, ...deed.operations.flatMap(({ op, key }) => (op === "add" ? [key] : []))];
+  return [
+    ...checked,
+    ...deed.operations.flatMap((operation) => (keyReadBy(operation) === operation.key ? [operation.key] : [])),
+  ];
 }
 
 /** The next writers of a key, by the key and its writer. */
