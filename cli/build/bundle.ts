@@ -120,6 +120,8 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
     cwd: FOLDER,
     input,
     platform: "node",
+    // A comment with the path of each module would add 100 kB to the package.
+    experimental: { attachDebugInfo: "none" },
     plugins: [
       ...(hasRealTimers ? [realTimerPromises()] : []),
       dependencies(output),
