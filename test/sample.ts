@@ -1,18 +1,19 @@
 /** Of many similar cases, a run of the tests takes the sample that its seed selects. `npm test -- --every-case` takes all cases. */
 
-import { readTurn, seedOf } from "./turn.js";
-
 /** In the environment of a test file: any value takes all. */
 export const TAKE_ALL = "AYES_TEST_ALL";
 
 export const takesAll: boolean = process.env[TAKE_ALL] !== undefined;
 
-const givenSeed = process.env.AYES_TEST_SEED || String(seedOf(readTurn()));
+/** Any number would do. It is fixed, so that a commit runs the same cases on every machine. */
+const DEFAULT_SEED = "3";
+
+const givenSeed = process.env.AYES_TEST_SEED || DEFAULT_SEED;
 // Tests multiply the seed by their number of rounds, and the random generators use 32 bits of the product.
 if (!/^\d{1,6}$/.test(givenSeed))
   throw new Error(`AYES_TEST_SEED is "${givenSeed}", but it must be an integer from 0 to 999999.`);
 
-/** Selects the samples and the random input of this run. The default is the seed of the gate. */
+/** Selects the samples and the random input of this run. */
 export const seed: number = Number(givenSeed);
 
 type Sampling = {

@@ -17,7 +17,6 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { seed } from "../sample.js";
 import type { Hunt } from "./hunt.js";
 import type { Mutant, Patch } from "./mutants.js";
 
@@ -172,8 +171,8 @@ async function byTest(file: string, only?: string): Promise<Hunt> {
 
 function run(args: string[], extra = {}): Promise<{ output: string; code: number | null }> {
   const { NODE_OPTIONS: _, ...rest } = process.env;
-  // A test that is slow on a busy machine has found nothing. A mutant's copy has no `.ci/turn` to read its default seed from.
-  const env = { AYES_TEST_SEED: String(seed), ...rest, ...extra, TAP_TIMEOUT: "420", TAP_BAIL: "1" };
+  // A test that is slow on a busy machine has found nothing.
+  const env = { ...rest, ...extra, TAP_TIMEOUT: "420", TAP_BAIL: "1" };
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
     let output = "";

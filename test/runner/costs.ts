@@ -8,20 +8,32 @@ import type { Ended } from "./test-file.js";
 export type Cost = Pick<Ended, "file" | "workedMs" | "tookMs">;
 
 const FILES_NAMED = 20;
-const SHORT_LIST = readFileSync(new URL("../../../test/runner/short-suite.txt", import.meta.url), "utf8");
+const SHORT_LIST = listNamed("short-suite.txt");
+const LONG_LIST = listNamed("costs.txt");
 /** The median of fewer files says too little about the speed of the machine. */
 const FEWEST_COMPARED = 20;
-/** A file has outgrown the short suite if it takes this much longer than its line says. Smaller differences are noise. */
+/** A file has outgrown its recorded cost if it takes this much longer. Smaller differences are noise. */
 const TOLERANCE = { factor: 1.5, seconds: 2 };
 
 /** The files of `npm test`, each with its measured processor time in seconds. */
 export const SHORT_SUITE: ReadonlyMap<string, number> = costsIn(SHORT_LIST);
 
+/** The recorded processor time of every file, in seconds. A new file may be missing. */
+export const COSTS: ReadonlyMap<string, number> = costsIn(`${SHORT_LIST}\n${LONG_LIST}`);
+
+/** The expensive files that the gate runs only after a change, each with the beginnings of the paths that it is about. */
+export const SUBJECTS: ReadonlyMap<string, string[]> = new Map(
+  [...LONG_LIST.matchAll(/^ *[\d.]+ +(\S+) (.+)/gm)].map(([, file = "", paths = ""]) => [file, paths.split(" ")]),
+);
+
+/** A commit at which each of those files was known to pass. */
+export const VERIFIED: string = /^verified (\w+)$/m.exec(LONG_LIST)?.[1] ?? "";
+
 /** The files of the short suite that start a cluster. The gate runs them a second time, with late commits. */
 export const SHORT_CLUSTER_FILES: readonly string[] = SHORT_LIST.match(/\S+(?= cluster$)/gm) ?? [];
 
 /** Compares each file with the median file, so that a slow machine gives the same report as a fast one. */
-export function outgrownLines(costs: readonly Cost[], listed = SHORT_SUITE): string[] {
+export function outgrownLines(costs: readonly Cost[], listed = COSTS): string[] {
   const known = costs.flatMap(({ file, workedMs }) => {
     const expected = listed.get(file);
     return expected && workedMs > 0 ? [{ file, expected, found: workedMs / 1000 }] : [];
@@ -33,7 +45,7 @@ export function outgrownLines(costs: readonly Cost[], listed = SHORT_SUITE): str
     .filter(({ expected, found }) => found / slowness > TOLERANCE.factor * expected + TOLERANCE.seconds)
     .map(
       ({ file, expected, found }) =>
-        `OUTGROWN: ${file} costs ${(found / slowness).toFixed(1)} s, but test/runner/short-suite.txt allows for ${expected} s`,
+        `OUTGROWN: ${file} costs ${(found / slowness).toFixed(1)} s, but its line in test/runner says ${expected} s`,
     );
 }
 
@@ -61,6 +73,10 @@ export function costLines(costs: readonly Cost[]): string[] {
     `the ${files.length} most expensive files, with their processor time and their elapsed time:`,
     ...files.map(({ file, workedMs, tookMs }) => `${column(workedMs)}${column(tookMs)}  ${file}`),
   ];
+}
+
+function listNamed(name: string): string {
+  return readFileSync(new URL(`../../../test/runner/${name}`, import.meta.url), "utf8");
 }
 
 function costsIn(list: string): Map<string, number> {

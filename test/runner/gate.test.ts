@@ -1,92 +1,100 @@
 /** The files that `.ci/run` selects, and the versions that run them. */
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { LIBRARIES_NODE } from "../requirements.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
-import { seedOf } from "../turn.js";
-import { SHORT_SUITE } from "./costs.js";
-import { changedSinceRaise, NODES, ONLY_WITH_ALL, type Pass, passesOf } from "./gate.js";
+import { COSTS, SHORT_SUITE, SUBJECTS } from "./costs.js";
+import { NODES, type Pass, passesOf, unaffectedFiles } from "./gate.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-const ALL_FILES = filesBelow(join(ROOT, "test"))
+const FILES = filesBelow(join(ROOT, "test"))
   .filter((path) => path.endsWith(".test.ts"))
   .map((path) => `test/${path}`)
   .sort();
-const FILES = ALL_FILES.filter((file) => !ONLY_WITH_ALL.test(file));
-/** Twelve numbers have every pair of a turn and a version of Node. */
-const NUMBERS = Array.from({ length: 12 }, (_, turn) => turn);
+/** On two cores, this much processor time leaves some of the gate's 50 minutes for the build, and for files whose subjects have changed. */
+const BUDGET_MINUTES = 88;
 
-const gate = (turn: number, changed: string[] = []) =>
-  passesOf(ALL_FILES, { turn, changed: new Set(changed), runsAll: false });
+const [gate, all] = [passesOf(FILES, false), passesOf(FILES, true)];
 const filesOf = (passes: Pass[]) => [...new Set(passes.flatMap(({ files }) => files))].sort();
 const nodesOf = (passes: Pass[], file: string) =>
   passes.filter(({ files, options }) => options.length === 0 && files.includes(file)).map(({ node }) => node);
 const read = (path: string) => readFileSync(join(ROOT, path), "utf8");
 
-t.test("any three consecutive numbers reach every file, and no single number does", async (t) => {
-  for (const turn of NUMBERS) {
-    t.same(filesOf([...gate(turn), ...gate(turn + 1), ...gate(turn + 2)]), FILES, `from ${turn}`);
-    t.ok(filesOf(gate(turn)).length < FILES.length - 100);
-  }
+t.test("the gate runs or counts every file, and its cases follow from the seed", async (t) => {
+  const program = fileURLToPath(new URL("./passes.js", import.meta.url));
+  const list = (seed: string, ...words: string[]) => {
+    const env = { ...process.env, AYES_TEST_SEED: seed };
+    return execFileSync(process.execPath, [program, ...words], { cwd: ROOT, env, encoding: "utf8" });
+  };
+  const filesIn = (passes: string) => [...new Set(passes.match(/test\/\S+/g))];
+  const [plain, leftOut] = [list(""), unaffectedFiles(ROOT)];
+  t.same([...filesIn(plain), ...leftOut].sort(), FILES);
+  t.match(plain, contains(`\n# ${leftOut.length} expensive files wait`));
+  t.not(list("4"), plain, "another seed gives the newest Node other files");
+  t.same(filesIn(list("", "--all")).sort(), FILES);
 });
 
-t.test("a file runs in every gate or in one turn of three, whatever its name", async (t) => {
-  const turns = [0, 1, 2].map((turn) => filesOf(gate(turn)));
-  const countOf = (file: string) => turns.filter((files) => files.includes(file)).length;
-  t.same([...new Set(FILES.map(countOf))].sort(), [1, 3]);
-  t.same(["test/contract/store.test.ts", "test/failover/moving.long.test.ts"].map(countOf), [1, 1]);
+t.test("the files that always run stay within the gate's budget", async (t) => {
+  const always = gate.flatMap(({ files }) => files).filter((file) => !SUBJECTS.has(file));
+  const minutes = always.reduce((sum, file) => sum + (COSTS.get(file) ?? 0) / 60, 0);
+  t.ok(minutes <= BUDGET_MINUTES, `${minutes.toFixed(1)} minutes`);
+  const deleted = [...COSTS.keys()].filter((file) => !FILES.includes(file));
+  t.same(deleted, [], "every file in test/runner/costs.txt exists");
 });
 
-t.test("a file that takes turns meets consecutive seeds, so its samples reach every case", async (t) => {
-  const file = "test/failover/moving.long.test.ts";
-  t.same(NUMBERS.filter((turn) => filesOf(gate(turn)).includes(file)).map(seedOf), [0, 1, 2, 3]);
+t.test("only the 100 most expensive files may wait, and none that guards a promise to our users", async (t) => {
+  const expensive = [...COSTS].sort(([, one], [, other]) => other - one).map(([file]) => file);
+  const mayWait = expensive.slice(0, 100).filter((file) => !/^test\/(crash|contract|releases|formats)\//.test(file));
+  const wrong = [...SUBJECTS.keys()].filter((file) => !mayWait.includes(file));
+  t.same(wrong, []);
+  const missing = [...SUBJECTS.values()].flat().filter((path) => !existsSync(join(ROOT, path)));
+  t.same(missing, [], "every subject exists");
 });
 
-t.test("every gate has the files that guard most, and runs the short suite's clusters with late commits", async (t) => {
-  const places = [
-    "cli/prove/simulation/",
-    "cli/prove/exploration/",
-    "golden/",
-    "storage/",
-    "differential/",
-    "formats/",
-  ];
-  places.push("machines/advice/", "workload/cluster.", "workload/postgres.", "runtime/server/access/");
-  places.push("compat/solutions.", "documents/reference.", "documents/security.");
-  for (const place of places) {
-    const wanted = FILES.filter((file) => file.startsWith(`test/${place}`));
-    const missing = NUMBERS.flatMap((turn) => wanted.filter((file) => !nodesOf(gate(turn), file).length));
-    t.same({ exists: wanted.length > 0, missing }, { exists: true, missing: [] }, place);
-  }
-  for (const turn of NUMBERS) {
-    const late = gate(turn).find(({ options }) => options.includes("--late-commits"));
-    t.ok(late?.files.includes("test/crash/kill.test.ts") && !late.files.includes("test/actors/file.test.ts"));
-  }
+t.test("an expensive file runs when it or its subject has changed, whether or not that is committed", async (t) => {
+  const root = temporaryFolder(t);
+  const git = (...words: string[]) =>
+    execFileSync("git", ["-c", "user.name=A", "-c", "user.email=a@example.com", ...words], {
+      cwd: root,
+      stdio: "pipe",
+    });
+  const commit = () => git("add", ".") && git("commit", "--no-gpg-sign", "--allow-empty", "-m", "a change");
+  const write = (path: string) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), "");
+  };
+  git("init");
+  commit();
+  const verified = String(git("rev-parse", "HEAD")).trim();
+  const [page, grader] = ["test/browser/dashboard.long.test.ts", "test/compat/solutions.long.test.ts"];
+  const waiting = () => [page, grader].filter((file) => unaffectedFiles(root, verified).includes(file));
+  write("runtime/client.ts");
+  t.same(waiting(), [page, grader]);
+  write("cli/dashboard/new.tsx");
+  t.same(waiting(), [grader]);
+  commit();
+  commit();
+  t.same(waiting(), [grader]);
+  write(grader);
+  t.same(waiting(), []);
+  t.same(unaffectedFiles(root, "0123abcd"), [], "without the history, every file runs");
 });
 
-t.test("the oldest and the newest Node run the short suite, and all take turns at contracts and package", async (t) => {
-  for (const turn of NUMBERS) {
-    const passes = gate(turn);
-    const runsOnBoth = (file: string) => [20, 26].every((node) => nodesOf(passes, file).includes(node));
-    t.ok([...SHORT_SUITE.keys(), "test/runtime/participants/database/lent-methods.test.ts"].every(runsOnBoth));
-  }
-  for (const file of FILES.filter((file) => /^test\/(contract|package)\//.test(file))) {
-    const nodes = new Set(NUMBERS.flatMap((turn) => nodesOf(gate(turn), file)));
-    t.same([...nodes].sort(), [20, 22, 24, 26], file);
-  }
+t.test("the gate runs the short suite's clusters with late commits, and the SQLite drivers on two Nodes", async (t) => {
+  const late = gate.find(({ options }) => options.includes("--late-commits"));
+  t.ok(late?.files.includes("test/crash/kill.test.ts") && !late.files.includes("test/actors/file.test.ts"));
+  t.same(nodesOf(gate, "test/runtime/participants/database/lent-methods.test.ts"), [20, 26]);
 });
 
 t.test("no file that needs the newest client libraries runs on a Node that is too old for them", async (t) => {
   const needsThem = (file: string) => file.includes("/examples/projects/") || /HAS_LIBRARIES\b/.test(read(file));
   const files = FILES.filter((file) => !file.startsWith("test/runner/") && needsThem(file));
-  // The number 0 is the turn of Node 20.
-  const passes = [...gate(0, FILES), ...passesOf(FILES, { turn: 0, changed: new Set(), runsAll: true })];
-  const onOldNode = filesOf(passes.filter(({ node }) => node < LIBRARIES_NODE));
+  const onOldNode = filesOf([...gate, ...all].filter(({ node }) => node < LIBRARIES_NODE));
   t.ok(files.length > 30);
   t.same(
     files.filter((file) => onOldNode.includes(file)),
@@ -99,52 +107,14 @@ t.test("the script and the manual name the versions of the passes", async (t) =>
   t.match(read("docs/integrations/tested.md"), contains(`Node ${NODES.slice(0, -1).join(", ")} and ${NODES.at(-1)}`));
 });
 
-t.test("--all runs every file, and the short suite on every version", async (t) => {
-  const program = fileURLToPath(new URL("./passes.js", import.meta.url));
-  const lines = execFileSync(process.execPath, [program, "--all"], { cwd: ROOT, encoding: "utf8" }).trim().split("\n");
-  const passes = lines.map((line) => line.split(" "));
-  t.same([...new Set(passes.slice(0, 2).flatMap((words) => words.slice(2)))].sort(), ALL_FILES);
-  const complete = passes.filter((words) => [...SHORT_SUITE.keys()].every((file) => words.includes(file)));
+t.test("--all adds the other versions, and the model checker's larger bounds", async (t) => {
   t.same(
-    complete.map((words) => words.slice(0, 2).join(" ")),
+    all
+      .filter(({ files }) => [...SHORT_SUITE.keys()].every((file) => files.includes(file)))
+      .map(({ node, postgres }) => `${node} ${postgres}`),
     ["20 debian", "22 debian", "24 newest", "26 newest"],
   );
-});
-
-t.test("a changed file runs outside of its turn", async (t) => {
-  const [resting = ""] = FILES.filter((file) => !filesOf(gate(0)).includes(file));
-  t.same(filesOf(gate(0, [resting, "runtime/client.ts"])), [...filesOf(gate(0)), resting].sort());
-});
-
-t.test("the changes count from the last raise of the number, whether or not they are committed", async (t) => {
-  const root = temporaryFolder(t);
-  const git = (...words: string[]) =>
-    execFileSync("git", ["-c", "user.name=A", "-c", "user.email=a@example.com", ...words], {
-      cwd: root,
-      stdio: "pipe",
-    });
-  const write = (path: string, text = path) => writeFileSync(join(root, path), text);
-  const commit = () => git("add", ".") && git("commit", "--no-gpg-sign", "-m", "a change");
-  const changed = () => [...changedSinceRaise(root)].sort();
-  git("init");
-  mkdirSync(join(root, ".ci"));
-  write(".ci/turn", "1");
-  commit();
-  write("earlier");
-  commit();
-  write(".ci/turn", "2");
-  write("with-the-raise");
-  t.same(changed(), [".ci/turn", "with-the-raise"]);
-  commit();
-  t.same(changed(), [".ci/turn", "with-the-raise"]);
-  write("later");
-  commit();
-  write("untracked");
-  t.same(changed(), [".ci/turn", "later", "untracked", "with-the-raise"]);
-
-  const clone = join(temporaryFolder(t), "clone");
-  git("clone", "--depth=1", pathToFileURL(root).href, clone);
-  t.throws(() => changedSinceRaise(clone), /git fetch --unshallow/);
-  git("-C", clone, "fetch", "--unshallow");
-  t.same([...changedSinceRaise(clone)].sort(), [".ci/turn", "later", "with-the-raise"], "the advice works");
+  t.same(nodesOf(all, "test/contract/store.test.ts"), [20, 26]);
+  const deep = all.find(({ options }) => options.includes("--every-case"));
+  t.ok(deep?.files.includes("test/cli/prove/exploration/requests.long.test.ts"));
 });

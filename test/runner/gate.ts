@@ -1,27 +1,17 @@
 /** Decides which files `.ci/run` runs, and with which versions of Node and PostgreSQL. README.md states the rules. */
 
-import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { spawnSync } from "node:child_process";
 import { LIBRARIES_NODE } from "../requirements.js";
-import { TURN_FILE, TURNS } from "../turn.js";
-import { SHORT_CLUSTER_FILES, SHORT_SUITE } from "./costs.js";
+import { sample } from "../sample.js";
+import { SHORT_CLUSTER_FILES, SHORT_SUITE, SUBJECTS, VERIFIED } from "./costs.js";
 
-/** The supported major versions, oldest first. Their count must share no factor with `TURNS`, so that each meets every turn. */
+/** The supported major versions, oldest first. */
 export const NODES: readonly number[] = [20, 22, 24, 26];
 /** From this version of Node on, a pass has the newest PostgreSQL instead of Debian's. */
 const NEWEST_POSTGRES_FROM = 24;
-/** These files run in every gate, because they have found most faults or guard a promise to our users. */
-const ALWAYS = [
-  /^test\/cli\/prove\/(simulation|exploration)\//,
-  /^test\/(golden|storage|differential|formats|machines\/advice)\//,
-  /^test\/workload\/(cluster|postgres)\./,
-  /^test\/compat\/solutions\./,
-  /^test\/runtime\/server\/access\/|\/(token-command|certificates)\./,
-  /^test\/documents\/(?!.*\.long\.)/,
-];
-/** The explorer's larger bounds take minutes each, so only `--all` runs them. The gate has the same rows with smaller bounds. */
-export const ONLY_WITH_ALL = /^test\/cli\/prove\/exploration\/requests\/large-/;
-/** These files depend most on the versions of Node and PostgreSQL, so the versions take turns at them. */
+/** In the gate, the newest Node runs one of this many files of the short suite. */
+const NEWEST_STRIDE = 6;
+/** These files depend most on the versions of Node and PostgreSQL, so `--all` also runs them on the newest. */
 const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
 /** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */
 const WITH_LIBRARIES = [
@@ -32,62 +22,40 @@ const WITH_LIBRARIES = [
 ];
 /** This file lists the methods of the SQLite drivers, and neither version of Node loads all of those drivers. */
 const ON_OLDEST_AND_NEWEST = "test/runtime/participants/database/lent-methods.test.ts";
-/** Any four bytes of a path's hash would do. With these, the three turns cost about the same. */
-const HASH_OFFSET = 12;
+/** With `--every-case`, these files give the model checker its larger bounds. */
+const EXPLORER = /^test\/cli\/prove\/exploration\//;
 
 export type Pass = { node: number; postgres: "debian" | "newest"; options: string[]; files: string[] };
-/** `changed` holds the paths that have changed since the number was raised. `runsAll` is the depth of `.ci/run --all`. */
-type Depth = { turn: number; changed: ReadonlySet<string>; runsAll: boolean };
 
-/** All paths are relative to the root of the project. */
-export function passesOf(allFiles: readonly string[], { turn, changed, runsAll }: Depth): Pass[] {
-  const chosen = allFiles.filter(
-    (file) => runsAll || (!ONLY_WITH_ALL.test(file) && (changed.has(file) || isDue(file, turn))),
-  );
+/** The paths are relative to the root of the project. `runsAll` is the depth of `.ci/run --all`. */
+export function passesOf(files: readonly string[], runsAll: boolean): Pass[] {
   const [oldest = 0, newest] = [NODES[0], NODES.at(-1)];
-  const isOn = (node: number, file: string): boolean => {
-    const isOldestOrNewest = node === oldest || node === newest;
-    if (SHORT_SUITE.has(file) && (runsAll || isOldestOrNewest)) return true;
-    if (file === ON_OLDEST_AND_NEWEST) return isOldestOrNewest;
-    const first = WITH_LIBRARIES.some((pattern) => pattern.test(file)) ? LIBRARIES_NODE : oldest;
-    if (!VERSIONED.test(file)) return node === first;
-    return runsAll ? node === first || node === newest : node === Math.max(first, NODES[turn % NODES.length] ?? 0);
-  };
-  const byVersion = NODES.map(
-    (node): Pass => ({
-      node,
-      postgres: node >= NEWEST_POSTGRES_FROM ? "newest" : "debian",
-      options: [],
-      files: chosen.filter((file) => isOn(node, file)),
-    }),
-  );
-  const late: Pass = { node: oldest, postgres: "debian", options: ["--late-commits"], files: [...SHORT_CLUSTER_FILES] };
-  return [...byVersion.filter(({ files }) => files.length > 0), late];
+  const onNewest = [ON_OLDEST_AND_NEWEST, ...sample([...SHORT_SUITE.keys()], { stride: NEWEST_STRIDE })];
+  const isOn = (node: number, file: string): boolean =>
+    node === (WITH_LIBRARIES.some((pattern) => pattern.test(file)) ? LIBRARIES_NODE : oldest) ||
+    (node === newest && (onNewest.includes(file) || (runsAll && VERSIONED.test(file)))) ||
+    (runsAll && SHORT_SUITE.has(file));
+  const pass = (node: number, chosen: readonly string[], ...options: string[]): Pass => ({
+    node,
+    postgres: node >= NEWEST_POSTGRES_FROM ? "newest" : "debian",
+    options,
+    files: files.filter((file) => chosen.includes(file)),
+  });
+  const filesOn = (node: number): string[] => files.filter((file) => isOn(node, file));
+  const explored = files.filter((file) => runsAll && EXPLORER.test(file));
+  return [
+    ...NODES.map((node) => pass(node, filesOn(node))),
+    pass(oldest, SHORT_CLUSTER_FILES, "--late-commits"),
+    pass(oldest, explored, "--every-case"),
+  ].filter((each) => each.files.length > 0);
 }
 
-/** A hash of the path keeps a file in its turn when other files are added, so any `TURNS` consecutive numbers reach it. */
-function isDue(file: string, turn: number): boolean {
-  if (SHORT_SUITE.has(file) || file === ON_OLDEST_AND_NEWEST || ALWAYS.some((pattern) => pattern.test(file)))
-    return true;
-  return createHash("sha256").update(file).digest().readUInt32BE(HASH_OFFSET) % TURNS === turn % TURNS;
-}
-
-/**
- * Returns the paths that have changed since the number was last raised, including untracked files. The commit that raised the
- * number counts, so committing changes nothing in the result. Throws if the history does not reach back that far.
- */
-export function changedSinceRaise(root: string): Set<string> {
-  const git = (...words: string[]): string[] =>
-    execFileSync("git", words, { cwd: root, encoding: "utf8", stdio: "pipe" })
-      .split(/[\0\n]/)
-      .filter(Boolean);
-  const isUncommitted = git("status", "--porcelain", "--", TURN_FILE).length > 0;
-  const [parents] = isUncommitted ? ["HEAD"] : git("log", "-1", "--format=%P", "--", TURN_FILE);
-  const base = parents?.split(" ")[0];
-  if (!base)
-    throw new Error(
-      `The history ends before the last change of ${TURN_FILE}. Run "git fetch --unshallow", or use --all.`,
-    );
-  const untracked = git("ls-files", "-z", "--others", "--exclude-standard");
-  return new Set([...git("diff", "-z", "--name-only", base, "--"), ...untracked]);
+/** The expensive files that need not run, because neither they nor their subjects differ from `verified`. Without that commit, all run. */
+export function unaffectedFiles(root: string, verified: string = VERIFIED): string[] {
+  const git = (...words: string[]) => spawnSync("git", words, { cwd: root, encoding: "utf8" });
+  const diff = git("diff", "-z", "--name-only", "--no-renames", verified, "--");
+  if (diff.status !== 0) return [];
+  const changed = `${diff.stdout}${git("ls-files", "-z", "--others", "--exclude-standard").stdout}`.split("\0");
+  const hasChanged = (start: string): boolean => changed.some((path) => path.startsWith(start));
+  return [...SUBJECTS].filter(([file, paths]) => ![file, ...paths].some(hasChanged)).map(([file]) => file);
 }

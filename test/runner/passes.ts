@@ -1,10 +1,14 @@
-/** Prints the passes of `.ci/run`, one on each line: the version of Node, the PostgreSQL, and the arguments of the test runner. */
+/**
+ * Prints the passes of `.ci/run`, one on each line: the version of Node, the PostgreSQL, and the arguments of the test runner.
+ * The last line begins with `#`, and counts the files that do not run.
+ */
 
-import { readTurn } from "../turn.js";
-import { changedSinceRaise, passesOf } from "./gate.js";
+import { passesOf, unaffectedFiles } from "./gate.js";
 import { allFiles } from "./selection.js";
 
 const runsAll = process.argv.includes("--all");
-const changed = runsAll ? new Set<string>() : changedSinceRaise(".");
-for (const { node, postgres, options, files } of passesOf(allFiles(), { turn: readTurn(), changed, runsAll }))
+const leftOut = runsAll ? [] : unaffectedFiles(".");
+const chosen = allFiles().filter((file) => !leftOut.includes(file));
+for (const { node, postgres, options, files } of passesOf(chosen, runsAll))
   console.log(node, postgres, ...options, ...files);
+console.log(`# ${leftOut.length} expensive files wait for --all, because their subjects have not changed`);

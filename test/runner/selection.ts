@@ -5,20 +5,12 @@ import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { affectedTests } from "./changes.js";
-import { SHORT_SUITE } from "./costs.js";
+import { COSTS, SHORT_SUITE } from "./costs.js";
 import { exampleFiles, isExample } from "./examples.js";
 import { shardOf } from "./shard.js";
 
 const COMPILED = fileURLToPath(new URL("..", import.meta.url));
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-/** These files take longest, so they begin first. Otherwise a processor would be idle while the last of them runs. */
-const LONGEST = [
-  /(browser\/(dashboard|hand)|store-kill|machines\/page|lost-coordinator|\/simulation)\./,
-  /\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
-  /(crash\/members|documents\/examples|cli\/(torture|program)|days\/days)\./,
-  /(browser|mutants|crash|package)\//,
-  /test\/(combinations\/runs|workload)\/|\/(job-store(-keys)?|live-changes|outages|own-transaction|poolers|stalls)\./,
-];
 const FLAG = { type: "boolean", default: false } as const;
 const OPTIONS = {
   long: FLAG,
@@ -121,12 +113,10 @@ function fromRoot(file: string): string {
   return relative(ROOT, file).replaceAll(sep, "/");
 }
 
+/** The longest files begin first, so that no processor is idle at the end. A long file may wait for minutes at little cost. */
 function longestFirst(files: readonly string[]): Chosen[] {
-  const rankOf = (file: string): number => [...LONGEST, /./].findIndex((pattern) => pattern.test(file));
-  const costOf = (file: string): number => SHORT_SUITE.get(fromRoot(file)) ?? Number.MAX_SAFE_INTEGER;
-  return files
-    .map((file) => ({ file }))
-    .sort((one, other) => costOf(other.file) - costOf(one.file) || rankOf(one.file) - rankOf(other.file));
+  const rankOf = (file: string): number => (COSTS.get(fromRoot(file)) ?? 1000) + (file.includes(".long.") ? 10 : 0);
+  return files.map((file) => ({ file })).sort((one, other) => rankOf(other.file) - rankOf(one.file));
 }
 
 function affectedAmong(files: readonly string[], revision: string): Chosen[] {

@@ -190,9 +190,7 @@ t.test("a file is reported as outgrown on a fast machine and on a slow one", asy
       const seconds = { "7.ts": 9, "8.ts": 4, "unlisted.ts": 60 }[file] ?? 2;
       return { file, workedMs: 1000 * seconds * slowness, tookMs: 0 };
     });
-    t.same(outgrownLines(costs, listed), [
-      "OUTGROWN: 7.ts costs 9.0 s, but test/runner/short-suite.txt allows for 2 s",
-    ]);
+    t.same(outgrownLines(costs, listed), ["OUTGROWN: 7.ts costs 9.0 s, but its line in test/runner says 2 s"]);
     t.same(outgrownLines(costs.slice(0, 10), listed), [], "a few files do not show the speed of the machine");
   }
 });
@@ -290,6 +288,13 @@ t.test("a folder stands for its test files, so that no script needs a shell that
   for (const script of [scripts.check, scripts["test:portable"]]) {
     t.match(runSuite(ROOT, ["--list", ...script.split("npm test -- ")[1].split(" ")]), { status: 0, stderr: "" });
   }
+});
+
+t.test("a failure names its line in the TypeScript source", async (t) => {
+  const { stdout } = runSuite(ROOT, ["test/runner/failing.ts"]);
+  const source = readFileSync(join(ROOT, "test/runner/failing.ts"), "utf8").split("\n");
+  const line = source.findIndex((text) => text.includes("t.same(")) + 1;
+  t.match(stdout, new RegExp(`fileName: test/runner/failing.ts\\s+lineNumber: ${line}\\n`));
 });
 
 t.test("a file is named by its source path", async (t) => {

@@ -32,7 +32,7 @@ const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", import.meta.url));
 /** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
 const CLOSEST = 30;
-/** Building the shared bundle costs more than it saves for fewer files. Without it, a stack trace names each module. */
+/** Building the shared bundle costs more than it saves for fewer files. Without it, a failure names its line in the source. */
 const BUNDLED_FROM = 5;
 const CODE_CACHE = "enableCompileCache" in nodeModule ? [] : [`--require=${join(SOURCES, "runner", "code-cache.cjs")}`];
 /** Files at once: they also wait, for disks and for what shall happen. */
@@ -58,7 +58,7 @@ async function run(file: string): Promise<Ended> {
   const program = usesBundle ? bundledTest(compiled) : compiled;
   if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure })), file };
   // The files outside the bundle test the package and the runner, so their programs start as they do for a user.
-  const flags = program === compiled ? [] : CODE_CACHE;
+  const flags = program !== compiled ? CODE_CACHE : usesBundle ? [] : ["--enable-source-maps"];
   return { ...(await runFile(program, { onFailure, flags })), file };
 }
 
