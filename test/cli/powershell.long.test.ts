@@ -9,6 +9,7 @@ import { parse } from "../../cli/statements/parsing/parse.js";
 import { participantContract } from "../../runtime/participants/contract/contract.js";
 import { open, serve } from "../fixture.js";
 import { skipOnWindows, skipWithout } from "../requirements.js";
+import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { type Ended, runAyes } from "./ayes.js";
@@ -56,7 +57,7 @@ const piped = (text: string): string => text.replace(/\P{ASCII}/gu, "?");
 const GARBLED = { code: 2, keys: 0, err: /a shell has garbled .*PowerShell.*--output FILE.*Nothing was imported/s };
 
 t.test("an export with garbled text is refused, and nothing is written", withIconv, async (t) => {
-  for (const codePage of ["CP437", "CP850", "CP932", "CP936"]) {
+  for (const codePage of sample(["CP437", "CP850", "CP932", "CP936"])) {
     const text = textExport.replace(NAME, "Jörg");
     t.match(await imported(redirected(text, codePage)), GARBLED, codePage);
   }

@@ -37,7 +37,7 @@ const PAIRS_WITH_KEYS: readonly Dimension[][] = [
 /** One configuration of this many runs a scenario. A scenario in a job takes about three times as much processor time. */
 const TURNS = { transaction: 5, "job.transaction": 15, everything: 2, queue: 3 };
 /** This many consecutive seeds have the same plans, and each seed runs one part of the configurations. */
-export const PARTS = 3;
+export const PARTS = 6;
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */

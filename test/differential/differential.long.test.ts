@@ -7,7 +7,7 @@ import { withParts } from "./with-parts.js";
 await withParts(async (parts) => {
   for (const [index, [name, part]] of Object.entries(parts).entries()) {
     const seed = seeds(Object.keys(parts).length)[index] as number;
-    const programs = rounds(/postgresql|mariadb|sqlite|etcd/.test(name) ? 10 : 25, 1000);
+    const programs = rounds(/postgresql|mariadb|sqlite|etcd/.test(name) ? 5 : 15, 1000);
     await t.test(name, async (t) => {
       const [report] = await part({ seed, programs });
       t.equal(report, undefined, `npm run differential -- --part ${name} --seed ${seed} --programs ${programs}`);

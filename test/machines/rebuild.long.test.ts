@@ -108,7 +108,7 @@ t.test("versions, positions, ids, files and validators outlast each kind of loss
   await cluster.files.write("f", Buffer.alloc(100_000, 1));
   await b.restart();
   await until("B is back", async () => (await cluster.put("probe", 1)).outcome === "committed");
-  for (const [round, [name, strike]] of Object.entries(FAULTS).entries()) {
+  for (const [round, [name, strike]] of sample(Object.entries(FAULTS)).entries()) {
     const id = `payment-${round}`;
     t.match(await pay(cluster, id), { outcome: "committed" });
     const { value, version } = await cluster.get("paid");

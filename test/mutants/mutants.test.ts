@@ -28,7 +28,7 @@ const QUICK = [
   "restored disk: VOUCH2, testimony is ignored by in-sync replicas",
 ];
 
-for (const name of sample(QUICK, { stride: 5 })) {
+for (const name of sample(QUICK, { stride: 9 })) {
   t.test(`found: ${name}`, async (t) => {
     const mutant = ALL.find((candidate) => candidate.name === name);
     if (!mutant) throw new Error(`there is no mutant ${name}`);

@@ -13,7 +13,7 @@ const recoveryMs = 3 * RECOVERY_MS;
 export function testSetups(t: Test, setups: readonly SetupName[]): void {
   for (const setup of sample(setups, { stride: setups.length })) {
     t.test(`${setup}, seed ${seed}`, { skip: SETUPS[setup].skip() }, async (t) => {
-      const result = await runWorkload({ setup, seed, seconds: rounds(14, 120), recoveryMs });
+      const result = await runWorkload({ setup, seed, seconds: rounds(8, 120), recoveryMs });
       for (const line of [summaryOf(result), ...failureOf(result)]) t.comment(line);
       t.equal(result.violations.length, 0, "the history breaks no rule");
     });

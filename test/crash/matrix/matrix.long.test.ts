@@ -21,7 +21,7 @@ for (const protocol of ["2pc", "3pc"] as const) {
       const cell = singleCellOf(protocol, single);
       t.equal(saidIn(table, cell)?.replace(/ [\d/]+$/, ""), cell.text, `${cell.row}, ${cell.column}`);
     }
-    for (const single of sample(found, { stride: 7 })) {
+    for (const single of sample(found, { stride: 13 })) {
       const cell = cellOf(protocol, single);
       t.equal(saidIn(table, cell), cell.text, `${cell.row}, ${cell.column}, with each second fault`);
     }

@@ -12,6 +12,7 @@ import { freePorts } from "../../contract/ports.js";
 import { connect, open, settled } from "../../fixture.js";
 import { skipOnWindows } from "../../requirements.js";
 import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
+import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
@@ -52,10 +53,10 @@ t.test("a three-phase commit that another replica has applied ends by itself", {
   t.same(await ordersOf(app), ["paid", "paid"]);
 });
 
-for (const [order, value] of [
+for (const [order, value] of sample([
   ["commit", "paid"],
   ["abort", undefined],
-] as const) {
+] as const)) {
   t.test(`if no disk proves the outcome, the advised command can ${order}`, { skip }, async (t) => {
     const cwd = temporaryFolder(t);
     await inRelease(

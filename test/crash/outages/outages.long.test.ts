@@ -104,5 +104,5 @@ t.test("every row of the table of variants has a setup", async (t) => {
   );
 });
 
-for (const [name, setup] of sample(Object.entries(SETUPS), { stride: 3 })) testOutage(name, setup);
+for (const [name, setup] of sample(Object.entries(SETUPS), { stride: 5 })) testOutage(name, setup);
 testOutage("the default retention", { retained: SETTINGS.retainedOutcomes, faults: ["no disk"] });

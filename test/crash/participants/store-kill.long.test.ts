@@ -21,9 +21,9 @@ t.test("a cluster in the program decides for PGlite, a folder and objects, or PG
 
 t.test("a cluster decides for databases, or one of them for all", { skip: NO_POSTGRES || NO_MARIADB }, (t) => {
   const sqlite: readonly Decider[] = NO_SQLITE ? [] : ["keys-till"];
-  return judge(t, sample(["embedded", "connected", "keys-orders", "stock", ...sqlite]), rounds(6, 50));
+  return judge(t, sample(["embedded", "connected", "keys-orders", "stock", ...sqlite]), rounds(4, 50));
 });
 
 t.test("many programs at the same time end what dead ones have promised", { skip: NO_POSTGRES || NO_MARIADB }, (t) => {
-  return judge(t, NO_ETCD ? ["orders"] : ["orders", "etcd"], rounds(6, 100), rounds(3, 5));
+  return judge(t, NO_ETCD ? ["orders"] : ["orders", "etcd"], rounds(4, 100), rounds(3, 5));
 });

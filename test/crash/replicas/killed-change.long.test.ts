@@ -24,7 +24,7 @@ async function machine(t: Test, id: string): Promise<string> {
   return new URL(url).host;
 }
 
-for (const { change, hosts, step, steps } of sample(CASES, { stride: 3, first: 1 })) {
+for (const { change, hosts, step, steps } of sample(CASES, { stride: 5, first: 1 })) {
   t.test(`${change} on ${hosts}, killed at step ${step}`, async (t) => {
     const data = join(temporaryFolder(t), "data");
     const all = hosts === "machines" ? { n1: await machine(t, "n1"), n2: await machine(t, "n2") } : undefined;

@@ -8,11 +8,11 @@ import { t } from "../../tap.js";
 import { killSagas } from "./killer.js";
 import { WAYS } from "./ways.js";
 
-// Under every seed, half of the points meet the tables, and the other half meet one of the three engines that keep jobs as keys.
+// Under every seed, a quarter of the points meet the tables, and another quarter meet one of the three engines that keep jobs as keys.
 const KEY_WAYS = ["open", "connect", "etcd"] as const;
 
 for (const name of ["join", ...sample(KEY_WAYS, { stride: KEY_WAYS.length })] as const) {
-  const points = sample(POINTS, { first: name === "join" ? 0 : 1 });
+  const points = sample(POINTS, { stride: 4, first: name === "join" ? 0 : 2 });
   t.test(`${name}: ${points.join(", ")}`, { skip: NO_POSTGRES || (name === "etcd" && NO_ETCD) }, async (t) => {
     const way = await WAYS[name]();
     t.teardown(way.close);

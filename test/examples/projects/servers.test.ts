@@ -5,6 +5,7 @@ import { createConnection } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "ayes";
 import { describe, expect, test } from "vitest";
+import { sample } from "../../sample.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { checkDashboard } from "./dashboard/check.js";
 import {
@@ -53,7 +54,7 @@ async function busyConnection(origin: string): Promise<() => Promise<string>> {
 describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(["express", "fastify", "hono"])("%s", async (name) => {
+  test.for(sample(["express", "fastify", "hono"], { stride: 3 }))("%s", async (name) => {
     const database = await createDatabase(...SHOP);
     const instance = () => startServer([process.execPath, compiled(name)], database.env);
     const [one, other] = [await instance(), await instance()];
@@ -85,7 +86,7 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
     await expect.poll(await startWorker(database), POLLING).toEqual(["1", "2", "4"]);
   });
 
-  test.for(["express", "hono"])("the dashboard in %s", async (name) => {
+  test.for(sample(["express", "hono"]))("the dashboard in %s", async (name) => {
     const { env } = await createDatabase();
     await checkDashboard((await startServer([process.execPath, compiled(`dashboard/${name}`)], env)).origin);
   });

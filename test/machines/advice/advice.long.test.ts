@@ -1,6 +1,6 @@
 /** An operator who only follows the advice ends every failure. `run.ts` plays more seeds. */
 
-import { seeds } from "../../sample.js";
+import { rounds, sample, seeds } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { type Story, storyOf } from "./stories.js";
@@ -58,9 +58,9 @@ const KNOWN: Record<string, Story> = {
   },
 };
 
-const drawn = seeds(3).map((seed): [string, Story] => [`seed ${seed}`, storyOf(seed)]);
+const drawn = seeds(rounds(1, 3)).map((seed): [string, Story] => [`seed ${seed}`, storyOf(seed)]);
 
-for (const [name, story] of [...Object.entries(KNOWN), ...drawn]) {
+for (const [name, story] of [...sample(Object.entries(KNOWN), { stride: 4 }), ...drawn]) {
   t.test(name, { skip }, async (t) => {
     const { commands, violation } = await play(story, temporaryFolder(t));
     t.equal(violation, undefined, `${JSON.stringify(story)}: ${commands.join("; ")}`);

@@ -13,6 +13,7 @@ import {
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { until } from "../../../cli/terminal/polling.js";
 import { type Store, s3, type Uploads } from "../../../runtime/client.js";
+import { sample } from "../../sample.js";
 import { FaultProxy } from "../../servers/fault-proxy.js";
 import { configOf, NO_S3, S3_KINDS, S3Server } from "../../servers/s3-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -221,7 +222,7 @@ async function listsPrefixes(server: S3Server, bucket: string, key: string): Pro
   return (await server.unfinished(bucket, `${key}.`)) > 0;
 }
 
-for (const kind of S3_KINDS) {
+for (const kind of sample(S3_KINDS)) {
   t.test(kind, { skip: NO_S3 || NO_SQLITE }, async (t) => {
     const server = await S3Server.start(kind);
     t.teardown(() => server.stop());

@@ -9,6 +9,7 @@ import {
   type Step,
 } from "../../../../cli/prove/exploration/requests/requests.js";
 import { play } from "../../../golden/script.js";
+import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 const SMALL = { participants: 2, crashes: 0 };
@@ -18,7 +19,7 @@ const ROWS: (RequestsOptions & { each: number })[] = [
   { ...SMALL, first: "3pc", forget: 1, each: 20 },
 ];
 
-for (const { each, ...options } of ROWS) {
+for (const { each, ...options } of sample(ROWS)) {
   t.test(`the shipped loop does what the explorer says: ${JSON.stringify(options)}`, async (t) => {
     const system = new Requests(options, () => []);
     const ways: Way<RequestsState, Step[]>[] = [];

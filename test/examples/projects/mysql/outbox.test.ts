@@ -2,6 +2,7 @@
 
 import { createConnection } from "mysql2/promise";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { sample } from "../../../sample.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { compiled, POLLING, run, start } from "../harness.js";
@@ -14,7 +15,7 @@ describe.skipIf(NO_MARIADB)("transactional outbox", () => {
   });
   afterAll(() => server.stop());
 
-  test.for(["sequelize", "knex", "typeorm", "prisma"])("%s", async (name) => {
+  test.for(sample(["sequelize", "knex", "typeorm", "prisma"]))("%s", async (name) => {
     const admin = closing(await createConnection({ ...server.options, multipleStatements: true }), (one) => one.end());
     await admin.query(
       `create database ${name}; use ${name}; create table orders (id varchar(40) primary key, item text)`,

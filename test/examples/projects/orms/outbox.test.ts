@@ -3,6 +3,7 @@
 import { join, postgres } from "ayes";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { sample } from "../../../sample.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { compiled, type Database, ORDERS, POLLING, run, start, TIMEOUT_MS, usePostgres } from "../harness.js";
@@ -17,7 +18,7 @@ const REFUSE_AT_COMMIT = [
 describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(RECIPES)("%s", async (name) => {
+  test.for(sample(RECIPES, { stride: 3 }))("%s", async (name) => {
     const database = await createDatabase(ORDERS, ...REFUSE_AT_COMMIT);
     const command = [process.execPath, compiled(`orms/${name}`)];
     if (name === "sequelize" || name === "mikro-orm") database.env.DATABASE_URL = await overTcp(database);

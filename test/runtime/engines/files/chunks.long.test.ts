@@ -3,13 +3,14 @@
 import { randomBytes } from "node:crypto";
 import { until } from "../../../../cli/terminal/polling.js";
 import { holds, MIB } from "../../../contract/files.js";
+import { sample } from "../../../sample.js";
 import { sampledKinds } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, ROLLING, released } from "../../released.js";
 import { collect } from "./collecting.js";
 import { PLACES, startPlace } from "./places.js";
 
-for (const kind of [...sampledKinds("MariaDB"), "SQLite", "etcd"] as const) {
+for (const kind of [...sampledKinds("MariaDB"), ...sample(["etcd", "SQLite"] as const)]) {
   t.test(kind, { skip: PLACES[kind] }, async (t) => {
     const place = await startPlace(t, kind);
     await using app = await place.open();

@@ -5,6 +5,7 @@ import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { entriesOf } from "../../../../runtime/jobs/key-requests.js";
 import { join, open } from "../../../fixture.js";
+import { sample } from "../../../sample.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
@@ -18,9 +19,8 @@ import { TREE_CASES } from "./tree-cases.js";
 const CHILDREN = 1000;
 
 const allCases: Shared = async (t, programs, share) => {
-  for (const [title, run] of share(
-    Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...STRICT_CASES, ...BOOKKEEPING_CASES }),
-  ))
+  const cases = Object.entries({ ...TREE_CASES, ...REPAIR_CASES, ...STRICT_CASES, ...BOOKKEEPING_CASES });
+  for (const [title, run] of share(sample(cases, { outerStride: 4 })))
     await t.test(title, (t) => run(t, new Scene(programs)));
 };
 

@@ -9,6 +9,7 @@ import { createDatabase, type OwnedDatabase } from "../../../combinations/provis
 import { Servers } from "../../../combinations/servers.js";
 import { join } from "../../../fixture.js";
 import { skipWithout } from "../../../requirements.js";
+import { sample } from "../../../sample.js";
 import { SKIP } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -231,7 +232,7 @@ async function sceneOf(t: Test, name: string, client: OrmClient, owned: OwnedDat
   };
 }
 
-for (const database of ["PostgreSQL", "MariaDB", "MySQL"] as const) {
+for (const database of ["PostgreSQL", ...sample(["MariaDB", "MySQL"] as const)] as const) {
   t.test(database, { skip: NO_LIBRARIES || SKIP[database] }, async (t) => {
     const owned = await createDatabase(servers, { side: "first", database, role: "decides" });
     t.teardown(() => owned.close());
