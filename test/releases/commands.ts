@@ -5,6 +5,8 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 
 export const AYES = "node_modules/ayes/dist/bundled/cli-main.cjs";
+/** With this heap, a server runs four backups at a time. Newer versions of Node have a larger default for new objects. */
+export const SMALL = { NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16" };
 
 /** Of these fields, only the type is compared. They hold generated ids, times, or the wording of a message. */
 const VARYING = /^(txn|version|position|cluster|message|detail|next|says|fix|waited|ms|\w+Ms|\w+At)$/;

@@ -11,4 +11,9 @@ export const LAST_RELEASE: Release = "0.9.0";
 /** `right` is an earlier release that observes the right values, or the values themselves. `changelog` is part of a line there. */
 type Correction = { right: Release | readonly string[]; changelog: string };
 
-export const CORRECTIONS: Partial<Record<ProgramName, Correction>> = {};
+export const CORRECTIONS: Partial<Record<ProgramName, Correction>> = {
+  "24 clients download a file steadily from a server with a small heap": {
+    right: "0.8.0",
+    changelog: "A server no longer disconnects clients that read steadily",
+  },
+};

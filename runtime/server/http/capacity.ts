@@ -16,6 +16,7 @@ import { hasBody } from "./protocol/guard.js";
 import { countUnread } from "./protocol/memory.js";
 import { PIPELINED, Pipelining } from "./protocol/pipelining.js";
 import { answerRaw } from "./protocol/raw-answer.js";
+import { followProgress } from "./protocol/stalled-clients.js";
 
 /** A connection beyond a limit gets an answer if it sends a request within this time. */
 const TOLD_WITHIN_MS = 2000;
@@ -90,6 +91,7 @@ export class Capacity {
     server.on("upgrade", (_: IncomingMessage, socket: Socket) => {
       if (server.listenerCount("upgrade") === 1) return answerRaw(socket, NO_UPGRADE);
       countUnread(socket);
+      followProgress(socket);
       // A listener given to `setTimeout` itself is called once, and a link may first be silent for long.
       socket.setTimeout(this.patienceMs).on("timeout", () => endStuck(socket));
     });
@@ -158,6 +160,7 @@ export class Capacity {
   #expectAnswers(socket: Socket): Set<ServerResponse> {
     const answers = new Set<ServerResponse>();
     this.#answers.set(socket, answers);
+    followProgress(socket);
     socket.once("close", () => setImmediate(() => [...answers].map((answer) => answer.emit("close"))));
     return answers;
   }

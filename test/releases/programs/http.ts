@@ -1,6 +1,9 @@
-/** HTTP clients that send an `Idempotency-Key` with every request and repeat it, and that delete ranges. */
+/** HTTP clients that send an `Idempotency-Key` with every request and repeat it, that delete ranges, and that download. */
 
-import { factsIn, withServer } from "../commands.js";
+import { once } from "node:events";
+import { get } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { factsIn, SMALL, withServer } from "../commands.js";
 import type { Program, Scene } from "../program.js";
 
 type Call = readonly [method: string, path: string, body?: unknown, headers?: object];
@@ -59,7 +62,33 @@ async function repeat({ see }: Scene, url: string, calls: readonly Call[]) {
   return sent;
 }
 
+/** Reads 1 MiB a second, and resolves with the number of bytes. */
+async function downloadSteadily(url: string): Promise<number> {
+  const [response] = await once(get(url, { agent: false }), "response");
+  const startedAt = Date.now();
+  let bytes = 0;
+  for await (const chunk of response) {
+    bytes += chunk.length;
+    const aheadMs = startedAt + (1000 * bytes) / 2 ** 20 - Date.now();
+    if (aheadMs > 0) await sleep(aheadMs);
+  }
+  return bytes;
+}
+
 export const HTTP_PROGRAMS = {
+  "24 clients download a file steadily from a server with a small heap": {
+    isCostly: true,
+    run({ see }) {
+      const download = async (url: string): Promise<void> => {
+        const file = `${url}/v1/files/lecture.mp4`;
+        await fetch(file, { method: "PUT", body: Buffer.alloc(20 * 2 ** 20, 7) });
+        const sizes = Array.from({ length: 24 }, () => downloadSteadily(file).catch(({ code }) => code));
+        see("the sizes", [...new Set(await Promise.all(sizes))]);
+      };
+      return withServer(download, "", SMALL);
+    },
+  },
+
   "a client repeats its requests, also after a restart": {
     isCostly: true,
     async run(scene) {

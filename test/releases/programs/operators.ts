@@ -2,7 +2,7 @@
 
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { takesAll } from "../../sample.js";
-import { command, factsIn, runAyes, withServer } from "../commands.js";
+import { command, factsIn, runAyes, SMALL, withServer } from "../commands.js";
 import { type Program, QUIET, type Scene, type Untyped } from "../program.js";
 
 const SCRIPT = `# Marks that are no comments.
@@ -27,8 +27,6 @@ scan
 quit
 put never 1
 `;
-/** With this heap, a server runs four backups at a time. Newer versions of Node have a larger default for new objects. */
-const SMALL = { NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16" };
 
 function mirror({ see }: Scene, url: string): void {
   for (const folder of ["site/old", "copy/stale"]) mkdirSync(folder, { recursive: true });

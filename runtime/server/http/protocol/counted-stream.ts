@@ -12,7 +12,7 @@ const turns = new Semaphore(1);
 
 /** `app.dashboard()` has no connection that it could close, so its stalled streams would keep their room for ever. They take none. */
 export function shareOf({ env }: Request): Share {
-  return new Share(env.outgoing instanceof ServerResponse);
+  return new Share(env.outgoing, env.outgoing instanceof ServerResponse);
 }
 
 /** Runs `work` with a share of the budget, which ends with the stream. */

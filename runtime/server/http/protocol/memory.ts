@@ -8,6 +8,7 @@ import type { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
 import { AyesError } from "../../../api/errors.js";
+import { cutOffStalled } from "./stalled-clients.js";
 
 const MIB = 1024 * 1024;
 /** For all clients of this process together: a third of a small heap, but enough for the largest request and the largest answer. */
@@ -20,28 +21,26 @@ export const REQUEST_BYTES = 0.75 * MEMORY_BYTES;
 export const HEAVY_BYTES: number = 64 * 1024;
 /** A backlog cannot be read again later, so it gets room that other answers may not take. */
 const BACKLOGS_BYTES = 0.875 * MEMORY_BYTES;
-/** Who has read nothing for so long is cut off when others need the memory. */
-const STALLED_MS = 5000;
 /** How often the unread answers are summed up at most: there are many. */
 const SAMPLE_MS = 50;
 /** How often a stream that waits for memory checks again. */
 const POLL_MS = 100;
 
 let held = 0;
-/** How much was unread of each answer, and since when it was so much. */
-const answers = new Map<Readers, { length: number; since: number }>();
+const answers = new Set<Readers>();
 let unread = 0;
 let sampledAt = Number.NEGATIVE_INFINITY;
-let cutAt = Number.NEGATIVE_INFINITY;
 
 /** The memory of one request or connection. */
 export class Share {
   #bytes = 0;
   #isOver = false;
+  readonly #answer: Readers | undefined;
   readonly #counts: boolean;
 
-  /** Without `counts`, it waits for room like any other share, but takes none from the others. */
-  constructor(counts = true) {
+  /** A stream passes the `answer` that it writes to. Without `counts`, a share waits for room, but takes none from the others. */
+  constructor(answer?: Readers, counts = true) {
+    this.#answer = answer;
     this.#counts = counts;
   }
 
@@ -55,11 +54,16 @@ export class Share {
 
   /**
    * Counts more bytes of an answer, unless the answer is large and too little is left. A stream that is already ahead of its client
-   * leaves half of the room to the others.
+   * leaves half of the room to the others, and disconnects nobody.
    */
-  tryAdd(bytes: number, most: number = this.#bytes > 0 ? ANSWERS_BYTES / 2 : ANSWERS_BYTES): boolean {
+  tryAdd(bytes: number, most?: number): boolean {
     const total = this.#bytes + bytes;
-    if (total > HEAVY_BYTES && !this.#isOver && !hasRoom(Math.min(bytes, ANSWERS_BYTES / 2), most)) return false;
+    const isAhead = this.#bytes > 0 || (this.#answer?.writableLength ?? 0) > 0;
+    const limit = most ?? (isAhead ? ANSWERS_BYTES / 2 : ANSWERS_BYTES);
+    if (total > HEAVY_BYTES && !this.#isOver && !hasRoom(Math.min(bytes, ANSWERS_BYTES / 2), limit)) {
+      if (!isAhead) cutOffStalled();
+      return false;
+    }
     this.hold(total, Number.POSITIVE_INFINITY);
     return true;
   }
@@ -89,17 +93,19 @@ export class Share {
   }
 }
 
-type Readers = Pick<Writable, "writableLength" | "once" | "destroy">;
+type Readers = Pick<Writable, "writableLength" | "once">;
 
 /** Counts what a client leaves unread of this answer or connection, until that closes. */
 export function countUnread(answer: Readers): void {
-  answers.set(answer, { length: 0, since: performance.now() });
+  answers.add(answer);
   answer.once("close", () => answers.delete(answer));
 }
 
-/** Throws `overloaded` unless so much is left. */
+/** Throws `overloaded` unless so much is left. A refusal disconnects the stalled clients, so that the next attempt has room. */
 export function requireMemory(bytes = 0, most = MEMORY_BYTES): void {
-  if (!hasRoom(bytes, most)) throw memoryLimit();
+  if (hasRoom(bytes, most)) return;
+  cutOffStalled();
+  throw memoryLimit();
 }
 
 export function memoryLimit(): AyesError {
@@ -107,10 +113,7 @@ export function memoryLimit(): AyesError {
 }
 
 function hasRoom(bytes: number, most: number): boolean {
-  if (held + unreadBytes() + bytes <= most) return true;
-  if (cutAt !== sampledAt) cutOffStalled();
-  cutAt = sampledAt;
-  return false;
+  return held + unreadBytes() + bytes <= most;
 }
 
 /** Throws `overloaded` for a large answer for which too little is left. Nothing is lost when what was only read is refused. */
@@ -123,15 +126,6 @@ function unreadBytes(): number {
   if (now - sampledAt < SAMPLE_MS) return unread;
   sampledAt = now;
   unread = 0;
-  for (const [{ writableLength: length }, known] of answers) {
-    unread += length;
-    if (length !== known.length) Object.assign(known, { length, since: now });
-  }
+  for (const { writableLength } of answers) unread += writableLength;
   return unread;
-}
-
-/** Even a short backlog counts, because the rest of a stream waits behind it. */
-function cutOffStalled(): void {
-  const stalledAt = performance.now() - STALLED_MS;
-  for (const [answer, { length, since }] of answers) if (length > 0 && since < stalledAt) answer.destroy();
 }

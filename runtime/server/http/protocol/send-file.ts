@@ -30,7 +30,7 @@ export async function sendFile(
     const pieces = (await readingOf(traffic, file, { start, end }))[Symbol.asyncIterator]();
     return new Response(streamOf(await startedPieces(pieces), pieces), { status, headers });
   }
-  const share = new Share();
+  const share = new Share(outgoing);
   const reading = await readingOf(countingPieces(traffic, file, share), file, { start, end });
   outgoing.once("close", () => share.end());
   try {

@@ -1,6 +1,10 @@
 /** Clients that do not read their answers take no memory from small requests, and are cut off when others need it. */
 
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../cli/terminal/polling.js";
 import {
   countUnread,
   MEMORY_BYTES,
@@ -8,10 +12,12 @@ import {
   requireRoomToAnswer,
   Share,
 } from "../../../../runtime/server/http/protocol/memory.js";
+import { followProgress } from "../../../../runtime/server/http/protocol/stalled-clients.js";
 import { open } from "../../../fixture.js";
-import { t } from "../../../tap.js";
+import { type Test, t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
+const skip = process.platform !== "linux" && "only Linux shows the queues of a connection";
 
 /** An answer of which a client reads nothing. */
 function unreadAnswer(bytes: number): Writable {
@@ -60,21 +66,57 @@ t.test("unread answers", async (t) => {
   t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" }, "large answers have their part");
   t.doesNotThrow(() => requireRoomToAnswer(1000));
   t.doesNotThrow(() => requireMemory(MIB), "what is left is for requests");
-  now += 4000;
-  t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" });
-  t.notOk(
-    answers.some(({ destroyed }) => destroyed),
-    "a slow client has some time",
-  );
-  answers[0]?.write(Buffer.alloc(1));
-  now += 2000;
-  t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" });
-  t.same(
-    answers.map(({ destroyed }) => destroyed),
-    [false, true, true],
-  );
+  for (const answer of answers) answer.destroy();
   await new Promise(setImmediate);
   now += 1000;
   t.doesNotThrow(() => requireRoomToAnswer(MIB));
-  answers[0]?.destroy();
+});
+
+/** A connection whose client reads only on request, and has more to read than the kernel buffers. */
+async function backlogged(t: Test): Promise<{ socket: Socket; take(bytes: number): Promise<void> }> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const client = connect((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+  const [socket] = (await once(server, "connection")) as [Socket];
+  t.teardown(() => [client.destroy(), socket.destroy(), server.close()]);
+  socket.on("error", () => undefined).write(Buffer.alloc(24 * MIB));
+  followProgress(socket);
+  const chunks = client[Symbol.asyncIterator]();
+  const take = async (bytes: number): Promise<void> => {
+    for (let taken = 0; taken < bytes; ) taken += (await chunks.next()).value.length;
+  };
+  return { socket, take };
+}
+
+t.test("only a client that takes no byte is disconnected, and only for a refusal", { skip }, async (t) => {
+  const realNow = performance.now.bind(performance);
+  let skippedMs = 10_000;
+  t.intercept(performance, "now", { value: () => realNow() + skippedMs });
+  const [slow, stalled, fed] = [await backlogged(t), await backlogged(t), await backlogged(t)];
+  const [others, ahead] = [new Share(), new Share()];
+  t.teardown(() => [others, ahead].map((share) => share.end()));
+  ahead.hold(MIB);
+  others.hold(0.75 * MEMORY_BYTES);
+  const passTwelveSeconds = async (): Promise<void> => {
+    await slow.take(12 * 16_000);
+    fed.socket.write(": a heartbeat is no progress\n\n");
+    skippedMs += 11_000;
+    await sleep(1100);
+  };
+  const closed = (): boolean[] => [slow, stalled, fed].map(({ socket }) => socket.destroyed);
+
+  await passTwelveSeconds();
+  t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" });
+  t.same(closed(), [false, false, false], "a client may pause");
+  for (let round = 0; round < 4; round += 1) await passTwelveSeconds();
+  t.notOk(ahead.tryAdd(MIB));
+  t.notOk(new Share(slow.socket).tryAdd(MIB));
+  t.same(closed(), [false, false, false], "a read-ahead disconnects nobody");
+  const isCut = async (): Promise<boolean> => {
+    t.throws(() => requireRoomToAnswer(MIB), { code: "overloaded" });
+    if (stalled.socket.destroyed && fed.socket.destroyed) return true;
+    return passTwelveSeconds().then(() => false);
+  };
+  await until("the stalled clients are disconnected", isCut);
+  t.same(closed(), [false, true, true]);
 });
