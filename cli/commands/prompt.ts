@@ -33,7 +33,7 @@ export async function prompt(
   const replayed = notices?.subscribe((text) => repl.notify(text)) ?? [];
   for (const line of [...replayed, ...greeting]) printer.say(line);
   const repl: Repl = new Repl({
-    runner: new Runner(session, printer, { atPrompt: true, isInteractive: true }),
+    runner: new Runner(session, printer, { atPrompt: true, isInteractive: true, confirm: session.confirm }),
     printer,
     link,
     names: namesOf(link, session),

@@ -34,7 +34,7 @@ export function withSession(
 /** Runs one statement. A signal ends one that shows changes, and then the command, cleanly. */
 export function runStatement(statement: Statement, flags: RemoteFlags): Promise<number> {
   return withSession(flags, async (session, printer) => {
-    const runner = new Runner(session, printer, { isInteractive: isInteractive() });
+    const runner = new Runner(session, printer, { isInteractive: isInteractive(), confirm });
     const forget = statement.kind === "follow" ? onStopSignal(() => runner.interrupt()) : undefined;
     const { code } = await runner.runAll([statement], false);
     forget?.();

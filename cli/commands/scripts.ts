@@ -8,7 +8,7 @@ import { Runner } from "../statements/runner.js";
 import { runLines } from "../statements/script.js";
 import { Session } from "../statements/session.js";
 import { Bodies } from "../statements/steps.js";
-import { isInteractive } from "../terminal/confirm.js";
+import { confirm, isInteractive } from "../terminal/confirm.js";
 import { connect } from "../terminal/engine.js";
 import { EXIT } from "../terminal/exit.js";
 import type { RemoteFlags } from "../terminal/options.js";
@@ -26,7 +26,7 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
   const stdinTaken = texts.includes("-") || files.includes("-");
   const stdin = stdinTaken ? undefined : process.stdin;
   const session = new Session(link, fileReader(stdin), new Bodies(stdin));
-  const runner = new Runner(session, printer, { isInteractive: isInteractive() });
+  const runner = new Runner(session, printer, { isInteractive: isInteractive(), confirm: stdin && confirm });
   const keepGoing = flags.continue === true;
   let worst: number = EXIT.done;
   if (texts.length > 0)

@@ -6,6 +6,7 @@ import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { redactUrls } from "../../runtime/support/redaction.js";
+import type { Confirm } from "../terminal/confirm.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import { harmless } from "../terminal/view.js";
@@ -41,6 +42,8 @@ type RunnerOptions = {
   atPrompt?: boolean;
   /** A person can correct an ambiguous write, so its whole line is refused. A script only gets a warning. */
   isInteractive?: boolean;
+  /** Asks that person the question of an ambiguous write. Without it, the answer is no. */
+  confirm?: Confirm | undefined;
 };
 
 export class Runner {
@@ -48,13 +51,19 @@ export class Runner {
   readonly #printer: Printer;
   readonly #atPrompt: boolean;
   readonly #isInteractive: boolean;
+  readonly #confirm: Confirm | undefined;
   #timing = false;
   #remarks = 0;
   /** The last transaction whose failure has been reported. */
   #announced: OpenTransaction | undefined;
   #interrupted = new AbortController();
 
-  constructor(session: Session, printer: Printer, { atPrompt = false, isInteractive = false }: RunnerOptions = {}) {
+  constructor(
+    session: Session,
+    printer: Printer,
+    { atPrompt = false, isInteractive = false, confirm }: RunnerOptions = {},
+  ) {
+    this.#confirm = confirm;
     this.#isInteractive = isInteractive;
     this.session = session;
     session.isAtTerminal = printer.view.terminal && !printer.view.json;
@@ -109,18 +118,21 @@ export class Runner {
 
   /** Runs statements in order. */
   async runAll(statements: readonly Statement[], keepGoing: boolean, place?: string): Promise<Ran> {
-    const refusal = this.#refusalOf(statements, place);
+    // A statement with a place comes from a file, so it is part of a script even at a terminal.
+    const refusal = this.#isInteractive && place === undefined && (await this.#refusalOf(statements));
     if (!refusal) return this.#runEach(statements, keepGoing, place);
     const code = this.#failed(refusal, place);
     this.#skip(statements);
     return { code, quit: false };
   }
 
-  /** A statement with a place comes from a file, so it is part of a script even at a terminal. */
-  #refusalOf(statements: readonly Statement[], place: string | undefined): Problem | undefined {
-    if (!this.#isInteractive || place !== undefined) return undefined;
-    const write = statements.find(({ kind, ambiguity }) => ambiguity !== undefined && !READS.includes(kind));
-    return write && new Problem(`nothing was run, because ${write.ambiguity}`);
+  async #refusalOf(statements: readonly Statement[]): Promise<Problem | undefined> {
+    for (const { kind, ambiguity, question } of statements) {
+      if (ambiguity === undefined || READS.includes(kind)) continue;
+      if (question === undefined || !(await this.#confirm?.(harmless(question))))
+        return new Problem(`nothing was run, because ${ambiguity}`);
+    }
+    return undefined;
   }
 
   async #runEach(statements: readonly Statement[], keepGoing: boolean, place: string | undefined): Promise<Ran> {

@@ -22,8 +22,11 @@ import type { Command, Handlers } from "./statement-family.js";
 /** A parsed statement: plain data. */
 export type Statement = AnyStatement & Ambiguous;
 
-/** `ambiguity` explains a valid text that probably lacks a separator or quotes. `runsAs` is its reading, by default one statement. */
-export type Ambiguous = { ambiguity?: string; runsAs?: string };
+/**
+ * `ambiguity` explains a valid text that probably lacks a separator or quotes. `runsAs` is its reading, by default one statement.
+ * With a `question`, a terminal asks instead of refusing the text.
+ */
+export type Ambiguous = { ambiguity?: string; runsAs?: string; question?: string };
 
 type AnyStatement =
   | WriteStatement

@@ -18,7 +18,7 @@ import {
   topicNamed,
 } from "./grammar.js";
 import { habitIn, hintFor, possibleSqlIn, refuseSqlDelete } from "./habits.js";
-import { ambiguityIn, bothReadings, markSplitTransactions, missingSeparator } from "./separators.js";
+import { ambiguityIn, bothReadings, markSplitTransactions, missingSeparator, strayWordIn } from "./separators.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */
@@ -49,12 +49,16 @@ function parseCommentedCalls(text: string, comment: string): Statement[] {
 function parsePart(text: string, calls: readonly string[] = []): Statement[] {
   const call = parseCall(text);
   if (call) return [call];
-  const parsed = tokenize(text, allowsComment).map((tokens) => ({
+  const parsed = tokenize(text, isStatement, allowsComment).map((tokens) => ({
     tokens: [...withoutPrompt(tokens)],
     statement: parseWhole(tokens),
   }));
   markSplitTransactions(parsed, text, calls);
   return parsed.map(({ statement }) => statement);
+}
+
+function isStatement(line: string): boolean {
+  return tryOr([], () => parse(line)).length > 0;
 }
 
 const MARK: Token = { kind: "word", text: "#", bare: true, start: 0, end: 0 };
@@ -90,7 +94,7 @@ function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]):
   try {
     const statement = parseTokens(tokens, shellOptions);
     const ambiguity = possibleSqlIn(typed) ?? ambiguityIn(typed, isValid, inShell) ?? lostBackslashesIn(tokens);
-    return ambiguity === undefined ? statement : { ...statement, ambiguity };
+    return { ...statement, ...(ambiguity === undefined ? strayWordIn(statement, typed, inShell) : { ambiguity }) };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     const words = inShell ? tokens.flatMap(splitComma) : tokens;
@@ -130,7 +134,8 @@ function shellList(words: readonly Token[]): Token[] {
   for (const token of words.flatMap(splitComma)) {
     const before = tokens.at(-1);
     const isOption = token.text.startsWith("--") || (before?.text.startsWith("--") && !before.text.includes("="));
-    if (begins && /\s/.test(token.text) && !isOption) tokens.push(...tokenize(`tx ${token.text}`).flat().slice(1));
+    if (begins && /\s/.test(token.text) && !isOption)
+      tokens.push(...tokenize(`tx ${token.text}`, isStatement).flat().slice(1));
     else tokens.push(token);
     begins = token.kind === "comma" || (begins && isOption === true);
   }

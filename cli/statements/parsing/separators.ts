@@ -1,7 +1,7 @@
 /** Explains a line that lacks a comma or a semicolon, and shows the corrected line. */
 
 import { Problem } from "../../terminal/problem.js";
-import type { Statement } from "../statement.js";
+import type { Ambiguous, Statement } from "../statement.js";
 import { isOption, quote } from "./arguments.js";
 import { COMMENT_MARK } from "./file-calls.js";
 import { type CommandName, commandNamed, describe } from "./grammar.js";
@@ -59,6 +59,25 @@ export function ambiguityIn(tokens: readonly Token[], isValid: IsValid, inShell:
   return undefined;
 }
 
+/** A chat turns hyphens into dashes. A negative number is an ordinary name. */
+const LIKE_OPTION = /^[-–—][a-z?]/i;
+const LIKE_COMMENT = /^(#|--|\/[/*])/;
+
+/** Finds a name in a list of deletions that looks like an option or a comment, as in `del config -p 7500` or `del old #keep new`. */
+export function strayWordIn(statement: Statement, tokens: readonly Token[], inShell: boolean): Ambiguous {
+  if (statement.kind !== "steps" || !takesList(tokens)) return {};
+  const names = tokens.filter((token) => token.bare && !token.behindOptions && !isOption(token));
+  const { text } = names.find((name) => LIKE_OPTION.test(name.text) || LIKE_COMMENT.test(name.text)) ?? {};
+  if (text === undefined) return {};
+  const noun = commandOf(tokens[0]) === "rm" ? "file" : "key";
+  const looks = `${quote(text)} looks like ${LIKE_OPTION.test(text) ? "an option" : "a comment"}`;
+  const remedy = inShell
+    ? `write -- before it: -- ${text.replace(/^[#/].*/s, "'$&'")}`
+    : `put it in quotes: ${quote(text)}`;
+  const runsAs = `a deletion of ${statement.steps.length} ${noun}s`;
+  return { ambiguity: `${looks}. If it is a ${noun}, ${remedy}`, runsAs, question: `${looks}. Run this as ${runsAs}?` };
+}
+
 export function bothReadings(word: string, separated: string, quoted: string): string {
   return `a semicolon may be missing before ${quote(word)}:\n  ${separated}\nIf you mean one statement, use quotes:\n  ${quoted}`;
 }
@@ -94,8 +113,8 @@ function hasOneOperation({ tokens, statement }: Parsed): boolean {
 }
 
 /** Appends a statement to a `tx`, and returns whether it can be part of one. An ambiguous statement has its own error. */
-function addOperations({ tokens, statement: { kind, ambiguity } }: Parsed, list: Token[]): boolean {
-  if (ambiguity !== undefined || (kind !== "step" && kind !== "steps")) return false;
+function addOperations({ tokens, statement: { kind, ambiguity, question } }: Parsed, list: Token[]): boolean {
+  if ((ambiguity !== undefined && question === undefined) || (kind !== "step" && kind !== "steps")) return false;
   const [command = TX, ...names] = tokens;
   if (kind === "step") list.push(COMMA, ...tokens);
   else for (const name of names.filter((one) => !isOption(one))) list.push(COMMA, command, name);

@@ -2,6 +2,7 @@
 
 import { afterString } from "../../../runtime/encoding/text/json.js";
 import { LINE_END } from "../../../runtime/encoding/text/unreadable.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Statement } from "../statement.js";
 import { COMMENT_MARK, callAt } from "./file-calls.js";
@@ -34,9 +35,16 @@ export function takesOperations(command: string): boolean {
 /** Whether a `#`, `--` or `//` that stands alone after these words of a statement begins a comment. */
 type AllowsComment = (tokens: readonly Token[]) => boolean;
 
+/** Whether a line alone is at least one valid statement. */
+type IsStatement = (line: string) => boolean;
+
 /** Cuts a text into statements that are not empty. Throws an unfinished `Problem` when a quote or bracket is open. */
-export function tokenize(text: string, allowsComment: AllowsComment = () => false): Token[][] {
-  return new Scanner(text, allowsComment).statements();
+export function tokenize(
+  text: string,
+  isStatement: IsStatement = () => false,
+  allowsComment: AllowsComment = () => false,
+): Token[][] {
+  return new Scanner(text, isStatement, allowsComment).statements();
 }
 
 /** Takes words that a shell has cut as one statement. The first `--` ends the options. */
@@ -62,6 +70,7 @@ const MAX_MARKS = 100;
 
 class Scanner {
   readonly #text: string;
+  readonly #isStatement: IsStatement;
   readonly #allowsComment: AllowsComment;
   /** The number of comment marks that were words of the current statement. */
   #marks = 0;
@@ -70,11 +79,12 @@ class Scanner {
   #isInCall = false;
   readonly #statements: Token[][] = [];
   #current: Token[] = [];
-  /** The first invalid escape. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
-  #badEscape: Problem | undefined;
+  /** The first mistake within quotes. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
+  #mistake: Problem | undefined;
 
-  constructor(text: string, allowsComment: AllowsComment) {
+  constructor(text: string, isStatement: IsStatement, allowsComment: AllowsComment) {
     this.#text = text;
+    this.#isStatement = isStatement;
     this.#allowsComment = allowsComment;
   }
 
@@ -87,7 +97,7 @@ class Scanner {
       else if (!this.#beginsCommand() || !this.#takeCall()) this.#current.push(this.#token(char));
     }
     if (this.#expectsMore()) throw new Problem("expected another operation after the comma", this.#text.length, true);
-    if (this.#badEscape) throw this.#badEscape;
+    if (this.#mistake) throw this.#mistake;
     this.#endStatement();
     return this.#statements;
   }
@@ -209,15 +219,41 @@ class Scanner {
     let text = "";
     let bare = true;
     let isPathLike = false;
+    let followsPlain = false;
     while (!this.#endsWord(this.#at) && !this.#atSeparator(start)) {
-      const isEscape = this.#text[this.#at] === "\\";
+      const at = this.#at;
+      const isEscape = this.#text[at] === "\\";
       const piece = this.#special(start);
       if (piece !== undefined) bare = false;
+      if (piece !== undefined && !isEscape && followsPlain) this.#mistake ??= this.#swallowing(start, at);
+      followsPlain = piece === undefined;
       isPathLike ||= isEscape && /[\p{L}\p{N}]/u.test(piece ?? "");
       text += piece ?? this.#text[this.#at++];
     }
     const token: Token = { kind: "word", text, bare, start, end: this.#at };
     return isPathLike ? { ...token, backslashed: this.#text.slice(start, this.#at) } : token;
+  }
+
+  /** The mistake of the quote that has just closed, if it began inside a word, as in O'Brien, and a later line of it is a statement. */
+  #swallowing(word: number, open: number): Problem | undefined {
+    const [first = "", ...lines] = this.#text.slice(open, this.#at - 1).split("\n");
+    if (lines.length === 0) return undefined;
+    const [head, mark, tail] = [lines.pop(), first[0], this.#text.slice(this.#at).split("\n", 1)[0]];
+    // On its own line, the closing quote would open a text or be an apostrophe too. A line of a `tx` can end with a comma.
+    const isStatement = (line: string): boolean => this.#isStatement(line.replace(/,\s*$/, ""));
+    const isLastOne = (): boolean => isStatement(`${head}${mark}${tail}`) || isStatement(`${head}${tail}`);
+    const swallowed = lines.find(isStatement) ?? (isLastOne() ? `${head}${mark}${tail}` : undefined);
+    if (swallowed === undefined) return undefined;
+    const name = shortened(this.#text.slice(word, open) + first.split(/[\s,;)]/, 1)[0]);
+    const found = `the quote in ${name} would make a later statement part of this word: ${shortened(swallowed.trim())}`;
+    const advice = `To keep the quote, write \\${mark}. For a text of several lines, begin the word with the quote`;
+    return new Problem(`${found}\nNone of these lines was run. ${advice}`, open);
+  }
+
+  /** An earlier mistake has probably put the quotes out of step. */
+  #neverClosed(open: number): Problem {
+    const { message = "this quote is never closed", position = open } = this.#mistake ?? {};
+    return new Problem(message, position, true);
   }
 
   /** On Windows, the backslashes in the path of `@FILE` separate folders, and escape nothing. */
@@ -272,7 +308,7 @@ class Scanner {
   #raw(): string {
     const start = this.#at;
     const end = this.#text.indexOf("'", start + 1);
-    if (end < 0) throw new Problem("this quote is never closed", start, true);
+    if (end < 0) throw this.#neverClosed(start);
     this.#at = end + 1;
     return this.#text.slice(start + 1, end);
   }
@@ -283,7 +319,7 @@ class Scanner {
     this.#at += 1;
     for (;;) {
       const char = this.#text[this.#at];
-      if (char === undefined) throw new Problem("this quote is never closed", start, true);
+      if (char === undefined) throw this.#neverClosed(start);
       if (char === "\\") text += this.#escape(start);
       else this.#at += 1;
       if (char === '"') return text;
@@ -303,14 +339,14 @@ class Scanner {
   /** Between double quotes the escapes of JSON and of a POSIX shell hold, and so does an escaped apostrophe. Any other backslash is an error. */
   #escape(open: number): string {
     const next = this.#text[this.#at + 1];
-    if (next === undefined) throw new Problem("this quote is never closed", open, true);
+    if (next === undefined) throw this.#neverClosed(open);
     const digits = this.#text.slice(this.#at + 2, this.#at + 6);
     if (next === "u" && /^[0-9a-f]{4}$/i.test(digits)) {
       this.#at += 6;
       return String.fromCharCode(Number.parseInt(digits, 16));
     }
     const meant = SELF_ESCAPED.includes(next) ? next : ESCAPES[next];
-    if (meant === undefined) this.#badEscape ??= invalidEscape(next, this.#at);
+    if (meant === undefined) this.#mistake ??= invalidEscape(next, this.#at);
     this.#at += 2;
     return meant ?? "";
   }

@@ -2,6 +2,7 @@
 
 import { keyText } from "../../../cli/statements/key-words.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import type { Statement } from "../../../cli/statements/statement.js";
 import { contains, t } from "../../tap.js";
 
 const MARKS = ["#", "--", "//"];
@@ -39,11 +40,23 @@ t.test("a comment ends with its line, and a list of operations continues after i
   t.strictSame(parse(`${long} # it's\ndel c`), parse(`${long} del c`));
 });
 
+/** A mark in a list of deletions also gets a question, which `typed-lines.test.ts` covers. */
+function meaningOf(statements: readonly Statement[]): object[] {
+  return statements.map(({ question, ...rest }) => {
+    const { ambiguity: _, runsAs: __, ...meaning } = rest;
+    return question === undefined ? rest : meaning;
+  });
+}
+
 t.test("a mark that could be the first argument, or that the statement needs, is a word", async (t) => {
   const lines = ["del M", "del M a", "scan M", "keys --limit 5 M", "ls M", "watch M", "watch 1 scan M", "put sign M"];
   for (const line of [...lines, "put sign = M", "put M 1", "mv a M", "tx put a M, del M", "del(a, M)"]) {
     for (const mark of MARKS.filter((one) => one !== "//" || !/^(mv|ls)/.test(line)))
-      t.strictSame(parse(line.replaceAll("M", mark)), parse(line.replaceAll("M", `"${mark}"`)), `${line} with ${mark}`);
+      t.strictSame(
+        meaningOf(parse(line.replaceAll("M", mark))),
+        parse(line.replaceAll("M", `"${mark}"`)),
+        `${line} with ${mark}`,
+      );
   }
   t.match(parse("del a #general '#' \\# b# ---"), [
     { steps: ["a", "#general", "#", "#", "b#", "---"].map((key) => ({ key })) },
@@ -59,7 +72,7 @@ t.test("a call whose last parenthesis follows a mark keeps its text, and is ambi
 });
 
 t.test("the arguments of a shell command contain no comment", async (t) => {
-  t.strictSame([parseWords(["del", "a", "#", "//", "b"])], parse('del a "#" "//" b'));
+  t.strictSame(meaningOf([parseWords(["del", "a", "#", "//", "b"])]), parse('del a "#" "//" b'));
   t.throws(() => parseWords(["tx", "put a 1 # one"]), { message: /^unexpected "#"/ });
   t.match(parseWords(["del", "a", "#", "status"]).ambiguity, contains(`ayes exec 'del a "#"; status'`));
 });

@@ -25,7 +25,7 @@ async function meaningOf(text: string, cut: typeof pieces = pieces): Promise<obj
   const found: object[] = [];
   for await (const piece of cut(Readable.from([text]))) {
     if (piece.problem) throw new Error(`${piece.problem.message} in ${JSON.stringify(piece.text)}`);
-    found.push(...piece.statements.map(({ ambiguity: _, runsAs: __, ...meaning }) => meaning));
+    found.push(...piece.statements.map(({ ambiguity: _, runsAs: __, question: ___, ...meaning }) => meaning));
   }
   return found;
 }

@@ -230,6 +230,10 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   await first.see(/\[y\/N\] /);
   first.type("y\r");
   await first.see(/deleted 1 key\r[\s\S]*ayes> /);
+  first.type("del old -p\r");
+  await first.see(/"-p" looks like an option\. Run this as a deletion of 2 keys\? \[y\/N\] /);
+  first.type("\r");
+  await first.see(/nothing was run[\s\S]*ayes> /);
   first.type("begin; put a 1\r");
   await first.see(/ayes\(tx: 1 to write\)> /);
   first.type("put b 2\rget b\rget a\r");

@@ -64,6 +64,21 @@ async function backUpAtOnce({ see }: Scene, url: string, count: number): Promise
 }
 
 export const OPERATOR_PROGRAMS = {
+  "a script stores names with apostrophes": {
+    async run({ see }) {
+      const names = "put name/1 O'Brien\nput name/2 Smith\nput name/3 O'Neil\nkeys\n";
+      const [status, results] = command("--data data --replicas 1 --port 0 --continue", names);
+      see("the exit code and the keys", [status, (results as Untyped[]).flatMap(({ key }) => key ?? [])]);
+    },
+  },
+
+  "a script has quotes over several lines, and deletes keys that look like options": {
+    async run({ see }) {
+      const script = `put -p 1; put #keep 1; put a 'one\nget a\n'\nput b it's'; put c x'one\ntwo'\ndel old -p #keep\nscan\n`;
+      see("the script, without its warning", command("--data data --replicas 1 --port 0", script).slice(0, 2));
+    },
+  },
+
   "an operator runs a script, a mirror, a health check and backups": {
     isCostly: true,
     run(scene) {

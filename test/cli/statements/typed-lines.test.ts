@@ -1,0 +1,96 @@
+/** Apostrophes in names swallow no statements, and a word that looks like an option or a comment is not deleted in silence. */
+
+import { Readable, Writable } from "node:stream";
+import { embedded } from "../../../cli/statements/link.js";
+import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { Runner } from "../../../cli/statements/runner.js";
+import { runLines } from "../../../cli/statements/script.js";
+import { Session } from "../../../cli/statements/session.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { open } from "../../fixture.js";
+import { contains, t } from "../../tap.js";
+import { PIPE } from "./terminal.js";
+
+const cluster = await open({ temporary: true, replicas: 1 });
+t.teardown(() => cluster.close());
+
+/** Runs a text as with `--continue`, after the keys a, b and -p have been stored. */
+async function run(text: string, options?: ConstructorParameters<typeof Runner>[2]) {
+  await cluster.transact(["a", "b", "-p"].map((key) => ({ op: "put", key, value: 1 })));
+  let said = "";
+  const write = (chunk: Buffer, _: unknown, done: () => void): void => {
+    said += chunk;
+    done();
+  };
+  const printer = new Printer(PIPE, new Writable({ write }), new Writable({ write }));
+  const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer, options);
+  const code = await runLines(Readable.from([`${text}\n`]), runner, printer, { keepGoing: true });
+  return { code, said, keys: await cluster.keys("") };
+}
+
+t.test("a quote inside a word that would swallow a statement is named, and none of its lines runs", async (t) => {
+  const refused = {
+    "put x O'Brien\nput y Smith\nput z O'Neil": "O'Brien",
+    "put x O'Brien\r\nput y O'Neil\r\n": "O'Brien",
+    "put x Jones'\n\n# A comment.\ndel a\n# That's all.": "Jones'",
+    'put x 5"\nput y 7"': '5"',
+    "put x O'Brien\nput y 'two words'": "O'Brien",
+    "put x O'Brien\nput y rock'n'roll\nput z O'Neil": "O'Brien",
+    "put x 'O'Brien'\nput y 'O'Neil'": "'O'Brien'",
+    "tx put x O'Brien,\n  put y O'Neil,\n  put z 1": "O'Brien",
+    "put(x, O'Brien)\nput(y, O'Neil)": "O'Brien",
+    "begin\nput x O'Brien\nput y O'Neil\nput z 1\ncommit": "O'Brien",
+  };
+  for (const [text, word] of Object.entries(refused))
+    t.match(await run(text), { code: 2, said: contains(`the quote in ${word} would`), keys: ["-p", "a", "b"] }, text);
+  t.throws(() => parseWords(["tx", "put x O'Brien,\nput y O'Neil"]), /the quote in O'Brien/);
+  const around = await run("del a\nput x O'Brien\nput y O'Neil\ndel b");
+  t.match(around, { said: /: put y O'Neil\nNone of these lines was run.*write \\'/, keys: ["-p"] });
+});
+
+t.test("every other quote keeps its meaning", async (t) => {
+  const values = {
+    "'one\nget a\n'": "one\nget a\n",
+    '"one\nget a"': "one\nget a",
+    "it's'": "its",
+    "x'one\n\n# two\nthree'": "xone\n\n# two\nthree",
+    "'it'\\''s\nget a'": "it's\nget a",
+    "'it'\"'\"'s\nget a'": "it's\nget a",
+    "O\\'Brien": "O'Brien",
+    "x\\\nstatus": "xstatus",
+  };
+  for (const [word, literal] of Object.entries(values))
+    t.match(parse(`put k ${word}`), [{ step: { value: { literal } } }], word);
+});
+
+t.test("a script deletes a word that looks like an option or a comment, and warns", async (t) => {
+  const warning = 'runs as a deletion of 3 keys, but "-p" looks like an option. If it is a key, put it in quotes: "-p"';
+  t.match(await run("del a -p 7500"), { code: 0, said: contains(warning), keys: ["b"] });
+  for (const line of ["del old #keep new", "del # old", "delete a //b", "del a /* b */", "rm a.txt #old"])
+    t.match(parse(line), [{ ambiguity: /looks like a comment/ }], line);
+  for (const line of ["del -p a", "del a -dry-run", "del a —prefix", "ayes> del a -?", "rm -rf drafts"])
+    t.match(parse(line), [{ ambiguity: /looks like an option/ }], line);
+  t.match(parseWords(["del", "a", "-p"]), { ambiguity: /write -- before it: -- -p$/ });
+  t.match(parseWords(["rm", "a", "#b"]), { ambiguity: /If it is a file, write -- before it: -- '#b'$/ });
+});
+
+t.test("a terminal asks before any statement of the line runs", async (t) => {
+  const asked: string[] = [];
+  const answering = (answer: boolean) => ({
+    isInteractive: true,
+    confirm: async (question: string) => asked.push(question) > 0 && answer,
+  });
+  const untouched = { code: 2, said: /nothing was run, because/, keys: ["-p", "a", "b"] };
+  t.match(await run("del b; del a -p", answering(false)), untouched);
+  t.match(await run("del b; del a -p", answering(true)), { code: 0, keys: [] });
+  t.match(await run("del a -p", { isInteractive: true }), untouched, "the dashboard cannot ask");
+  t.match(await run("tx del b; del a -p", answering(true)), untouched, "a yes excuses no other mistake");
+  t.same(asked, Array(2).fill('"-p" looks like an option. Run this as a deletion of 2 keys?'));
+});
+
+t.test("other deletions get no question and no warning", async (t) => {
+  const lines = ["del -p", "del #a", 'del a "-p"', "del a \\#b", "del a -5 - b-c d#e", "del a b # c", "del a b --yes"];
+  for (const line of [...lines, "get a -p", "tx del a, del -p"]) t.match(parse(line), [{ ambiguity: undefined }], line);
+  t.match(parseWords(["del", "a", "--", "-p", "#b"]), { kind: "steps", ambiguity: undefined });
+});
