@@ -24,7 +24,7 @@ import {
   unlinkSync,
 } from "node:fs";
 import { open, rename } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { constants as osConstants, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -88,11 +88,11 @@ function flocked(file: number): Locked | undefined {
   return undefined;
 }
 
-/** Whether the system has refused a write for lack of blocks, inodes or quota. Node names the error, and LMDB gives its text. */
+/** Whether the system has refused a write for lack of blocks, inodes or quota. Node has no name for EDQUOT, and LMDB gives only a text. */
 export function isOutOfSpace(error: unknown): boolean {
-  return (
-    error instanceof Error && /\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(error.message)
-  );
+  if (!(error instanceof Error)) return false;
+  const isOverQuota = (error as NodeJS.ErrnoException).errno === -osConstants.errno.EDQUOT;
+  return isOverQuota || /\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(error.message);
 }
 
 /**

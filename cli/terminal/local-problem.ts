@@ -1,6 +1,7 @@
 /** Errors of this computer's disk, as problems that a person can solve. */
 
 import { AyesError, sentences } from "../../runtime/api/errors.js";
+import { systemCodeOf } from "../../runtime/support/thrown-values.js";
 import { Problem } from "./problem.js";
 
 const SAYS: Readonly<Record<string, string>> = {
@@ -23,7 +24,7 @@ const SAYS: Readonly<Record<string, string>> = {
 export function localProblem(path: string, error: unknown): unknown {
   const { code, syscall, message } = Object(error) as Partial<NodeJS.ErrnoException>;
   if (syscall === undefined || code === undefined) return error;
-  return new Problem(`${JSON.stringify(path)}: ${SAYS[code] ?? message ?? code}`);
+  return new Problem(`${JSON.stringify(path)}: ${SAYS[String(systemCodeOf(error))] ?? message ?? code}`);
 }
 
 /** Resolves like `work`, but rejects with a problem that names the path if the disk fails. */
@@ -41,8 +42,8 @@ export function partly(error: unknown, done: number, of: number): unknown {
 
 /** Turns an error of the disk into a problem, with the path if the system names one. Undefined for any other error. */
 export function diskProblem(error: unknown): Problem | undefined {
-  const { code = "", syscall, path } = Object(error) as Partial<NodeJS.ErrnoException>;
-  const says = SAYS[code];
+  const { syscall, path } = Object(error) as Partial<NodeJS.ErrnoException>;
+  const says = SAYS[String(systemCodeOf(error))];
   if (syscall === undefined || says === undefined) return undefined;
   const place = syscall === "uv_cwd" ? "the current folder" : path && JSON.stringify(path);
   return new Problem(place === undefined ? says : `${place}: ${says}`);

@@ -3,7 +3,7 @@
 import type { Why as CoreWhy } from "../../actors/transaction.js";
 import { compact } from "../support/defined-properties.js";
 import { redactUrls } from "../support/redaction.js";
-import { isInstance, messageOf, propertyOf } from "../support/thrown-values.js";
+import { isInstance, messageOf, propertyOf, systemCodeOf } from "../support/thrown-values.js";
 import type { Key } from "./composite-keys.js";
 import {
   DURATIONS,
@@ -124,7 +124,7 @@ const OF_DISKS: ReadonlySet<unknown> = new Set(["EACCES", "EPERM", "EROFS", "ENO
 /** Turns any thrown value into an error of the table. An unknown one is a broken assumption. */
 export function asAyesError(error: unknown): AyesError {
   if (isInstance(error, AyesError)) return error;
-  const code = propertyOf(error, "code");
+  const code = systemCodeOf(error);
   const isOfDisk = typeof propertyOf(error, "path") === "string" && OF_DISKS.has(code);
   const known = isErrorCode(code) ? code : isOfDisk ? "storage-failed" : "assertion";
   return new AyesError(known, messageOf(error));

@@ -29,6 +29,18 @@ export function propertyOf(value: unknown, name: string): unknown {
   }
 }
 
+/** The `code` of an error. Node has no name for an exceeded quota, whose number is 122 on Linux and 69 on macOS. */
+export function systemCodeOf(error: unknown): unknown {
+  const errno = propertyOf(error, "errno");
+  return errno === -122 || errno === -69 ? "EDQUOT" : propertyOf(error, "code");
+}
+
+/** Whether the system has refused a write for lack of space or quota. */
+export function isDiskFull(error: unknown): boolean {
+  const code = systemCodeOf(error);
+  return code === "ENOSPC" || code === "EDQUOT";
+}
+
 /** Like `instanceof`, but returns false for a proxy that throws when it is asked for its prototype. */
 export function isInstance<T>(value: unknown, type: abstract new (...args: never[]) => T): value is T {
   try {

@@ -6,7 +6,7 @@ import { unlessAborted } from "../async/abort-signals.js";
 import { withinOrThrow } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
 import { isWellFormed } from "../support/json-shape.js";
-import { messageOf, propertyOf } from "../support/thrown-values.js";
+import { isDiskFull, messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 
 const KEY_BYTES = 1024;
@@ -121,7 +121,7 @@ export function statusOf(error: unknown): unknown {
 export function storageFailure({ label }: Storage, action: string, key: string, cause: unknown): AyesError {
   if (cause instanceof AyesError) return cause;
   const isRefused = /^(?:301|40[0-7]|EACCES|EPERM|EROFS)$/.test(String(statusOf(cause) ?? propertyOf(cause, "code")));
-  const code = propertyOf(cause, "code") === "ENOSPC" ? "disk-full" : isRefused ? "store-refused" : "store-away";
+  const code = isDiskFull(cause) ? "disk-full" : isRefused ? "store-refused" : "store-away";
   const detail = `cannot ${action} the file ${JSON.stringify(key)} in ${label}: ${messageOf(cause)}`;
   const next = "check that the storage is reachable and has room, and that the application may use it";
   return Object.assign(new AyesError(code, detail, { next }), { cause });

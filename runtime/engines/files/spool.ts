@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { AyesError } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
 import { TEMPORARY_VARIABLE } from "../../support/system-advice.js";
+import { isDiskFull } from "../../support/thrown-values.js";
 
 const MEMORY_BYTES = 4 * 1024 * 1024;
 
@@ -55,8 +56,8 @@ async function createFile(): Promise<FileHandle> {
   return file;
 }
 
-function refuse({ code, message }: NodeJS.ErrnoException): never {
-  const detail = `t.files.write() could not use a temporary file in ${tmpdir()}: ${message}. Nothing was written`;
+function refuse(error: Error): never {
+  const detail = `t.files.write() could not use a temporary file in ${tmpdir()}: ${error.message}. Nothing was written`;
   const next = `set ${TEMPORARY_VARIABLE} to a folder with enough space, or upload with files.stage() before the transaction`;
-  throw new AyesError(code === "ENOSPC" ? "disk-full" : "storage-failed", detail, { next });
+  throw new AyesError(isDiskFull(error) ? "disk-full" : "storage-failed", detail, { next });
 }

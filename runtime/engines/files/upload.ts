@@ -7,6 +7,7 @@ import { LIMITS } from "../../api/limits.js";
 import { handled } from "../../async/handled-promises.js";
 import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../encoding/file-contents.js";
 import { inUnits } from "../../support/text.js";
+import { isDiskFull } from "../../support/thrown-values.js";
 
 /** Chunks of one upload that are written at once: this limits its memory. */
 const WINDOW = 4;
@@ -150,9 +151,11 @@ export class Upload<Own extends Staging> {
       await work();
     } catch (error) {
       if (error instanceof AyesError) throw error;
-      const { code, message } = error as NodeJS.ErrnoException;
-      const isFull = code === "ENOSPC" || code === "EDQUOT";
-      throw new AyesError(isFull ? "disk-full" : "storage-failed", `the file could not be staged: ${message}`);
+      const { message } = error as Error;
+      throw new AyesError(
+        isDiskFull(error) ? "disk-full" : "storage-failed",
+        `the file could not be staged: ${message}`,
+      );
     }
   }
 }

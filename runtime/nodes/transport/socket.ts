@@ -11,6 +11,7 @@ import type { Envelope } from "../../../actors/message.js";
 import type { Address } from "../../../actors/transaction.js";
 import { isOutOfSpace, memoryFolder, removeSync, socketPath } from "../../../storage/system.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
+import { isDiskFull } from "../../support/thrown-values.js";
 import { isEnvelope } from "./message-shape.js";
 import type { Deliver, Transport } from "./transport.js";
 
@@ -238,7 +239,7 @@ function isMade(folder: string): boolean {
     mkdirSync(folder, { mode: 0o700 });
     return true;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOSPC") return false;
+    if (isDiskFull(error)) return false;
     throw error;
   }
 }

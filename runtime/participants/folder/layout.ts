@@ -6,6 +6,7 @@ import { sealText, unsealText } from "../../../storage/codec.js";
 import { writeDurably } from "../../../storage/guard.js";
 import { ignoreHeld } from "../../../storage/system.js";
 import { AyesError } from "../../api/errors.js";
+import { isDiskFull } from "../../support/thrown-values.js";
 
 export const OWN_FOLDER = ".ayes";
 /** The file that names the cluster of a folder. */
@@ -97,6 +98,5 @@ export function missing(error: NodeJS.ErrnoException): undefined {
 /** Turns an error of the file system into one of ours. */
 export function onDisk(error: NodeJS.ErrnoException): never {
   if (error instanceof AyesError || error.code === undefined) throw error;
-  const isFull = error.code === "ENOSPC" || error.code === "EDQUOT";
-  throw new AyesError(isFull ? "disk-full" : "unavailable", error.message);
+  throw new AyesError(isDiskFull(error) ? "disk-full" : "unavailable", error.message);
 }

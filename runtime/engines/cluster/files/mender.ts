@@ -12,6 +12,7 @@ import type { LoopHealth } from "../../../diagnostics/outages.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
 import type { Host } from "../../../nodes/hosts/host.js";
+import { isDiskFull } from "../../../support/thrown-values.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";
 
@@ -141,7 +142,7 @@ export class Mender {
 /** Turns an error of the file system into one of ours. */
 function asFailure(error: unknown): AyesError {
   const { code, message } = error as NodeJS.ErrnoException;
-  if (code === "ENOSPC" || code === "EDQUOT") return new AyesError("disk-full", message);
+  if (isDiskFull(error)) return new AyesError("disk-full", message);
   return error instanceof AyesError || code === undefined
     ? asAyesError(error)
     : new AyesError("storage-failed", message);
