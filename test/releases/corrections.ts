@@ -16,4 +16,16 @@ export const CORRECTIONS: Partial<Record<ProgramName, Correction>> = {
     right: "0.8.0",
     changelog: "A server no longer disconnects clients that read steadily",
   },
+  "a Prisma begins each transaction with a restricted role": {
+    right: "0.8.0",
+    changelog: "A Prisma whose `$transaction` sets a role can be joined again",
+  },
+  "a request forgets its COMMIT while a timer sends jobs": {
+    right: ["saw the forgotten transaction has ended: true", "exit code: 0", 'rows: [{"id":2}]'],
+    changelog: "Ayes no longer keeps a forgotten transaction from timing out",
+  },
+  "a script stores names with apostrophes": {
+    right: ["saw the exit code and the keys: [2,[]]", "exit code: 0"],
+    changelog: "stored the statements between them as one value",
+  },
 };

@@ -111,7 +111,7 @@ export type Dialect = {
   storedText(column: string): string;
   /** The id of a transaction, from what `storedText` has selected. */
   idIn(selected: unknown): string;
-  /** The statements that run a query on the primary, and fail on a standby. */
+  /** The statements that run a query on the primary, and fail on a standby. The query must neither write nor lock. */
   onPrimary(query: string): readonly string[];
   /** The number of bytes in a column. */
   size(column: string): string;

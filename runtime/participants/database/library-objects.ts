@@ -50,6 +50,14 @@ export function runPrisma(at: object, text: string, parameters: readonly string[
   return call(plain, "$queryRawUnsafe", text, ...parameters);
 }
 
+/** The method as the most basic class defines it, before any subclass or wrapper has replaced it. */
+export function originalMethodOf(object: object, name: string): unknown {
+  let original: unknown;
+  for (let owner = Reflect.getPrototypeOf(object); owner; owner = Reflect.getPrototypeOf(owner))
+    original = Reflect.get(owner, name) ?? original;
+  return original;
+}
+
 /** Lists the open transaction and its open nested transactions. The list is empty in a version without nested transactions. */
 export function prismaScopesOf(tx: object): readonly unknown[] {
   return (propertyAt(Reflect.get(tx, PRISMA_SCOPE), "scopeState", "stack") ?? []) as readonly unknown[];

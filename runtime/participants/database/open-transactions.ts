@@ -1,6 +1,9 @@
 /**
- * Keeps Ayes out of the transactions that an application has left open in its pool. Such a transaction stays as it would be without
- * Ayes, because a script may send BEGIN and COMMIT through the pool, and closing the connection would lose its rows.
+ * Keeps Ayes out of the transactions that an application has left open in its pool. Such a transaction stays open, because a script
+ * may send BEGIN and COMMIT through the pool, and closing the connection would lose its rows.
+ *
+ * Borrowing a connection restarts the pool's idle timer, and a check restarts the server's. So a connection that has sent nothing since
+ * it was found gets no further check, and is closed after the pool's timeout. Both need a library that shows its socket.
  */
 
 import { AyesError, because, sentences } from "../../api/errors.js";
@@ -14,6 +17,10 @@ export type Lent = {
   /** Releases the connection if it rejects. */
   isInTransaction(): boolean | Promise<boolean>;
   release(): void;
+  /** How many bytes the connection has ever sent. It is NaN or 0 if the socket does not count them. */
+  bytesSent?(): number;
+  /** Closes the connection if its pool would have done so after this idle time. Returns whether it has. */
+  closeIfExpired?(idleMs: number): boolean;
 };
 
 /** Call `releaseSkipped` after releasing the connection. A pool lends the last released connection first, as the script expects. */
@@ -28,6 +35,8 @@ export class OpenTransactions {
   /** Receives each warning. The instance of Ayes that attaches the database replaces it with its log. */
   warn: (says: string) => void = (says) => warnOnce("AYES_CLIENT", says);
   readonly #reported = new WeakSet<object>();
+  /** The connections with an open transaction, and since when each has sent nothing. */
+  readonly #found = new WeakMap<object, { bytes: number; since: number }>();
   /** The skipped connections of all callers. */
   #heldCount = 0;
 
@@ -38,12 +47,18 @@ export class OpenTransactions {
       this.#heldCount -= skipped.length;
       for (const connection of skipped.splice(0).reverse()) connection.release();
     };
-    let connection = await take();
+    const takeUnexpired = async (): Promise<Connection> => {
+      const taken = await take();
+      const idleMs = this.#idleMsOf(taken);
+      return idleMs !== undefined && taken.closeIfExpired?.(idleMs) ? takeUnexpired() : taken;
+    };
+    let connection = await takeUnexpired();
     const until = performance.now() + HOLD_MS;
     try {
-      while (await connection.isInTransaction()) {
+      while (this.#idleMsOf(connection) !== undefined || (await connection.isInTransaction())) {
         const { key } = connection;
         const isShared = skipped.some((other) => other.key === key);
+        this.#note(connection);
         skipped.push(connection);
         this.#heldCount += 1;
         if (isShared || (poolSize > 0 && this.#heldCount >= poolSize))
@@ -53,7 +68,7 @@ export class OpenTransactions {
           });
         if (!this.#reported.has(key)) this.warn(sentences(`${FOUND}, so Ayes does not use that connection`, END_IT));
         this.#reported.add(key);
-        connection = await takeUntil(take, until);
+        connection = await takeUntil(takeUnexpired, until);
       }
     } catch (error) {
       releaseSkipped();
@@ -61,6 +76,17 @@ export class OpenTransactions {
     }
     this.#reported.delete(connection.key);
     return { connection, releaseSkipped };
+  }
+
+  /** Undefined unless the connection was found with an open transaction, and has sent nothing since. */
+  #idleMsOf(connection: Lent): number | undefined {
+    const found = this.#found.get(connection.key);
+    return found && found.bytes === connection.bytesSent?.() ? performance.now() - found.since : undefined;
+  }
+
+  #note(connection: Lent): void {
+    if (this.#idleMsOf(connection) !== undefined) return;
+    this.#found.set(connection.key, { bytes: connection.bytesSent?.() || Number.NaN, since: performance.now() });
   }
 
   /** For a transaction that could not be left open. `why` continues the sentence. */

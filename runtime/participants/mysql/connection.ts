@@ -44,7 +44,7 @@ export class Server {
 
   constructor(pool: DriverPool) {
     this.#pool = pool;
-    this.#idle = new IdleConnections(this.openTransactions, pool.size);
+    this.#idle = new IdleConnections(this.openTransactions, pool);
   }
 
   /** Whether the pool resets connections when they come back. */

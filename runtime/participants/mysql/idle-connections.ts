@@ -1,7 +1,8 @@
 /** Takes a connection of MariaDB or MySQL that has no transaction. The driver usually knows that from the server's last answer. */
 
+import { propertyAt } from "../database/library-objects.js";
 import type { Lent, OpenTransactions } from "../database/open-transactions.js";
-import { AUTOCOMMIT, type DriverConnection, IN_TRANSACTION } from "./drivers/pools.js";
+import { AUTOCOMMIT, type DriverConnection, type DriverPool, IN_TRANSACTION } from "./drivers/pools.js";
 
 /** `checked` rejects if the connection has failed before it was known to have no transaction. */
 type Checked = { connection: DriverConnection; checked: Promise<boolean> };
@@ -9,12 +10,12 @@ type InTime = (work: Promise<boolean>) => Promise<boolean>;
 
 export class IdleConnections {
   readonly #open: OpenTransactions;
-  readonly #poolSize: number;
+  readonly #pool: DriverPool;
   #hasReported = false;
 
-  constructor(open: OpenTransactions, poolSize: number) {
+  constructor(open: OpenTransactions, pool: DriverPool) {
     this.#open = open;
-    this.#poolSize = poolSize;
+    this.#pool = pool;
   }
 
   async take(connect: () => Promise<DriverConnection>, inTime: InTime): Promise<Checked> {
@@ -26,10 +27,17 @@ export class IdleConnections {
         return lent.checked.catch(() => false);
       };
       const { key, release } = connection;
-      const lent: Lent & Checked = { connection, checked: Promise.resolve(false), key, release, isInTransaction };
+      const bytesSent = (): number => Number(propertyAt(key, "stream", "bytesWritten"));
+      const closeIfExpired = (idleMs: number): boolean => {
+        const hasExpired = idleMs >= this.#pool.idleTimeoutMs();
+        if (hasExpired) connection.destroy();
+        return hasExpired;
+      };
+      const checked = Promise.resolve(false);
+      const lent: Lent & Checked = { connection, checked, key, release, isInTransaction, bytesSent, closeIfExpired };
       return lent;
     };
-    const { connection: lent, releaseSkipped } = await this.#open.skip(take, this.#poolSize);
+    const { connection: lent, releaseSkipped } = await this.#open.skip(take, this.#pool.size);
     const thenSkipped =
       <Result>(leave: () => Result) =>
       (): Result => {

@@ -216,6 +216,9 @@ const STOPPED_MS = 5000;
  */
 export const IS_PRIMARY = "(select case when pg_is_in_recovery() then pg_current_xact_id() is not null else true end)";
 
+/** Ends a query that fails on a standby, and that neither writes nor locks. Such a query may be repeated, or meet any transaction. */
+export const PURE_READ: string = `pure_read where ${IS_PRIMARY}`;
+
 /** The same query, which fails on a standby. */
 export function onPrimary(query: string): string {
   return `select * from (${query}) primary_only where ${IS_PRIMARY}`;

@@ -4,7 +4,7 @@ import type { Key } from "../../../actors/transaction.js";
 import type { Dialect, Snapshots } from "../database/adapter.js";
 import { parameter, parametersOf, q, render, type Statement, trusted } from "../database/fragment.js";
 import { hexOf, insertOrReplace, plainText } from "../database/statements.js";
-import { onPrimary } from "./connection.js";
+import { PURE_READ } from "./connection.js";
 import { lockAll, takeTurn } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";
 import { failUnless } from "./refusals.js";
@@ -87,7 +87,7 @@ export function dialectOf(facts: Facts): Dialect {
     asText: (expression) => `${expression}::text`,
     storedText: (column) => column,
     idIn: (selected) => (facts.foreign ? unescapeForeign(String(selected), facts) : String(selected)),
-    onPrimary: (query) => [onPrimary(query)],
+    onPrimary: (query) => [`select * from (${query}) ${PURE_READ}`],
     size: (column) => `octet_length(${column})`,
     replace: insertOrReplace,
     insertChunk,

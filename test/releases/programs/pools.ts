@@ -1,4 +1,4 @@
-/** Applications that use a small pool for their own transactions and for Ayes at the same time. They end each transaction. */
+/** Applications that use a small pool for their own transactions and for Ayes at the same time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
@@ -98,7 +98,59 @@ async function migrate({ ayes, see }: Scene, name: string, db: Untyped, run: (te
   await app.close();
 }
 
+/** Prisma connects before `join`, as in NestJS, so its pool is hidden. */
+async function prismaAsCustomer({ postgres }: Scene): Promise<Untyped> {
+  const plain = new (load("@prisma/client").PrismaClient)({
+    adapter: new (load("@prisma/adapter-pg").PrismaPg)(postgres),
+  });
+  await plain.$connect();
+  function $transaction(this: Untyped, work: Untyped, options: object): Promise<unknown> {
+    const asCustomer = (tx: Untyped) => tx.$executeRawUnsafe("set local role pg_monitor").then(() => work(tx));
+    return plain.$transaction.call(this, asCustomer, { maxWait: 60_000, timeout: 60_000, ...options });
+  }
+  return plain.$extends({ client: { $transaction } });
+}
+
 export const POOL_PROGRAMS = {
+  "a Prisma begins each transaction with a restricted role": {
+    needs: ["postgres"],
+    rows: "select id, (select array_agg(distinct tableowner = user) from pg_tables where schemaname = 'ayes') as owned from orders",
+    async run(scene) {
+      await poolOf(scene, 1).query("create table orders (id text, item text); grant all on orders to pg_monitor");
+      const prisma = await prismaAsCustomer(scene);
+      const app: Untyped = await scene.ayes.join({ db: scene.ayes.postgres(prisma, { schema: "ayes" }) }, QUIET);
+      await app.send("mails", 0);
+      await prisma.$transaction(async (tx: Untyped) => {
+        await tx.orders.create({ data: { id: "1", item: "tea" } });
+        await app.queue("mails").send(1, { transaction: tx });
+      });
+      await app.put("stock", 4, SLOW);
+      scene.see("the key and the jobs", [
+        (await app.get("stock", SLOW)).value,
+        (await app.queue("mails").list()).length,
+      ]);
+    },
+  },
+
+  "a request forgets its COMMIT while a timer sends jobs": {
+    needs: ["postgres"],
+    rows: "select id from orders",
+    async run({ ayes, postgres, see }) {
+      const pool = new Pool({ ...postgres, idleTimeoutMillis: 1000 });
+      await pool.query("create table orders (id int)");
+      const db = load("drizzle-orm/node-postgres").drizzle(pool);
+      const app: Untyped = await ayes.join({ db: ayes.postgres(db, { schema: "ayes" }) }, QUIET);
+      await app.send("pings", 0);
+      const client = await pool.connect();
+      await client.query("begin; insert into orders values (1)");
+      let hasEnded = false;
+      client.once("end", () => (hasEnded = true)).release();
+      for (let round = 0; round < 60 && !hasEnded; round += 1) await app.send("pings", 1).then(() => sleep(150));
+      see("the forgotten transaction has ended", hasEnded);
+      await db.execute("insert into orders values (2)");
+    },
+  },
+
   "a script sends BEGIN and COMMIT through the only connection of a worker and a watch": {
     needs: ["postgres"],
     async run(scene) {

@@ -16,7 +16,7 @@ export type JobDialect = {
   among(values: readonly Cell[]): Fragment;
   /** Like `Dialect.now`, but constant within a statement, so that it can bound an index scan. */
   now: Fragment;
-  /** The statements that run a query on the primary, and fail on a standby. */
+  /** The statements that run a query on the primary, and fail on a standby. The query must neither write nor lock. */
   onPrimary(query: Fragment): readonly Fragment[];
   /** A query with a row for each column of the job table, which starts with the name of the column. */
   listColumns(place: string): Fragment;

@@ -51,6 +51,8 @@ export type DriverPool = {
   readonly spare: SpareSource<Spare>;
   /** NaN if the pool hides its size. */
   readonly size: number;
+  /** After how long the pool closes an idle connection. NaN if it never does, or hides that time. */
+  idleTimeoutMs(): number;
 };
 
 /** The reserved connection. */
@@ -129,12 +131,14 @@ function mysql2Pool(promising: DrivenPool, pool: NonNullable<DrivenPool["pool"]>
     isEnded: () => propertyAt(pool, "_closed") === true,
     ask: (core, sql) => askMysql2(call(core, "promise") as Driven, sql),
   });
+  const setting = (name: string): number => Number(propertyAt(pool, "config", name));
   return {
     connect,
     resets: async () => pool.config?.resetOnRelease === true,
     isExhausted: () => (pool._connectionQueue?.length ?? 0) > 0,
     spare: besideMysql2(pool, watchdog),
-    size: Number(propertyAt(pool, "config", "connectionLimit")),
+    size: setting("connectionLimit"),
+    idleTimeoutMs: () => (setting("maxIdle") < setting("connectionLimit") ? setting("idleTimeout") : Number.NaN),
   };
 }
 
@@ -158,6 +162,7 @@ function mariadbPool(pool: DrivenPool): DriverPool {
     isExhausted: () => (pool.taskQueueSize?.() ?? 0) > 0,
     spare: { pool, open: () => take().then(requireIdle) },
     size: Number.NaN,
+    idleTimeoutMs: () => Number.NaN,
   };
 }
 

@@ -8,9 +8,12 @@ import { type Answer, endOrDrop, type SchemaTool, type Session, type Spares } fr
 import { TOKENS } from "../dialect.js";
 import { Unproved } from "../errors.js";
 
+/** With `skipsWrapper`, the transaction stands for a single statement, which the application's wrapper would not have seen. */
+export type TransactionOptions = BranchOptions & { skipsWrapper?: boolean };
+
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {
-  transaction(work: (tx: Tx) => Promise<void>, options: BranchOptions, gate: Gate): Promise<unknown>;
+  transaction(work: (tx: Tx) => Promise<void>, options: TransactionOptions, gate: Gate): Promise<unknown>;
   run(tx: Tx | undefined, text: string, parameters?: string[]): Promise<Answer>;
   /** Runs a text outside of any transaction. With `canPin`, it skips the connections that the application has left in a transaction. */
   runIdle: Run;
@@ -89,7 +92,7 @@ export class CallbackSession<Tx extends object> implements Session<Tx> {
   /** Resolves once the library has begun a transaction. */
   static begin<Tx extends object>(
     library: Library<Tx>,
-    options: BranchOptions,
+    options: TransactionOptions,
     share: (session: Session<Tx> | undefined) => void,
     send: Send,
   ): Promise<CallbackSession<Tx>> {

@@ -1,7 +1,6 @@
 /** A database behind a library that runs a transaction as a callback. */
 
 import { randomUUID } from "node:crypto";
-import type { BranchOptions } from "../../../api/participants.js";
 import { within } from "../../../async/deadline.js";
 import { parametersOf, q, type Statement, trusted } from "../../database/fragment.js";
 import type { OpenTransactions } from "../../database/open-transactions.js";
@@ -25,7 +24,7 @@ import { argumentsOf, asOneText, USES_SNAPSHOT } from "../dialect.js";
 import { explain, FAILED_BEFORE, stateOf, TOO_LATE } from "../errors.js";
 import { openingExpression, openingStatements, PoolFacts, type SessionFacts } from "../session/opening.js";
 import { retryAsRole } from "../session/role.js";
-import { CallbackSession, type Library, type Run } from "./callback-session.js";
+import { CallbackSession, type Library, type Run, type TransactionOptions } from "./callback-session.js";
 import { UnpinnedTransactions } from "./unpinned-transactions.js";
 
 /** How long the probe for a shared connection waits. A pool of one connection answers only after the probe's transaction. */
@@ -40,6 +39,8 @@ const SET_TRANSACTION =
 export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly #library: Library<Tx>;
   readonly #unpinned: UnpinnedTransactions;
+  /** Single statements skip the application's wrapper, so they keep their check if that wrapper defeats it. */
+  readonly #unpinnedStatements: UnpinnedTransactions;
   readonly openTransactions: OpenTransactions;
   readonly isSingle: boolean;
   readonly schemaTool: SchemaTool | undefined;
@@ -56,6 +57,7 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   constructor(library: Library<Tx>) {
     this.#library = library;
     this.#unpinned = new UnpinnedTransactions(library);
+    this.#unpinnedStatements = new UnpinnedTransactions(library);
     this.openTransactions = library.openTransactions;
     this.isSingle = library.isSingle ?? false;
     this.schemaTool = library.schemaTool;
@@ -69,7 +71,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     // Most libraries set the level in a round trip of its own. The opening query reports the level anyway.
     const omitsLevel =
       isolation === "read committed" && !facts.usesSnapshot && !this.#needsLevel && !this.#avoidsSnapshot;
-    const session = await this.#beginSession(omitsLevel ? others : options);
+    const begin = (): Promise<Session<Tx>> => this.#beginSession(omitsLevel ? others : options);
+    const session = await (this.#library.canPin(true) ? begin() : this.#unpinned.begin(begin));
     const begun = { session, settings, role: facts.role, hasStandby: facts.hasStandby, isPristine: false };
     const usesSnapshot = isolation === undefined ? facts.usesSnapshot : !isolation.startsWith("read ");
     try {
@@ -93,13 +96,11 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     return this.begin(settings, options);
   }
 
-  #beginSession(options: BranchOptions): Promise<Session<Tx>> {
+  #beginSession(options: TransactionOptions): Promise<Session<Tx>> {
     const share = (session: Session<Tx> | undefined) => {
       if (this.isSingle) this.#sharing = session;
     };
-    const begin = (): Promise<Session<Tx>> =>
-      CallbackSession.begin(this.#library, options, share, (...given) => this.#send(...given));
-    return this.#library.canPin(true) ? begin() : this.#unpinned.begin(begin);
+    return CallbackSession.begin(this.#library, options, share, (...given) => this.#send(...given));
   }
 
   readonly #noteSetTransaction = (text: string): string => {
@@ -145,7 +146,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     const run = (sent: Statement): Promise<Answer> =>
       this.#send(library.describesFirst ? asOneText([sent]) : sent, library.runIdle);
     if (library.canPin(false)) return run(statement);
-    return this.#unpinned.run(statement, run, () => this.#beginSession({ deadlineMs: ANSWER_MS }));
+    const begin = (): Promise<Session<Tx>> => this.#beginSession({ deadlineMs: ANSWER_MS, skipsWrapper: true });
+    return this.#unpinnedStatements.run(statement, run, begin, this.facts.known?.usesSnapshot === false);
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
-import { type Library, OUTCOME_UNKNOWN } from "./callback-session.js";
+import { type Library, OUTCOME_UNKNOWN, type TransactionOptions } from "./callback-session.js";
 import { beginDrizzle, poolOfDrizzle, runDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
@@ -34,7 +34,7 @@ type Way = {
   /** Names that only this library has together. */
   shape: readonly string[];
   schemaTool?: SchemaTool;
-  begin(db: object, work: Work, options: BranchOptions, gate: Gate): unknown;
+  begin(db: object, work: Work, options: TransactionOptions, gate: Gate): unknown;
   /** Runs a text in a transaction, or outside of any. */
   run(at: object, text: string, parameters?: string[]): unknown;
   guard: Guard;

@@ -18,7 +18,7 @@ const BUSY_MS = 1000;
 
 /** Takes a client from a pool of `pg`. */
 export function takeFromPool(pool: object, open: OpenTransactions): Promise<Borrowed> {
-  return takeIdle(() => connected(pool), open, Number(propertyAt(pool, "options", "max")));
+  return takeIdle(() => connected(pool), open, pool);
 }
 
 /** Like `pool.query`, which also closes a client whose statement has failed. */
@@ -34,11 +34,11 @@ export async function queryPool(pool: object, open: OpenTransactions, ...given: 
   }
 }
 
-/** `borrow` takes any client of a pool. */
+/** `borrow` takes any client of `pool`, which is a pool of `pg` or of Knex. */
 export async function takeIdle<Taken extends Borrowed>(
   borrow: () => Promise<Taken>,
   open: OpenTransactions,
-  poolSize: number,
+  pool: unknown,
 ): Promise<Taken> {
   const take = async () => {
     const taken = await settled(borrow);
@@ -47,14 +47,39 @@ export async function takeIdle<Taken extends Borrowed>(
         taken.release(true);
         throw error;
       });
-    return { taken, key: taken.client, isInTransaction: isOpen, release: () => taken.release() };
+    const { client } = taken;
+    const bytesSent = (): number =>
+      isBusy(client) ? Number.NaN : Number(propertyAt(client, "connection", "stream", "bytesWritten"));
+    const closeIfExpired = (idleMs: number): boolean => {
+      if (!hasExpired(pool, idleMs)) return false;
+      endClient(client);
+      taken.release(true);
+      return true;
+    };
+    return { taken, key: client, isInTransaction: isOpen, release: () => taken.release(), bytesSent, closeIfExpired };
   };
-  const { connection, releaseSkipped } = await open.skip(take, poolSize);
+  const { connection, releaseSkipped } = await open.skip(take, settingOf(pool, "max"));
   const release = (isLost?: boolean): void => {
     connection.taken.release(isLost);
     releaseSkipped();
   };
   return { ...connection.taken, release };
+}
+
+/** A number that a pool of `pg`, postgres.js or Knex was configured with, or NaN. */
+export function settingOf(pool: unknown, name: "min" | "max" | "idleTimeoutMillis"): number {
+  return Number(propertyAt(pool, "options", name) ?? propertyAt(pool, name));
+}
+
+/** The pools of `pg` and Knex close an idle client only while they have more than their minimum. */
+function hasExpired(pool: unknown, idleMs: number): boolean {
+  const timeoutMs = settingOf(pool, "idleTimeoutMillis");
+  const ofKnex = Number(propertyAt(pool, "used", "length")) + Number(propertyAt(pool, "free", "length"));
+  return (
+    timeoutMs > 0 &&
+    idleMs >= timeoutMs &&
+    Number(propertyAt(pool, "totalCount") ?? ofKnex) > (settingOf(pool, "min") || 0)
+  );
 }
 
 /**

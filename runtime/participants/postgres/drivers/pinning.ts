@@ -2,10 +2,10 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
-import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, originalMethodOf, propertyAt } from "../../database/library-objects.js";
 import type { OpenTransactions } from "../../database/open-transactions.js";
 import { drizzleOver, poolOfDrizzle } from "./drizzle.js";
-import { type Borrowed, queryPool, releaseAfterFailure, takeIdle } from "./pg-idle-client.js";
+import { type Borrowed, queryPool, releaseAfterFailure, settingOf, takeIdle } from "./pg-idle-client.js";
 import { isPgPool } from "./pg-pool-errors.js";
 import { sparesOf } from "./spare-connections.js";
 import { confirmRollback, probeTransaction } from "./transaction-status.js";
@@ -38,7 +38,7 @@ export function pinDrizzle(request: PinRequest): Pin | undefined {
   return (use) => {
     let taken: Borrowed | undefined;
     const connect = async (): Promise<object> => {
-      taken = await takeIdle(borrow, open, sizeOf(pool));
+      taken = await takeIdle(borrow, open, pool);
       // Drizzle releases a client whose ROLLBACK has failed, and keeps a client whose BEGIN has failed.
       return Object.assign(taken.client, { release: () => undefined });
     };
@@ -128,7 +128,7 @@ export function pinKysely(request: PinRequest): Pin | undefined {
       (call(call(db, "connection") as object, "execute", hold) as Promise<void>).catch(reject);
     });
   return async (use) => {
-    const { connection, releaseSkipped } = await open.skip(take, sizeOf(pool));
+    const { connection, releaseSkipped } = await open.skip(take, settingOf(pool, "max"));
     const release = (): void => {
       connection.release();
       releaseSkipped();
@@ -168,7 +168,7 @@ export function pinSingle({ db, open, run }: Pick<PinRequest, "db" | "open" | "r
 
 function pinClient(request: PinRequest, borrow: () => Promise<Borrowed & { at: object }>): Pin {
   return async (use) => {
-    const taken = await takeIdle(borrow, request.open, sizeOf(request.pool));
+    const taken = await takeIdle(borrow, request.open, request.pool);
     return releasing(
       request,
       () => taken,
@@ -194,15 +194,7 @@ async function releasing<Result>(
   }
 }
 
-/** The size of a pool of `pg`, postgres.js or Knex, or NaN. */
-function sizeOf(pool: unknown): number {
-  return Number(propertyAt(pool, "options", "max") ?? propertyAt(pool, "max"));
-}
-
 /** A subclass or a wrapper that replaces the method `transaction` expects it to be called, and then chooses the connection. */
 function replacesTransaction({ db, isTransaction }: PinRequest): boolean {
-  let original: unknown;
-  for (let owner = Reflect.getPrototypeOf(db); owner; owner = Reflect.getPrototypeOf(owner))
-    original = Reflect.get(owner, "transaction") ?? original;
-  return isTransaction && Reflect.get(db, "transaction") !== original;
+  return isTransaction && Reflect.get(db, "transaction") !== originalMethodOf(db, "transaction");
 }

@@ -1,10 +1,10 @@
 /** Transactions of Prisma, which sends by itself what an operation needs: each operation passes the gate. */
 
-import type { BranchOptions } from "../../../api/participants.js";
-import { call, objectAt, PRISMA_ID, propertyAt, runPrisma } from "../../database/library-objects.js";
+import { call, objectAt, originalMethodOf, PRISMA_ID, propertyAt, runPrisma } from "../../database/library-objects.js";
 import { type Gate, passPieces } from "../../database/statement-gate.js";
 import { LONGEST_MS } from "../connection.js";
 import { FAILED_BEFORE, refusal } from "../errors.js";
+import type { TransactionOptions } from "./callback-session.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
 import { extendLast } from "./prisma-extensions.js";
 
@@ -35,14 +35,16 @@ export function poolOfPrisma(db: object): object | undefined {
 export function beginPrisma(
   db: object,
   work: (tx: object) => Promise<void>,
-  { isolation, deadlineMs }: BranchOptions,
+  { isolation, deadlineMs, skipsWrapper }: TransactionOptions,
   gate: Gate,
 ): unknown {
   const isolationLevel = isolation?.replaceAll(/(?:^| )(\w)/g, (_, letter: string) => letter.toUpperCase());
   // Prisma would end a transaction by itself after 5 s. Our deadline ends it instead, and does not count the transfers of files.
   const limits = { timeout: LONGEST_MS, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
   const client = extendLast(db, async ({ args, query }) => gate.note(query(passed(args, gate))));
-  return call(client, "$transaction", (tx: object) => (hasBegun(tx) ? work(tx) : refuseUnbegun(db)), limits);
+  const given = [(tx: object) => (hasBegun(tx) ? work(tx) : refuseUnbegun(db)), limits];
+  const original = skipsWrapper && originalMethodOf(objectAt(client, "_originalClient"), "$transaction");
+  return typeof original === "function" ? original.apply(client, given) : call(client, "$transaction", ...given);
 }
 
 /** Prisma 5 overlooks a failed BEGIN. It calls the function without a transaction, so that each statement would commit by itself. */

@@ -8,7 +8,7 @@ import { isPgPool } from "./pg-pool-errors.js";
 type Run = (text: string) => Promise<readonly object[]>;
 
 /** What `pg` says when its `query_timeout` expires. If the statement was still in the client's queue, it is never sent. */
-const READ_TIMEOUT = /Query read timeout/;
+export const READ_TIMEOUT: RegExp = /Query read timeout/;
 
 /** The last status of each client whose version lacks `getTransactionStatus`. */
 const statuses = new WeakMap<object, string | undefined>();

@@ -4,17 +4,23 @@
  */
 
 import { AyesError } from "../../../api/errors.js";
-import type { Statement } from "../../database/fragment.js";
+import { q, type Statement, trusted } from "../../database/fragment.js";
 import { END_IT, FOUND } from "../../database/open-transactions.js";
 import { failuresIn } from "../../error-causes.js";
-import type { Answer, Session } from "../connection.js";
-import { argumentsOf, asOneText } from "../dialect.js";
+import { type Answer, PURE_READ, type Session } from "../connection.js";
+import { argumentsOf, asOneText, USES_SNAPSHOT } from "../dialect.js";
 import { FAILED_BEFORE, IN_TRANSACTION, stateOf } from "../errors.js";
 import type { Library } from "./callback-session.js";
 
 /** Fails after any query of the transaction, and takes no snapshot itself. */
 const REQUIRE_NEW = "set transaction not deferrable";
 const IS_ALONE = "select (now() = statement_timestamp())::text as alone";
+/**
+ * A transaction without a write and without a snapshot reads what a single statement would read. An older transaction must still be found,
+ * because each read restarts the server's timer for it. With parameters, even a single statement is younger than its transaction.
+ */
+const READS_AS_ALONE = `select (txid_current_if_assigned() is null and not ${USES_SNAPSHOT}
+  and now() > statement_timestamp() - interval '100 ms')::text as ayes_alone`;
 /** If so many transactions in a row have had a query, a wrapper of the application begins each with one, and the check proves nothing. */
 const MAX_IN_A_ROW = 25;
 /** PostgreSQL itself refuses these statements in a transaction. */
@@ -52,21 +58,43 @@ export class UnpinnedTransactions {
     return session;
   }
 
-  /** Runs a single statement in a transaction of its own, because only there can Ayes check whose transaction it is. */
+  /**
+   * Runs a single statement in a transaction of its own, because only there can Ayes check whose transaction it is before it writes.
+   * With `isReadCommitted`, a read is first tried without one.
+   */
   async run(
     statement: Statement,
     runAlone: (statement: Statement) => Promise<Answer>,
     begin: () => Promise<Session<unknown>>,
+    isReadCommitted: boolean,
   ): Promise<Answer> {
-    if (ENDS_PREPARED.test(argumentsOf(statement)[0])) return runAlone(statement);
+    const [text] = argumentsOf(statement);
+    if (ENDS_PREPARED.test(text)) return runAlone(statement);
     if (this.#library.describesFirst) return runAndVerify(statement, runAlone);
     if (!this.#canCheck) return runAlone(statement);
-    const session = await begin();
+    const read = isReadCommitted && text.endsWith(PURE_READ) && (await tryToRead(statement, runAlone));
+    if (read) return read;
+    const session = await this.begin(begin);
     return session.commit([statement]).catch(async (error: unknown) => {
       await session.rollback();
       throw error;
     });
   }
+}
+
+/** Resolves with undefined if the query has met a transaction of the application. Prisma takes only one statement, so a join checks that. */
+async function tryToRead(
+  query: Statement,
+  run: (statement: Statement) => Promise<Answer>,
+): Promise<Answer | undefined> {
+  const found = q`select true as ayes_found, * from (${typeof query === "string" ? trusted(query) : query}) query`;
+  const { rows } = await run(
+    q`select * from (${trusted(READS_AS_ALONE)}) alone left join (${found}) found on true`,
+  ).catch((error: unknown): Answer | Promise<never> =>
+    stateOf(error) === FAILED_BEFORE ? { rows: [] } : Promise.reject(error),
+  );
+  if (rows[0]?.ayes_alone !== "true") return undefined;
+  return { rows: rows.flatMap(({ ayes_alone: _, ayes_found, ...row }) => (ayes_found ? [row] : [])) };
 }
 
 /**

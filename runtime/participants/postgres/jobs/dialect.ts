@@ -2,7 +2,7 @@
 
 import { Fragment, listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
 import { type Cell, type JobDialect, STANDARD_SQL } from "../../database/jobs/dialect.js";
-import { IS_PRIMARY } from "../connection.js";
+import { PURE_READ } from "../connection.js";
 import type { Facts } from "../dialect.js";
 import { inputOf, recordsOf } from "./records.js";
 import { listColumnsIn } from "./schema.js";
@@ -24,7 +24,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
       return new Fragment(["", typeof value === "string" ? "" : `::${typeOf(value)}`], [String(inputOf(value, facts))]);
     },
     now: q`floor(date_part('epoch', statement_timestamp()) * 1000)::bigint`,
-    onPrimary: (query) => [q`select * from (${query}) primary_only where ${trusted(IS_PRIMARY)}`],
+    onPrimary: (query) => [q`select * from (${query}) ${trusted(PURE_READ)}`],
     listColumns: (place) => trusted(listColumnsIn(place)),
     forUpdate: q`for update`,
     skipLocked: q`for update skip locked`,

@@ -11,6 +11,7 @@ import {
   PRIVATE_MEMBERS,
   pathsOf,
 } from "../../../../runtime/participants/database/private-members.js";
+import { READ_TIMEOUT } from "../../../../runtime/participants/postgres/drivers/transaction-status.js";
 import { sequelize } from "../../../combinations/orm-clients.js";
 import { ROOT } from "../../../documents/pages.js";
 import { defaultDeadlines } from "../../../fixture.js";
@@ -36,6 +37,8 @@ const ABSENT: Record<string, string[]> = {
     `${SCOPE}.scopeId`,
     "_.relations",
     "broadcastBeforeQueryEvent",
+    "config.maxIdle",
+    "config.idleTimeout",
     "connection.serverStatus",
   ],
   latest: ["connection.writer"],
@@ -47,7 +50,7 @@ const PUBLIC =
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
   off on once onConnect pipeline prependListener promise query queryRunner target raw refreshMaterializedView release releaseConnection reserve rollback rows
   addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
-  alone cause getTransactionStatus manager mark transaction withUserParams
+  bytesWritten totalCount alone cause getTransactionStatus manager mark transaction withUserParams
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
@@ -150,6 +153,7 @@ async function ofOrms(
     "Knex pool": (show) => knex.transaction(async () => void show(knex.client.pool)),
     async "Knex connection"(show) {
       const client = await knex.client.acquireConnection();
+      await knex.transaction(async () => void show(client), { connection: client });
       await Promise.all([once(client, "end"), client.end()]);
       knex.client.releaseConnection(show(client));
     },
@@ -186,6 +190,7 @@ async function ofDrivers(
   pool: Untyped,
   address: object,
   ofMysql: object,
+  isOldest: boolean,
 ): Promise<Uses> {
   const sql = (load("postgres").default ?? load("postgres"))({ ...address, onnotice: () => undefined });
   const client = await pool.connect();
@@ -197,13 +202,22 @@ async function ofDrivers(
     async "postgres.js query"(show) {
       const query = sql`select 1`.cursor(() => undefined);
       await query;
+      // `pinPostgresJs` tells version 3 from version 4 by these options.
+      t.same(["max_pipeline" in sql.options, "query_timeout" in sql.options], [true, !isOldest]);
       await inFunction(
         showing(sql, "begin", (tx) => Object.assign(tx, { shown: () => show(query) })),
         (tx) => void tx.shown(),
       );
     },
     "pg pool": (show) => attach(show(pool)),
-    "pg client": (show) => show(client),
+    async "pg client"(show) {
+      show(client);
+      // `confirmRollback` recognizes this timeout by its text.
+      const impatient = new (load("pg").Client)({ ...address, query_timeout: 1 });
+      await impatient.connect();
+      await t.rejects(impatient.query("select pg_sleep(60)"), { message: READ_TIMEOUT });
+      await impatient.end();
+    },
     "pg protocol": (show) => show(client),
     "mysql2 pool": (show) => mysql(replaced(mysql2, "pool", show(mysql2.pool))),
     async "mysql2 connection"(show) {
@@ -214,8 +228,10 @@ async function ofDrivers(
     },
     "mariadb connection": (show) => show(mariadb),
     "mariadb inner connection"(show) {
-      mariadb.on("newListener", function (this: object) {
+      mariadb.on("newListener", function (this: Untyped) {
         show(this);
+        // The watchdog tells the two forms of the arguments apart by their number.
+        t.equal(this.query.length, isOldest ? 5 : 3);
       });
       mariadb.on("error", () => undefined);
     },
@@ -258,7 +274,7 @@ t.test("the libraries", { skip: NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB 
         ...ofPrisma(t, load, pool, version === "oldest"),
         ...(await ofOrms(t, load, pool, address, version === "oldest")),
         ...ofSequelize(t, pool, address),
-        ...(await ofDrivers(t, load, pool, address, ofMysql)),
+        ...(await ofDrivers(t, load, pool, address, ofMysql, version === "oldest")),
       };
       const absent: string[] = [];
       for (const owner of Object.keys(TABLE)) absent.push(...(await check(t, owner, uses[owner as Owner])));

@@ -37,6 +37,7 @@ async function throttle(t: Test, port: number, bytesPerSecond: () => number) {
     const server = connectSocket(port, "127.0.0.1");
     client.pipe(server);
     client.once("close", () => server.destroy());
+    t.teardown(() => void client.destroy());
     pipeline(server, paced, client).catch(() => undefined);
   });
   await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
@@ -112,7 +113,9 @@ t.test("readers at 16 kB/s and 1 MiB/s finish next to a crowd of stalled clients
   t.teardown(() => crowd.map((socket) => socket.destroy()));
   const slowPhase = sleep(SLOW_FOR_MS);
   const isServed = (): Promise<boolean> =>
-    sleep(500).then(() => app.get("documents/0").then(Boolean, ({ code }) => code !== "overloaded"));
+    sleep(1000).then(() =>
+      app.scan({ prefix: "documents/", limit: 15 }).then(Boolean, ({ code }) => code !== "overloaded"),
+    );
   await until("the crowd has used up the memory", async () => !(await isServed()));
   await t.resolves(app.put("small", 1), "a small request is served");
   await slowPhase;
