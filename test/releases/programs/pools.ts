@@ -136,7 +136,7 @@ export const POOL_PROGRAMS = {
     needs: ["postgres"],
     rows: "select id from orders",
     async run({ ayes, postgres, see }) {
-      const pool = new Pool({ ...postgres, idleTimeoutMillis: 1000 });
+      const pool = new Pool({ ...postgres, max: 1, idleTimeoutMillis: 2000 });
       await pool.query("create table orders (id int)");
       const db = load("drizzle-orm/node-postgres").drizzle(pool);
       const app: Untyped = await ayes.join({ db: ayes.postgres(db, { schema: "ayes" }) }, QUIET);
@@ -145,7 +145,8 @@ export const POOL_PROGRAMS = {
       await client.query("begin; insert into orders values (1)");
       let hasEnded = false;
       client.once("end", () => (hasEnded = true)).release();
-      for (let round = 0; round < 60 && !hasEnded; round += 1) await app.send("pings", 1).then(() => sleep(150));
+      for (let round = 0; round < 60 && !hasEnded; round += 1)
+        await outcomeOf(app.send("pings", 1)).then(() => sleep(150));
       see("the forgotten transaction has ended", hasEnded);
       await db.execute("insert into orders values (2)");
     },
