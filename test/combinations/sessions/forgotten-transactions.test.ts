@@ -87,7 +87,7 @@ t.test("a transaction stays open if the pool would not have closed it", { skip }
 
 for (const row of sample(ROWS.filter(({ library }) => library === "Prisma with a hidden pool"))) {
   t.test(row.name, { skip }, async (t) => {
-    const { app, pool, owner, orders } = await start(t, row, 1);
+    const { app, pool, owner, orders, warnings } = await start(t, row, 1);
     await app.close();
     const { keys } = (pool.adapter as Untyped).decider;
     const read = (query: string): Promise<unknown> => keys.ask(keys.dialect.onPrimary(query));
@@ -106,8 +106,9 @@ for (const row of sample(ROWS.filter(({ library }) => library === "Prisma with a
       await pool.borrow(async (query) => {
         for (const text of texts) await query(text).catch(ignore);
       });
-      const seen = [await read("select id from orders"), await owner.openTransactions?.()];
-      t.same(seen, [[["locked"]], 0], `a read that meets ${name} is repeated after a rollback`);
+      const seen = [await read("select id from orders"), warnings.splice(0).length];
+      await until("the transaction has ended", async () => (await owner.openTransactions?.()) === 0);
+      t.same(seen, [[["locked"]], 1], `a read that meets ${name} is repeated after a reported rollback`);
     }
 
     const $transaction = (): never => {

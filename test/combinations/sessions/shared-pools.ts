@@ -36,9 +36,9 @@ function borrowing(take: () => Promise<Untyped>, release = (taken: Untyped) => t
   };
 }
 
-/** `pg` passes the option to `setTimeout` for each statement, which converts it to a number. */
+/** `pg` passes the option to `setTimeout` for each statement, which converts it to a number. No idle client is closed. */
 function pgOptions({ address, limit }: Setup): object {
-  return { ...address, query_timeout: { valueOf: () => limit.ms } };
+  return { ...address, idleTimeoutMillis: NO_LIMIT_MS, query_timeout: { valueOf: () => limit.ms } };
 }
 
 function overPg(setup: Setup, wrap: (pool: Untyped) => Untyped, run = query, namesPool = false): SharedPool {
@@ -69,7 +69,11 @@ function kysely(setup: Setup, namesPool: boolean): SharedPool {
 }
 
 function knex(setup: Setup): SharedPool {
-  const options = { client: "pg", connection: pgOptions(setup), pool: { min: 0, max: setup.max } };
+  const options = {
+    client: "pg",
+    connection: pgOptions(setup),
+    pool: { min: 0, max: setup.max, idleTimeoutMillis: NO_LIMIT_MS },
+  };
   const db = setup.load("knex")({ ...options, log: { warn: ignore } });
   const borrow = borrowing(
     () => db.client.acquireConnection(),

@@ -25,6 +25,7 @@ const READS_AS_ALONE = `select (txid_current_if_assigned() is null and not ${USE
 const MAX_IN_A_ROW = 25;
 /** PostgreSQL itself refuses these statements in a transaction. */
 const ENDS_PREPARED = /^(?:commit|rollback) prepared /;
+const CANNOT_SKIP = "this client library cannot skip a connection";
 
 type Parts = Pick<Library<object>, "countOpenLoans" | "describesFirst" | "openTransactions">;
 
@@ -54,7 +55,7 @@ export class UnpinnedTransactions {
       if (tries === MAX_IN_A_ROW) this.#canCheck = false;
       return this.begin(begin, tries + 1);
     }
-    if (tries > 1) this.#library.openTransactions.reportRollback("this client library cannot skip a connection");
+    if (tries > 1) this.#library.openTransactions.reportRollback(CANNOT_SKIP);
     return session;
   }
 
@@ -72,7 +73,7 @@ export class UnpinnedTransactions {
     if (ENDS_PREPARED.test(text)) return runAlone(statement);
     if (this.#library.describesFirst) return runAndVerify(statement, runAlone);
     if (!this.#canCheck) return runAlone(statement);
-    const read = isReadCommitted && text.endsWith(PURE_READ) && (await tryToRead(statement, runAlone));
+    const read = isReadCommitted && text.endsWith(PURE_READ) && (await this.#tryToRead(statement, runAlone));
     if (read) return read;
     const session = await this.begin(begin);
     return session.commit([statement]).catch(async (error: unknown) => {
@@ -80,21 +81,23 @@ export class UnpinnedTransactions {
       throw error;
     });
   }
-}
 
-/** Resolves with undefined if the query has met a transaction of the application. Prisma takes only one statement, so a join checks that. */
-async function tryToRead(
-  query: Statement,
-  run: (statement: Statement) => Promise<Answer>,
-): Promise<Answer | undefined> {
-  const found = q`select true as ayes_found, * from (${typeof query === "string" ? trusted(query) : query}) query`;
-  const { rows } = await run(
-    q`select * from (${trusted(READS_AS_ALONE)}) alone left join (${found}) found on true`,
-  ).catch((error: unknown): Answer | Promise<never> =>
-    stateOf(error) === FAILED_BEFORE ? { rows: [] } : Promise.reject(error),
-  );
-  if (rows[0]?.ayes_alone !== "true") return undefined;
-  return { rows: rows.flatMap(({ ayes_alone: _, ayes_found, ...row }) => (ayes_found ? [row] : [])) };
+  /** Resolves with undefined if the query has met a transaction of the application. Prisma takes only one statement, so a join checks that. */
+  async #tryToRead(query: Statement, run: (statement: Statement) => Promise<Answer>): Promise<Answer | undefined> {
+    const found = q`select true as ayes_found, * from (${typeof query === "string" ? trusted(query) : query}) query`;
+    try {
+      const { rows } = await run(
+        q`select * from (${trusted(READS_AS_ALONE)}) alone left join (${found}) found on true`,
+      );
+      if (rows[0]?.ayes_alone !== "true") return undefined;
+      return { rows: rows.flatMap(({ ayes_alone: _, ayes_found, ...row }) => (ayes_found ? [row] : [])) };
+    } catch (error) {
+      if (stateOf(error) !== FAILED_BEFORE) throw error;
+      // A pool of `pg` closes the connection of a failed query, so the next transaction would find nothing to report.
+      this.#library.openTransactions.reportRollback(CANNOT_SKIP);
+      return undefined;
+    }
+  }
 }
 
 /**

@@ -210,14 +210,7 @@ async function ofDrivers(
       );
     },
     "pg pool": (show) => attach(show(pool)),
-    async "pg client"(show) {
-      show(client);
-      // `confirmRollback` recognizes this timeout by its text.
-      const impatient = new (load("pg").Client)({ ...address, query_timeout: 1 });
-      await impatient.connect();
-      await t.rejects(impatient.query("select pg_sleep(60)"), { message: READ_TIMEOUT });
-      await impatient.end();
-    },
+    "pg client": (show) => show(client),
     "pg protocol": (show) => show(client),
     "mysql2 pool": (show) => mysql(replaced(mysql2, "pool", show(mysql2.pool))),
     async "mysql2 connection"(show) {
@@ -236,6 +229,14 @@ async function ofDrivers(
       mariadb.on("error", () => undefined);
     },
   };
+}
+
+/** `confirmRollback` recognizes the timeout of `pg` by its text. */
+async function checkTimeoutText(t: Test, load: NodeJS.Require, address: object): Promise<void> {
+  const client = new (load("pg").Client)({ ...address, query_timeout: 1 });
+  await client.connect();
+  await t.rejects(client.query("select pg_sleep(60)"), { message: READ_TIMEOUT });
+  await client.end();
 }
 
 /** Returns the members that the real object lacks. */
@@ -279,6 +280,7 @@ t.test("the libraries", { skip: NO_LIBRARIES || SKIP.PostgreSQL || SKIP.MariaDB 
       const absent: string[] = [];
       for (const owner of Object.keys(TABLE)) absent.push(...(await check(t, owner, uses[owner as Owner])));
       t.same(absent, ABSENT[version]);
+      await checkTimeoutText(t, load, address);
     });
   }
 });
