@@ -38,7 +38,7 @@ export const PRIVATE_MEMBERS = {
   "Kysely transaction": { required: ["getExecutor"] },
   "Kysely executor": { required: [...KYSELY_EXECUTOR, "adapter"] },
   "Knex instance": { optional: under("client", "dialect driver.Client connectionSettings pool") },
-  "Knex pool": { optional: ["used.0.resource", "free", "min", "idleTimeoutMillis", "creator", "destroyed"] },
+  "Knex pool": { optional: ["used.0.resource", "min", "idleTimeoutMillis", "creator", "destroyed"] },
   "Knex transaction": { required: under("client", "_query _stream transaction transacting acquireConnection") },
   "Knex connection": { optional: ["__knex__disposed", "__knexTxId"] },
   "Knex savepoint": { required: ["txid"] },

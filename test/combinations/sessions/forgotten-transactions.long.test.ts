@@ -66,7 +66,9 @@ t.test("a transaction stays open if the pool would not have closed it", { skip }
   for (const library of sample(["pg", "Knex", "mysql2"], { stride: 3 })) {
     await t.test(`${library} keeps a minimum of connections`, async (t) => {
       const scene = await start(t, latest(library), 5);
-      POOLS[library]?.(scene.pool.db, IDLE_MS, 5);
+      POOLS[library]?.(scene.pool.db, IDLE_MS, 1);
+      // Each connection gets the new timeout, so the pool closes the others first if this test stalls.
+      await Promise.all(Array.from({ length: 5 }, () => scene.pool.borrow((query) => query("select 1"))));
       const meet = await forget(scene);
       for (let round = 0; round < 15; round += 1) await meet();
       await scene.pool.borrow((query) => query("commit"));

@@ -71,15 +71,10 @@ export function settingOf(pool: unknown, name: "min" | "max" | "idleTimeoutMilli
   return Number(propertyAt(pool, "options", name) ?? propertyAt(pool, name));
 }
 
-/** The pools of `pg` and Knex close an idle client only while they have more than their minimum. */
+/** A pool of `pg` or Knex with a minimum keeps the clients that were released last, and Ayes meets those clients first. */
 function hasExpired(pool: unknown, idleMs: number): boolean {
   const timeoutMs = settingOf(pool, "idleTimeoutMillis");
-  const ofKnex = Number(propertyAt(pool, "used", "length")) + Number(propertyAt(pool, "free", "length"));
-  return (
-    timeoutMs > 0 &&
-    idleMs >= timeoutMs &&
-    Number(propertyAt(pool, "totalCount") ?? ofKnex) > (settingOf(pool, "min") || 0)
-  );
+  return timeoutMs > 0 && idleMs >= timeoutMs && !settingOf(pool, "min");
 }
 
 /**

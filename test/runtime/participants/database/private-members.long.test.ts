@@ -50,7 +50,7 @@ const PUBLIC =
   isCommitted isCompleted isReleased isRolledBack isTransaction isTransactionActive length listen max message meta moduleLoadList numFree
   off on once onConnect pipeline prependListener promise query queryRunner target raw refreshMaterializedView release releaseConnection reserve rollback rows
   addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
-  bytesWritten totalCount alone cause getTransactionStatus manager mark transaction withUserParams
+  bytesWritten alone cause getTransactionStatus manager mark transaction withUserParams
   savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
     /\s+/,
   );
