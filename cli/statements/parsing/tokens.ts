@@ -38,6 +38,9 @@ type AllowsComment = (tokens: readonly Token[]) => boolean;
 /** Whether a line alone is at least one valid statement. */
 type IsStatement = (line: string) => boolean;
 
+/** The positions of a quoted text with a line break that begins inside a word, as in O'Brien. */
+type InnerQuote = { word: number; open: number; end: number };
+
 /** Cuts a text into statements that are not empty. Throws an unfinished `Problem` when a quote or bracket is open. */
 export function tokenize(
   text: string,
@@ -79,8 +82,9 @@ class Scanner {
   #isInCall = false;
   readonly #statements: Token[][] = [];
   #current: Token[] = [];
-  /** The first mistake within quotes. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
-  #mistake: Problem | undefined;
+  /** The first invalid escape. It is thrown last, or the remaining lines of its statement would run as statements of their own. */
+  #badEscape: Problem | undefined;
+  readonly #innerQuotes: InnerQuote[] = [];
 
   constructor(text: string, isStatement: IsStatement, allowsComment: AllowsComment) {
     this.#text = text;
@@ -97,7 +101,8 @@ class Scanner {
       else if (!this.#beginsCommand() || !this.#takeCall()) this.#current.push(this.#token(char));
     }
     if (this.#expectsMore()) throw new Problem("expected another operation after the comma", this.#text.length, true);
-    if (this.#mistake) throw this.#mistake;
+    const mistake = this.#mistakeIn(this.#innerQuotes);
+    if (mistake) throw mistake;
     this.#endStatement();
     return this.#statements;
   }
@@ -225,7 +230,8 @@ class Scanner {
       const isEscape = this.#text[at] === "\\";
       const piece = this.#special(start);
       if (piece !== undefined) bare = false;
-      if (piece !== undefined && !isEscape && followsPlain) this.#mistake ??= this.#swallowing(start, at);
+      if (!isEscape && followsPlain && piece !== undefined && this.#text.slice(at, this.#at).includes("\n"))
+        this.#innerQuotes.push({ word: start, open: at, end: this.#at });
       followsPlain = piece === undefined;
       isPathLike ||= isEscape && /[\p{L}\p{N}]/u.test(piece ?? "");
       text += piece ?? this.#text[this.#at++];
@@ -234,11 +240,18 @@ class Scanner {
     return isPathLike ? { ...token, backslashed: this.#text.slice(start, this.#at) } : token;
   }
 
-  /** The mistake of the quote that has just closed, if it began inside a word, as in O'Brien, and a later line of it is a statement. */
-  #swallowing(word: number, open: number): Problem | undefined {
-    const [first = "", ...lines] = this.#text.slice(open, this.#at - 1).split("\n");
-    if (lines.length === 0) return undefined;
-    const [head, mark, tail] = [lines.pop(), first[0], this.#text.slice(this.#at).split("\n", 1)[0]];
+  #mistakeIn(quotes: readonly InnerQuote[]): Problem | undefined {
+    for (const quote of quotes) {
+      const problem = this.#swallowing(quote);
+      if (problem) return problem;
+    }
+    return this.#badEscape;
+  }
+
+  /** The mistake of a quote, if a later line of it is a statement. */
+  #swallowing({ word, open, end }: InnerQuote): Problem | undefined {
+    const [first = "", ...lines] = this.#text.slice(open, end - 1).split("\n");
+    const [head, mark, tail] = [lines.pop(), first[0], this.#text.slice(end).split("\n", 1)[0]];
     // On its own line, the closing quote would open a text or be an apostrophe too. A line of a `tx` can end with a comma.
     const isStatement = (line: string): boolean => this.#isStatement(line.replace(/,\s*$/, ""));
     const isLastOne = (): boolean => isStatement(`${head}${mark}${tail}`) || isStatement(`${head}${tail}`);
@@ -250,9 +263,10 @@ class Scanner {
     return new Problem(`${found}\nNone of these lines was run. ${advice}`, open);
   }
 
-  /** An earlier mistake has probably put the quotes out of step. */
+  /** An earlier mistake has probably put the quotes out of step. A script gets here after each line, so only one quote is checked. */
   #neverClosed(open: number): Problem {
-    const { message = "this quote is never closed", position = open } = this.#mistake ?? {};
+    const { message = "this quote is never closed", position = open } =
+      this.#mistakeIn(this.#innerQuotes.slice(0, 1)) ?? {};
     return new Problem(message, position, true);
   }
 
@@ -346,7 +360,7 @@ class Scanner {
       return String.fromCharCode(Number.parseInt(digits, 16));
     }
     const meant = SELF_ESCAPED.includes(next) ? next : ESCAPES[next];
-    if (meant === undefined) this.#mistake ??= invalidEscape(next, this.#at);
+    if (meant === undefined) this.#badEscape ??= invalidEscape(next, this.#at);
     this.#at += 2;
     return meant ?? "";
   }

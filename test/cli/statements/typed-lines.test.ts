@@ -3,6 +3,7 @@
 import { Readable, Writable } from "node:stream";
 import { embedded } from "../../../cli/statements/link.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { tokenize } from "../../../cli/statements/parsing/tokens.js";
 import { Printer } from "../../../cli/statements/printer.js";
 import { Runner } from "../../../cli/statements/runner.js";
 import { runLines } from "../../../cli/statements/script.js";
@@ -63,6 +64,18 @@ t.test("every other quote keeps its meaning", async (t) => {
   for (const [word, literal] of Object.entries(values))
     t.match(parse(`put k ${word}`), [{ step: { value: { literal } } }], word);
 });
+
+t.test(
+  "an unfinished statement, which a script parses again after each line, checks only its first quote",
+  async (t) => {
+    const operations = "put k v='a\ntext\nb',\n".repeat(100);
+    for (const end of ["", "put k v='a"]) {
+      let checks = 0;
+      t.throws(() => tokenize(`tx ${operations}${end}`, () => ++checks < 0), /after the comma|never closed/);
+      t.ok(checks <= 3, `${checks} lines were checked`);
+    }
+  },
+);
 
 t.test("a script deletes a word that looks like an option or a comment, and warns", async (t) => {
   const warning = 'runs as a deletion of 3 keys, but "-p" looks like an option. If it is a key, put it in quotes: "-p"';
