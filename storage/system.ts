@@ -92,7 +92,7 @@ function flocked(file: number): Locked | undefined {
 export function isOutOfSpace(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const isOverQuota = (error as NodeJS.ErrnoException).errno === -osConstants.errno.EDQUOT;
-  return isOverQuota || /\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(error.message);
+  return isOverQuota || /\b(ENOSPC|EDQUOT)\b|No space left on device|[Qq]uota exceeded/.test(error.message);
 }
 
 /**

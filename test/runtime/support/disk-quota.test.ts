@@ -25,6 +25,11 @@ t.test("an exceeded quota", { skip: skipOnWindows("EDQUOT") }, async (t) => {
   }
 });
 
+t.test("LMDB gives the text of the C library", async (t) => {
+  const texts = { glibc: "Disk quota exceeded", macOS: "Disc quota exceeded", musl: "Quota exceeded" };
+  for (const [library, text] of Object.entries(texts)) t.ok(isOutOfSpace(new Error(text)), library);
+});
+
 t.test("another error without a name is no full disk", { skip: skipOnWindows("ESTALE") }, async (t) => {
   for (const error of unnamed(constants.errno.ESTALE)) {
     t.notOk(isOutOfSpace(error));
