@@ -11,10 +11,13 @@ export function isYes(answer: string): boolean {
 export async function confirm(question: string): Promise<boolean> {
   const { stdin: input, stderr: output } = process;
   if (!input.isTTY || !output.isTTY) return true;
-  const { createInterface } = await import("node:readline/promises");
+  const { createInterface } = await import("node:readline");
   const asking = createInterface({ input, output });
   try {
-    return isYes(await asking.question(`${question} [y/N] `));
+    // Ctrl-C and Ctrl-D close the interface, which counts as a no.
+    return await new Promise((resolve) => {
+      asking.once("close", () => resolve(false)).question(`${question} [y/N] `, (answer) => resolve(isYes(answer)));
+    });
   } finally {
     asking.close();
   }
