@@ -65,7 +65,7 @@ export class Node {
     this.#expiries = new Expiries(options.reach?.expiredUpTo);
     const pending = new PendingVotes(options.judge ?? "", options.validator);
     this.#transactions = new Transactions(this.#options, options.roles, pending);
-    this.#membership = options.founders && new Membership(options.founders, this.#transactions.positions);
+    this.#membership = options.founders && new Membership(options.founders, this.#transactions);
     this.#peers.set(options.self, { up: true, epoch: options.epoch });
   }
 

@@ -8,6 +8,7 @@
  * transactions of its own view only, and only while it serves (UP4).
  */
 
+import type { LockTable } from "../locks.js";
 import type { Ends, Join, MembershipMessage, Offer, Past, Prepare, Rows } from "../message.js";
 import { both, type Env, forcing, type Output, say } from "../protocol.js";
 import type { Positions } from "../reads/positions.js";
@@ -39,6 +40,7 @@ export type PeerEvent = { node: NodeId; up: boolean; epoch: number };
 export class Membership {
   readonly #founders: Founders;
   readonly #positions: Positions;
+  readonly #locks: LockTable;
   #view: Installed | undefined;
   /** The members that have not failed since. */
   #up: readonly NodeId[] = [];
@@ -65,7 +67,8 @@ export class Membership {
   #changes = 0;
   #alarmAt: Millis | undefined = 0;
 
-  constructor(founders: Founders, positions: Positions) {
+  constructor(founders: Founders, { positions, locks }: { positions: Positions; locks: LockTable }) {
+    this.#locks = locks;
     this.#founders = founders;
     this.#positions = positions;
     positions.leave();
@@ -87,9 +90,9 @@ export class Membership {
     return this.#view?.version;
   }
 
-  /** Whether new transactions have to wait, since a newcomer is about to become a member. */
+  /** Whether new transactions have to wait, because the view is about to change. POS8 allows no leap during that change. */
   get isClosing(): boolean {
-    return this.#sponsor?.isClosing === true;
+    return this.#sponsor?.isClosing === true || this.#locks.writer(VIEW_KEY) !== undefined;
   }
 
   leader(nodes: readonly NodeId[]): NodeId | undefined {
@@ -132,7 +135,7 @@ export class Membership {
   }
 
   obstacle({ self, nodes }: Pick<Env, "self" | "nodes">): string {
-    if (this.#serves) return `${self} is adding ${this.#sponsor?.newcomer} to the in-sync replicas`;
+    if (this.#serves) return `${self} is adding ${this.#sponsor?.newcomer ?? "a replica"} to the in-sync replicas`;
     const awaited = this.status(self, nodes).waitingFor;
     return awaited.length > 0 ? `${self} is waiting for ${awaited.join(", ")}` : `${self} is catching up`;
   }

@@ -5,19 +5,25 @@ import type { Mutant } from "./mutants.js";
 const POSITIONS = "actors/reads/positions.js";
 const MEMBERSHIP = "actors/membership/membership.js";
 
-function withoutLeap(name: string, conversation: string, find: string, put: string): Mutant {
+function wrongLeap(name: string, conversation: string, find: string, put: string): Mutant {
   const patches = [{ file: MEMBERSHIP, find, put }];
   return { name: `POS8, ${name}`, test: "test/golden/golden.test.js", only: `${conversation}.txt`, patches };
 }
 
 export const POSITION_MUTANTS: readonly Mutant[] = [
-  withoutLeap(
+  wrongLeap(
     "a leader leaps once for several failed members",
     "positions-a-leader-leaps-for-each-failed-member",
     "this.#leaps += 1)",
     "this.#leaps = failed)",
   ),
-  withoutLeap(
+  wrongLeap(
+    "a leader leaps while the members change",
+    "positions-no-leap-while-the-members-change",
+    " || this.#locks.writer(VIEW_KEY) !== undefined",
+    "",
+  ),
+  wrongLeap(
     "a founder does not leap",
     "positions-a-founder-leaps-for-each-failed-member",
     "this.leapOverFailed(last);",
