@@ -26,6 +26,25 @@ t.test("without autocommit, what the application has left is rolled back with on
   t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
 });
 
+// MySQL sets the status flag for autocommit even in such a session.
+t.test(
+  "a session of MySQL inherits autocommit = 0 from the server",
+  { skip: NO_LIBRARIES || SKIP.MySQL },
+  async (t) => {
+    const row = latest("mysql2");
+    const open: typeof row.open = async (...given) => {
+      const first = await row.open(...given);
+      await first.borrow((query) => query("set global autocommit = 0"));
+      await first.close();
+      return row.open(...given);
+    };
+    const scene = await start(t, { ...row, server: "MySQL" as Untyped, open }, 1);
+    await scene.pool.borrow((query) => query("select * from orders"));
+    await scene.app.put("stock", 1);
+    t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
+  },
+);
+
 t.test("the transaction that a chained COMMIT begins does not exhaust the pool", { skip }, async (t) => {
   const scene = await start(t, latest("mysql2"), 1);
   await scene.pool.borrow(async (query) => {

@@ -161,13 +161,22 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     }
   },
 
-  async "the clean-up aborts the multipart uploads of its key, and no others"(t, { server, app, Bucket, uploads }) {
+  async "the clean-up aborts the multipart uploads of its key, and no others"(t, { server, proxy, app, Bucket }) {
+    // S3 lists the uploads of all keys with the prefix, but the servers of these tests may list only those of the key itself.
+    const [client, longer] = [new S3Client(configOf(proxy.url)), [] as object[]];
+    client.middlewareStack.add((next, { commandName }) => async (request) => {
+      const response = await next(request);
+      const output = response.output as { Uploads?: object[] };
+      if (commandName === "ListMultipartUploadsCommand") output.Uploads = [...(output.Uploads ?? []), ...longer];
+      return response;
+    });
+    const uploads = app.uploads("listed", s3(client, { bucket: Bucket }));
     const [{ source, reached }, controller] = [gated(LARGE.subarray(0, PART + 1)), new AbortController()];
     let key = "";
     const writing = uploads.write((id) => (key = png(id)), source, { signal: controller.signal });
     await reached;
     t.equal(await server.unfinished(Bucket, key), 1);
-    await server.client.send(new CreateMultipartUploadCommand({ Bucket, Key: `${key}.foreign` }));
+    longer.push(await server.client.send(new CreateMultipartUploadCommand({ Bucket, Key: `${key}.foreign` })));
     controller.abort();
     await t.rejects(writing, { code: "cancelled" });
     await expire(app, uploads);
