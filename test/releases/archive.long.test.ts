@@ -5,13 +5,12 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { MAIN } from "../cli/ayes.js";
 import { NO_HISTORY, releasedPackage } from "../runtime/released.js";
-import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 
 const run = promisify(execFile);
 
-for (const membership of sample(["all", "up-set"], { first: 1 })) {
+for (const membership of ["all", "up-set"]) {
   t.test(`each step keeps its data with the membership ${membership}`, { skip: NO_HISTORY }, async (t) => {
     const old = join(await releasedPackage("0.6.0"), "dist/bundled/cli-main.cjs");
     const cwd = temporaryFolder(t);

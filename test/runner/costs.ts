@@ -26,7 +26,7 @@ export const SUBJECTS: ReadonlyMap<string, string[]> = new Map(
   [...LONG_LIST.matchAll(/^ *[\d.]+ +(\S+) (.+)/gm)].map(([, file = "", paths = ""]) => [file, paths.split(" ")]),
 );
 
-/** A commit at which each of those files was known to pass. */
+/** A commit at which each of those files had passed since the last change of its subjects. */
 export const VERIFIED: string = /^verified (\w+)$/m.exec(LONG_LIST)?.[1] ?? "";
 
 /** The files of the short suite that start a cluster. The gate runs them a second time, with late commits. */

@@ -132,7 +132,7 @@ const PLACES: Record<string, { skip: string | false; start(t: Test): Promise<Pla
   },
 };
 
-for (const [name, { skip, start }] of sample(Object.entries(PLACES), { stride: 4 }))
+for (const [name, { skip, start }] of sample(Object.entries(PLACES), { stride: 3 }))
   t.test(`in ${name}`, { skip }, async (t) => everySubcommand(t, await start(t)));
 
 const GRANTS = {

@@ -104,5 +104,7 @@ t.test("every row of the table of variants has a setup", async (t) => {
   );
 });
 
-for (const [name, setup] of sample(Object.entries(SETUPS), { stride: 5 })) testOutage(name, setup);
+// Every seed has the default commit.
+const chosen = new Set(["no other row applies", ...sample(Object.keys(SETUPS), { stride: 6 })]);
+for (const [name, setup] of Object.entries(SETUPS)) if (chosen.has(name)) testOutage(name, setup);
 testOutage("the default retention", { retained: SETTINGS.retainedOutcomes, faults: ["no disk"] });

@@ -45,7 +45,7 @@ export async function inDatabase({ start }: Database): Promise<Shop> {
 
 export type Tried = (t: Test, programs: Programs) => Promise<void>;
 
-/** `share` selects the cases for this engine. Under every seed, a case runs in a cluster or in etcd, and in one of the databases. */
+/** `share` selects the cases for this engine. Under every seed, each case that it gets runs in a cluster or in etcd, and in one of the databases. */
 export type Shared = (t: Test, programs: Programs, share: <Case>(cases: readonly Case[]) => Case[]) => Promise<void>;
 
 /** Runs a test everywhere: in one database, unless others are given. */
