@@ -36,11 +36,11 @@ t.test(
       const first = await row.open(...given);
       await first.borrow((query) => query("set global autocommit = 0"));
       await first.close();
-      return row.open(...given);
+      const pool = await row.open(...given);
+      await pool.borrow((query) => query("select * from orders"));
+      return pool;
     };
     const scene = await start(t, { ...row, server: "MySQL" as Untyped, open }, 1);
-    await scene.pool.borrow((query) => query("select * from orders"));
-    await scene.app.put("stock", 1);
     t.match(scene.warnings, [/rolled it back, because the connection has no autocommit/]);
   },
 );
