@@ -115,6 +115,7 @@ const sources = FOLDERS.flatMap((folder) => read(folder)).filter(({ path }) => !
 const entries = new Set([
   "runtime/client.ts",
   "cli/main.ts",
+  "test/runner/failing.ts",
   "cli/build/dashboard.ts",
   "cli/dashboard/main.tsx",
   "cli/dashboard/room/main.tsx",
