@@ -17,7 +17,7 @@ const FILES = filesBelow(join(ROOT, "test"))
   .map((path) => `test/${path}`)
   .sort();
 /** On two cores, this much processor time leaves some of the gate's 50 minutes for the build, and for files whose subjects have changed. */
-const BUDGET_MINUTES = 88;
+const BUDGET_MINUTES = 84;
 
 const [gate, all] = [passesOf(FILES, false), passesOf(FILES, true)];
 const filesOf = (passes: Pass[]) => [...new Set(passes.flatMap(({ files }) => files))].sort();
