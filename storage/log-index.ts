@@ -104,8 +104,9 @@ export class LogIndex {
   }
 
   #forget(places: TransactionMap<Places>, txn: TxnId, emptied: number[]): void {
-    const known = places.remove(txn);
+    const known = places.get(txn);
     if (known === undefined) return;
+    places.delete(txn);
     this.#forgotten = Math.max(this.#forgotten, typeof known === "number" ? known : Math.max(...known));
     this.#end(known, emptied);
   }

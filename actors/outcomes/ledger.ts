@@ -216,7 +216,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
   }
 
   #drop(txn: TxnId): void {
-    this.#finished.remove(txn);
+    this.#finished.delete(txn);
     if (isRemovalId(txn)) this.#removals.delete(txn);
   }
 }

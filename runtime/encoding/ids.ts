@@ -39,7 +39,7 @@ export function isUnused(id: string): boolean {
 
 /** The same for the first who asks. */
 export function takeUnused(id: string): boolean {
-  return unused.remove(id) !== undefined;
+  return unused.delete(id);
 }
 
 /** When an id was made, in milliseconds since 1970 by the clock of its maker; undefined for any other text. */

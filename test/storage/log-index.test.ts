@@ -84,3 +84,35 @@ t.test("over many commits, with restarts in between", async (t) => {
   }
   t.equal(left, 0, "no record of a forgotten transaction is left");
 });
+
+t.test("a replay makes as many lookups for each record with any kind of id", async (t) => {
+  const count = 50_000;
+  const generated = (index: number) => `01M${String(index).padStart(23, "0")}`;
+  const lookupsWith = (idOf: (index: number) => string) => {
+    const [index, { get, has }] = [new LogIndex(), Map.prototype];
+    let lookups = 0;
+    const counted = (lookUp: (key: unknown) => unknown) =>
+      function (this: unknown, key: unknown) {
+        lookups += 1;
+        return lookUp.call(this, key);
+      };
+    Object.assign(Map.prototype, { get: counted(get), has: counted(has) });
+    try {
+      for (let row = 0; row < count; row += 1) index.note(row, [concluded(idOf(row))]);
+    } finally {
+      Object.assign(Map.prototype, { get, has });
+    }
+    return Math.round(lookups / count);
+  };
+  const usual = lookupsWith(generated);
+  t.equal(
+    lookupsWith((index) => (index === 0 ? "sale" : generated(index))),
+    usual,
+    "after one id that sorts last",
+  );
+  t.equal(
+    lookupsWith((index) => String(Math.imul(index, 2_654_435_761) >>> 0)),
+    usual,
+    "with ids in no order",
+  );
+});
