@@ -66,6 +66,22 @@ t.test("an opening leaves what waits, but no more than two generations of it", a
   t.equal(opened(folder).stats().keys, 8 * 19_000);
 });
 
+t.test("the writes of a light load wait for a bounded number of commits", async (t) => {
+  const folder = temporaryFolder(t);
+  const storage = opened(folder);
+  const waiting: number[] = [];
+  for (let commit = 1; commit <= 6000; commit += 1) {
+    storage.take({ records: [], writes: [{ key: `k${commit}`, value: "1", version: `t${commit}` }] });
+    if (commit % 100 > 0) continue;
+    storage.commit({ records: [], writes: [] });
+    storage.settle();
+    waiting.push(waitingIn(folder));
+  }
+  t.ok(Math.max(...waiting) > 2000 && Math.max(...waiting) < 3300, `up to ${Math.max(...waiting)} commits waited`);
+  t.equal(storage.stats().keys, 6000);
+  storage.close();
+});
+
 /** The rows of changes whose data is not in its place. */
 function waitingIn(folder: string): number {
   const { root, changes } = openEnvironment(folder, "write");

@@ -22,7 +22,7 @@ class Sizes extends Map<string, number> {}
 
 /** Classes and fields whose fixed limit takes longer to reach than a test can run. What only they refer to is not counted. */
 const BOUNDED = new Set([
-  // Rows that wait for the next checkpoint: 32,768 rows or 16 MiB.
+  // Rows that wait for the next checkpoint: 32,768 rows, 2,048 commits or 16 MiB.
   "Generation",
   "Redo",
   "Trail",
