@@ -5,6 +5,7 @@
  * the journal, each of which is read once.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import { Broken } from "../actors/protocol.js";
 import type { Entry, Key, KeyRange, Stored } from "../actors/transaction.js";
@@ -22,9 +23,18 @@ export class StoreReader {
   readonly #tables: TableReader;
   readonly #waiting = new Trail();
   readonly #journal: JournalReader;
+  readonly #peers: Set<StoreReader>;
 
-  /** Only the main thread is safe from being terminated inside the library. A `PageReader` can throw `SnapshotOvertaken`. */
-  constructor(folder: string, tables: TableReader = isMainThread ? new NativeReader(folder) : new PageReader(folder)) {
+  /**
+   * The readers of one cluster's replicas join the same `peers`, and then hold one copy of each waiting write. Only the main
+   * thread is safe from being terminated inside the library. A `PageReader` can throw `SnapshotOvertaken`.
+   */
+  constructor(
+    folder: string,
+    peers: Set<StoreReader> = new Set(),
+    tables: TableReader = isMainThread ? new NativeReader(folder) : new PageReader(folder),
+  ) {
+    this.#peers = peers.add(this);
     this.#folder = folder;
     this.#tables = tables;
     this.#journal = new JournalReader(folder);
@@ -58,20 +68,28 @@ export class StoreReader {
     if (number < this.#waiting.next) return;
     const changed = decodeChanges(number, sealed);
     if (!changed) throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the change history is damaged`);
-    for (const part of changed.parts()) for (const [key, row] of part.rows) this.#waiting.add(number, key, row);
+    for (const { rows } of changed.parts()) {
+      for (const [key, row] of rows) this.#waiting.add(number, key, row && this.#shared(key, row));
+    }
     this.#waiting.next = number + 1;
   }
 
+  /** Only an equal write is shared, so a read still shows what this replica has stored. */
+  #shared(key: Key, row: Uint8Array): Stored {
+    const own = openedRow(this.#folder, key, row);
+    for (const peer of this.#peers) {
+      const other = peer.#waiting.get(key);
+      if (other?.version === own.version && isDeepStrictEqual(other, own)) return other;
+    }
+    return own;
+  }
+
   get(key: Key): Stored | undefined {
-    if (!this.#waiting.has(key)) return this.#tables.get(key);
-    const row = this.#waiting.get(key);
-    return row && openedRow(this.#folder, key, row);
+    return this.#waiting.has(key) ? this.#waiting.get(key) : this.#tables.get(key);
   }
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
-    const placed = this.#tables.range(range, reverse);
-    const open = (key: Key, row: Uint8Array) => openedRow(this.#folder, key, row);
-    return overlaid(placed, this.#waiting, { range, limit, reverse }, open);
+    return overlaid(this.#tables.range(range, reverse), this.#waiting, { range, limit, reverse }, (_, row) => row);
   }
 
   /** Frees the moment, so that the owner can use its pages again. `renew` has to come before the next read. */
@@ -80,16 +98,17 @@ export class StoreReader {
   }
 
   close(): void {
+    this.#peers.delete(this);
     this.#journal.close();
     this.#tables.close();
   }
 }
 
 /** Rows that may not be in their place yet, each with the row of changes that holds its latest version. */
-class Trail implements Waiting {
+class Trail implements Waiting<Stored> {
   /** The next row of changes to read. */
   next = 0;
-  readonly #rows = new Map<Key, { number: number; row: Uint8Array | undefined }>();
+  readonly #rows = new Map<Key, { number: number; row: Stored | undefined }>();
   #keys = new SortedKeys();
   #dropped = 0;
 
@@ -97,7 +116,7 @@ class Trail implements Waiting {
     return this.#rows.has(key);
   }
 
-  get(key: Key): Uint8Array | undefined {
+  get(key: Key): Stored | undefined {
     return this.#rows.get(key)?.row;
   }
 
@@ -105,7 +124,7 @@ class Trail implements Waiting {
     return this.#keys.within(range, reverse);
   }
 
-  add(number: number, key: Key, row: Uint8Array | undefined): void {
+  add(number: number, key: Key, row: Stored | undefined): void {
     if (!this.#rows.has(key)) this.#keys.add(key);
     this.#rows.set(key, { number, row });
   }

@@ -5,19 +5,19 @@ import { compareKeys, type RangeQuery } from "../../actors/data/key-order.js";
 import type { Entry, Key, KeyRange, Stored } from "../../actors/transaction.js";
 
 /** Rows that are durable but not in their place; `undefined` deletes. */
-export interface Waiting {
+export interface Waiting<Row = Uint8Array> {
   has(key: Key): boolean;
-  get(key: Key): Uint8Array | undefined;
+  get(key: Key): Row | undefined;
   /** The keys of a range in order, also those that are to be deleted. */
   keysIn(range: KeyRange, reverse: boolean): Iterator<Key>;
 }
 
 /** The first entries of a range. `placed` are those in their place, from the same end. */
-export function overlaid(
+export function overlaid<Row>(
   placed: Iterable<{ key: Key; value: Stored }>,
-  waiting: Waiting,
+  waiting: Waiting<Row>,
   { range, limit, reverse }: RangeQuery,
-  open: (key: Key, row: Uint8Array) => Stored,
+  open: (key: Key, row: Row) => Stored,
 ): Entry[] {
   const found: Entry[] = [];
   const sign = reverse ? -1 : 1;

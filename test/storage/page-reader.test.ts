@@ -52,7 +52,7 @@ function differences(reader: StoreReader, storage: Storage): unknown[] {
 t.test("keys and ranges are those of the owner, in an empty tree and in a deep one", async (t) => {
   const folder = temporaryFolder(t);
   let storage = opened(folder);
-  const reader = new StoreReader(folder, new PageReader(folder));
+  const reader = new StoreReader(folder, new Set(), new PageReader(folder));
   t.same(differences(reader, storage), [], "before the first commit");
   for (let round = 0; round < 24; round += 1) {
     const keys = [...new Set(Array.from({ length: 300 }, anyKey))];

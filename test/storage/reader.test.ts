@@ -64,6 +64,36 @@ t.test("a reader sees the same as the owner, over several generations of what wa
   storage.close();
 });
 
+t.test("the readers of replicas share equal waiting writes, and still show what each replica has stored", async (t) => {
+  const peers = new Set<StoreReader>();
+  const replicaWith = (own: number) => {
+    const folder = temporaryFolder(t);
+    const storage = opened(folder);
+    const writes: Write[] = [
+      { key: "same", value: '"tea"', version: "t1" },
+      { key: "same bytes", value: new Uint8Array([1, 2]), version: "t1" },
+      { key: "value", value: own === 1 ? '{"a":1,"b":2}' : '{"b":2,"a":1}', version: "t1" },
+      { key: "bytes", value: new Uint8Array([own]), version: "t1" },
+      { key: "version", value: "1", version: `t${own}` },
+      { key: "expiry", value: "1", version: "t1", expiresAt: 1e13 + own },
+      { key: "deleted", value: own === 1 ? "1" : undefined, version: "t1" },
+    ];
+    storage.commit({ records: [], writes });
+    const reader = new StoreReader(folder, peers);
+    renewed(reader, storage);
+    return { storage, reader };
+  };
+  const [one, other] = [replicaWith(1), replicaWith(2)];
+  const shared = one.storage.keys("", 10).filter((key) => one.reader.get(key) === other.reader.get(key));
+  t.same(shared, ["same", "same bytes"]);
+  for (const { storage, reader } of [one, other]) {
+    t.strictSame(reader.scan({}, 10), storage.scan({}, 10));
+    reader.close();
+    storage.close();
+  }
+  t.equal(peers.size, 0, "a closed reader holds no memory");
+});
+
 t.test("a reader stays at its moment until it is renewed", async (t) => {
   const folder = temporaryFolder(t);
   const storage = opened(folder);

@@ -2,6 +2,7 @@
 
 import type { Page } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
+import type { StoreReader } from "../../../../storage/reader.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Snapshot } from "../../../api/reads.js";
 import { type ReadAnswer, readOf } from "../../../encoding/results.js";
@@ -20,6 +21,7 @@ const PERIOD_MS = 100;
 export class DirectReads {
   readonly #cluster: string;
   readonly #views = new Map<NodeId, ReplicaView>();
+  readonly #readers = new Set<StoreReader>();
   readonly #yielding = new Yielding();
   #chosen: ReplicaView | undefined;
   #choicesLeft = 0;
@@ -32,7 +34,7 @@ export class DirectReads {
   /** Adds a replica that has started, in place of its last incarnation. */
   add(readable: Readable): void {
     this.remove(readable.node);
-    this.#views.set(readable.node, new ReplicaView(readable));
+    this.#views.set(readable.node, new ReplicaView(readable, this.#readers));
   }
 
   remove(node: NodeId): void {

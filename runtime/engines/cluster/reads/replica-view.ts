@@ -48,6 +48,7 @@ export class ReplicaView {
   readonly node: NodeId;
   readonly #folder: string;
   readonly #signals: Signals;
+  readonly #readers: Set<StoreReader>;
   #reader: StoreReader | undefined;
   readonly #sight = {
     read: (key: Key): Stored | undefined => {
@@ -70,7 +71,8 @@ export class ReplicaView {
   #position: Position = 0;
   #resting: NodeJS.Timeout | undefined;
 
-  constructor({ node, folder, signals, clock }: Readable) {
+  constructor({ node, folder, signals, clock }: Readable, readers: Set<StoreReader>) {
+    this.#readers = readers;
     this.#clock = clock;
     this.node = node;
     this.#folder = folder;
@@ -136,7 +138,7 @@ export class ReplicaView {
 
   /** Moves the reader on to a moment with all these changes. False while there is too much to catch up with. */
   #renew(changes: number): boolean {
-    this.#reader ??= new StoreReader(this.#folder);
+    this.#reader ??= new StoreReader(this.#folder, this.#readers);
     if (this.#changes === changes) return true;
     this.#changes = undefined;
     this.#position = this.#signals.frontier;
