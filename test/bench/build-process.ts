@@ -11,23 +11,29 @@ import { drive, KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type * as Client from "../../runtime/client.js";
 import { LOAD } from "./applications.js";
+import { type Server, startAyes } from "./ayes-server.js";
 import { hotKeyRate } from "./functions.js";
+import { keyOf, repeat } from "./sizing.js";
 
 const FILLER = new URL("./hard-end.js", import.meta.url);
 /** What is measured is what comes after the code is compiled: as many puts for each build. */
 const WARM_UP_PUTS = 4000;
 /** On a busy machine those puts would take minutes. */
 const WARM_UP_LIMIT_MS = 20_000;
+const SERVED_KEYS = 20_000;
 
 /** `rate` is per second, `p99` and `ms` are milliseconds, and `cpu` is the microseconds of processor time for one operation. */
 export type Measured = { rate?: number; p99?: number; cpu?: number; ms?: number };
-export type Workload = "put" | "64 puts" | "256 puts" | "three keys" | "one replica" | "hot key" | "get" | "reopen";
+export type Workload =
+  | ("put" | "64 puts" | "256 puts" | "three keys" | "one replica" | "hot key" | "get" | "reopen")
+  | ("served put" | "64 served puts" | "served get");
 export type Request = { workload: Workload; forMs: number };
 
 /** One build with its clusters. */
 class Build {
   readonly #client: string;
   readonly #clusters: Cluster[] = [];
+  #server: Server | undefined;
   readonly #killed = mkdtempSync(join(tmpdir(), "ayes-killed-"));
 
   constructor(client: string) {
@@ -45,6 +51,9 @@ class Build {
         await cluster.put(`${KEY_PREFIX}${index}`, "warm");
       await drive(cluster, { ...LOAD, reads: 0.1, forMs: 3000 }, newBoard());
     }
+    const server = await startAyes(join(this.#client, "../../.."), ["--no-trace"]);
+    this.#server = server;
+    await repeat(SERVED_KEYS, LOAD.clients, (index) => server.put(keyOf(index)));
     const filler = fork(FILLER, [this.#client, this.#killed]);
     process.prependOnceListener("exit", () => filler.kill("SIGKILL"));
     filler.once("message", () => filler.kill("SIGKILL"));
@@ -65,6 +74,12 @@ class Build {
         cpu: (user + system) / done,
       };
     };
+    const served = async (call: "put" | "get", clients: number, count: number) => {
+      const start = performance.now();
+      const anyKey = () => keyOf(Math.floor(Math.random() * SERVED_KEYS));
+      await repeat(count, clients, () => (this.#server as Server)[call](anyKey()));
+      return { rate: (count * 1000) / (performance.now() - start) };
+    };
     const workloads: Record<Workload, () => Promise<Measured>> = {
       put: () => rate(cluster, { clients: 1 }),
       "64 puts": () => rate(cluster, { clients: 64 }),
@@ -73,6 +88,9 @@ class Build {
       "one replica": () => rate(single, { clients: 1 }),
       "hot key": async () => ({ rate: await hotKeyRate(cluster, "hot", forMs) }),
       get: () => rate(cluster, { reads: 1 }),
+      "served put": () => served("put", 1, 60),
+      "64 served puts": () => served("put", LOAD.clients, 640),
+      "served get": () => served("get", LOAD.clients, 1920),
       reopen: async () => ({ ms: await this.#reopen() }),
     };
     return workloads[workload]();

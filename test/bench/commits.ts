@@ -1,4 +1,7 @@
-/** The commit path of an embedded cluster, compared with another build of Ayes. The builds take turns in one run. */
+/**
+ * Compares an embedded cluster and a server with another build of Ayes. The builds take turns in short slices and in a random order.
+ * The other build runs twice, and the ratio of its two copies is the control, which shows the noise of the run.
+ */
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -14,14 +17,14 @@ const HERE = fileURLToPath(new URL("../../runtime/client.js", import.meta.url));
 /** Two builds in one process would share what the store's library keeps for a process, and slow each other down. */
 const PROCESS = new URL("./build-process.js", import.meta.url);
 /** The speed of a shared disk drifts within seconds, so the builds take turns in slices of this length. */
-const SLICE_MS = 300;
-/** Code that has rested is compiled again, so the first slices of a workload do not count. */
-const WARM_UP_SLICES = 6;
+const SLICE_MS = 150;
+/** Code that has rested is compiled again, so this share of a workload's slices is a warm-up. */
+const WARM_UP = 1 / 3;
 /** A slice also waits for the calls that are under way at its end. On average, it may last this many times its length. */
-const OVERRUN = 1.25;
+const OVERRUN = 1.5;
 /** The average time that copying, opening and closing a folder may take. */
 const REOPEN_MS = 3000;
-/** Even the slowest workload runs this many slices. The first half of them is then its warm-up. */
+/** Even the slowest workload runs this many slices. */
 const FEWEST_SLICES = 6;
 const SLICE_LIMIT_MS = 60_000;
 const PREPARATION_LIMIT_MS = 240_000;
@@ -38,12 +41,16 @@ const ROWS: readonly [name: string, workload: Workload, figure: keyof Measured][
   ["processor time of a put at 64, µs", "64 puts", "cpu"],
   ["transaction() on one key/s, 64 clients", "hot key", "rate"],
   ["get/s, 64 at a time", "get", "rate"],
+  ["connect: puts/s, one at a time", "served put", "rate"],
+  ["connect: puts/s, 64 at a time", "64 served puts", "rate"],
+  ["connect: get/s, 64 at a time", "served get", "rate"],
   ["opening 100,000 keys after a kill, ms", "reopen", "ms"],
 ];
 
 /** `beside` is the folder of another checkout that is built. A row fails if this build is worse than that one. */
 export async function commitRows(rounds: number, forMs: number, beside?: string): Promise<Row[]> {
-  const clients = [HERE, ...(beside === undefined ? [] : [resolve(beside, "dist/runtime/client.js")])];
+  const other = beside === undefined ? [] : [resolve(beside, "dist/runtime/client.js")];
+  const clients = [HERE, ...other, ...other];
   const missing = clients.find((client) => !existsSync(client));
   if (missing) throw new Error(`${missing} does not exist. Run \`npm ci\` in that checkout.`);
   const builds = clients.map((client) => fork(PROCESS, [client]));
@@ -59,29 +66,29 @@ export async function commitRows(rounds: number, forMs: number, beside?: string)
   } finally {
     await Promise.all(builds.map(end));
   }
-  const figures = (workload: Workload, figure: keyof Measured, build: number) =>
-    (seen.get(workload) ?? []).flatMap((slice) => slice[build]?.[figure] ?? []);
-  return ROWS.map(([name, workload, figure]) =>
-    rowOf(name, figures(workload, figure, 0), figures(workload, figure, 1), figure === "rate" ? ">=" : "<="),
-  );
+  return ROWS.map(([name, workload, figure]) => {
+    const figures = builds.map((_, build) =>
+      (seen.get(workload) ?? []).flatMap((slice) => slice[build]?.[figure] ?? []),
+    );
+    return rowOf(name, figures, figure === "rate" ? ">=" : "<=");
+  });
 }
 
-/** For each slice, the figures of each build. The builds take turns in going first. A slow workload gets fewer slices. */
+/** For each slice, the figures of each build. A slow workload gets fewer slices. */
 async function inTurns(builds: readonly ChildProcess[], workload: Workload, slices: number): Promise<Measured[][]> {
-  const warmUp = workload === "reopen" ? 1 : WARM_UP_SLICES;
   const allowedMs = workload === "reopen" ? REOPEN_MS : OVERRUN * SLICE_MS;
-  const endAt = performance.now() + (warmUp + slices) * builds.length * allowedMs;
+  const endAt = performance.now() + slices * builds.length * allowedMs;
   const all: Measured[][] = [];
-  for (let slice = 0; slice < warmUp + slices && (slice < FEWEST_SLICES || performance.now() < endAt); slice += 1) {
-    const turn = [...builds.entries()];
+  for (let slice = 0; slice < slices && (slice < FEWEST_SLICES || performance.now() < endAt); slice += 1) {
+    const turn = builds.map((build, index) => ({ build, index, lot: Math.random() }));
     const figures: Measured[] = [];
-    for (const [index, build] of slice % 2 === 0 ? turn : turn.reverse()) {
+    for (const { index, build } of turn.sort((one, other) => one.lot - other.lot)) {
       build.send({ workload, forMs: SLICE_MS } satisfies Request);
       figures[index] = (await answerOf(build, `a slice of "${workload}"`, SLICE_LIMIT_MS)) as Measured;
     }
     all.push(figures);
   }
-  return all.slice(Math.min(warmUp, Math.floor(all.length / 2)));
+  return all.slice(Math.floor(WARM_UP * all.length));
 }
 
 /** Rejects if the build exits or hangs. The other build would otherwise keep this process waiting forever. */
@@ -109,10 +116,11 @@ function report(text: string): void {
 }
 
 /** The ratio is the median of the ratios of the slices, because the two figures of one slice share the state of the machine. */
-function rowOf(name: string, ours: number[], theirs: number[], better: ">=" | "<="): Row {
+function rowOf(name: string, [ours = [], theirs = [], control = []]: number[][], better: ">=" | "<="): Row {
   if (theirs.length === 0) return { name, value: median(ours), bound: "", holds: true, of: "" };
-  const value = median(ours.map((figure, slice) => figure / (theirs[slice] ?? Number.NaN)));
-  const of = `${shown(median(ours))} compared with ${shown(median(theirs))}`;
+  const ratioOf = (figures: number[]) => median(figures.map((figure, slice) => figure / (theirs[slice] ?? Number.NaN)));
+  const value = ratioOf(ours);
+  const of = `${shown(median(ours))} compared with ${shown(median(theirs))}, control ${ratioOf(control).toFixed(2)}`;
   const limit = better === ">=" ? 1 - NOISE : 1 + NOISE;
   return { name, value, bound: `${better} ${limit}`, holds: better === ">=" ? value >= limit : value <= limit, of };
 }

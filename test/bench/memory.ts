@@ -23,6 +23,8 @@ const SMALL = [
 ];
 const PATIENT = { deadlineMs: 120_000 };
 const [CLIENTS, PUTS, KEYS] = [64, 60_000, 300_000];
+/** The memory has levelled after this many puts, and the history is full after this many commits. */
+const [LEVELLED, FULL_HISTORY] = [400_000, 110_000];
 const KILL_EVERY_MS = 120_000;
 const QUARTER_MS = 15 * 60_000;
 
@@ -39,8 +41,8 @@ const CASES: readonly Case[] = [
     env: { AYES_HOSTS: "processes", MALLOC_ARENA_MAX: "2" },
     work: puts(PUTS),
   },
-  { name: "import, export and backup, as in 512 MB", most: 400, flags: SMALL, work: maintain },
-  { name: "100,000 puts, on this machine", most: 450, work: puts(100_000) },
+  { name: "import, export and backup, as in 512 MB", most: 380, flags: SMALL, work: maintain },
+  { name: "400,000 puts with reads, on this machine", most: 500, work: puts(LEVELLED, 10) },
 ];
 
 /** `beside` is the folder of another built checkout, whose server then follows ours in each case. */
@@ -60,15 +62,20 @@ export async function memoryRows(beside?: string): Promise<Row[]> {
   return [...rows, rowOf("60,000 puts, three members of etcd", peak)];
 }
 
-/** An hour with about 30 puts a second, in which the nodes are killed in turn. */
+/** An hour with about 30 puts and 30 reads a second, in which the nodes are killed in turn. It starts from a full history. */
 export function memoryHourRows(): Promise<Row[]> {
   return withServer(HERE, { words: ["--chaos"] }, async ({ pid, url }) => {
     await using app = await connect(url);
+    // One client writes, because concurrent puts share their commits and leave a smaller history.
+    await repeat(FULL_HISTORY, 1, (index) => app.put(keyOf(index), VALUE, PATIENT));
     const nodes = (await app.status()).nodes.map(({ id }) => id);
-    let [kills, count] = [0, 0];
+    let [kills, count] = [0, FULL_HISTORY];
     const killing = setInterval(() => app.crash(String(nodes[kills++ % nodes.length])), KILL_EVERY_MS);
     const load = async () => {
-      for (const end = Date.now() + QUARTER_MS; Date.now() < end; await sleep(30)) await app.put(keyOf(count++), VALUE);
+      for (const end = Date.now() + QUARTER_MS; Date.now() < end; await sleep(30)) {
+        await app.put(keyOf(count++), VALUE, PATIENT);
+        await app.get(keyOf(Math.floor(Math.random() * count)), PATIENT);
+      }
     };
     const rows: Row[] = [];
     for (const quarter of [1, 2, 3, 4])
@@ -78,10 +85,13 @@ export function memoryHourRows(): Promise<Row[]> {
   });
 }
 
-function puts(count: number): Case["work"] {
+function puts(count: number, readEvery = Number.POSITIVE_INFINITY): Case["work"] {
   return async ({ url }) => {
     await using app = await connect(url, { aborts: "throw" });
-    await repeat(count, CLIENTS, (index) => app.put(keyOf(index), VALUE, PATIENT));
+    await repeat(count, CLIENTS, async (index) => {
+      await app.put(keyOf(index), VALUE, PATIENT);
+      if ((index + 1) % readEvery === 0) await app.get(keyOf(index), PATIENT);
+    });
   };
 }
 

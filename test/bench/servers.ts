@@ -1,19 +1,14 @@
 /** Compares `ayes up` and `connect` with other replicated servers, when they are new and when they are warm. All take turns in one run. */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
 import { atMost, LOAD, type Row, ratio } from "./applications.js";
+import { type Server, startAyes } from "./ayes-server.js";
 import { flushingThreads } from "./flushing-threads.js";
 import { inTurn, type Measured, type Work } from "./in-turn.js";
 import { type Peer, startEtcd, startPostgres, startRedis, VALUE } from "./peers.js";
-
-type Server = Peer & { get(key: string): Promise<unknown> };
 
 const HERE = fileURLToPath(new URL("../../../", import.meta.url));
 /** The speed of a shared disk drifts within seconds, so the systems take turns in slices of this length. */
@@ -117,29 +112,4 @@ function rowsOf(work: string, { Ayes, ...others }: Record<string, Measured>, lea
     const row = ratio(`${work}: connect / ${name}`, Ayes?.rate ?? 0, rate, least[name] ?? 0);
     return name in least ? row : { ...row, bound: "" };
   });
-}
-
-async function startAyes(
-  checkout: string,
-  flags: readonly string[],
-): Promise<Server & { isTracing(): Promise<boolean> }> {
-  const data = mkdtempSync(join(tmpdir(), "ayes-bench-"));
-  const words = [join(checkout, "dist/bundled/cli-main.cjs"), "up", "--data", data, "--port", "0", "--quiet", ...flags];
-  const server = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "inherit"] });
-  const [ready] = await once(server.stdout, "data");
-  const client: typeof import("../../runtime/client.js") = await import(
-    pathToFileURL(join(checkout, "dist/runtime/client.js")).href
-  );
-  const link = await client.connect(String(ready).trim().replace("ready ", ""), { aborts: "throw" });
-  return {
-    put: (key) => link.put(key, VALUE),
-    get: (key) => link.get(key),
-    isTracing: async () => (await link.status()).traced === true,
-    async stop() {
-      await link.close();
-      server.kill();
-      await once(server, "exit");
-      rmSync(data, { recursive: true });
-    },
-  };
 }

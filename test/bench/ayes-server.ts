@@ -1,0 +1,41 @@
+/** Starts `ayes up` from a built checkout, and connects with the client that an application would import from that checkout. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type Peer, VALUE } from "./peers.js";
+
+export type Server = Peer & { get(key: string): Promise<unknown> };
+
+export async function startAyes(
+  checkout: string,
+  flags: readonly string[],
+): Promise<Server & { isTracing(): Promise<boolean> }> {
+  const { bin, exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
+  const data = mkdtempSync(join(tmpdir(), "ayes-bench-"));
+  const words = [join(checkout, bin.ayes), "up", "--data", data, "--port", "0", "--quiet", ...flags];
+  const server = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "inherit"] });
+  process.once("exit", () => {
+    server.kill("SIGKILL");
+    rmSync(data, { recursive: true, force: true, maxRetries: 3 });
+  });
+  const [ready] = await once(server.stdout, "data");
+  const client: typeof import("../../runtime/client.js") = await import(
+    pathToFileURL(join(checkout, exports["."].default)).href
+  );
+  const link = await client.connect(String(ready).trim().replace("ready ", ""), { aborts: "throw" });
+  return {
+    put: (key) => link.put(key, VALUE),
+    get: (key) => link.get(key),
+    isTracing: async () => (await link.status()).traced === true,
+    async stop() {
+      await link.close();
+      server.kill();
+      await once(server, "exit");
+      rmSync(data, { recursive: true });
+    },
+  };
+}
