@@ -52,7 +52,9 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
       chaos: options.chaos,
       heuristics: options.heuristics,
     });
-    await entrance.open(cluster, [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras]);
+    const extras = [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras];
+    const { storeBehind } = await import("../../runtime/transactions/public-store.js");
+    await entrance.open(storeBehind(cluster), extras);
   };
   const close = async () => {
     withdraw?.();

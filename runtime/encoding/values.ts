@@ -10,12 +10,26 @@ import { LIMITS } from "../api/limits.js";
 import type { Json, Value } from "../api/operations.js";
 import { bytesBeyond, type Flaw, findFlaw } from "../support/json-shape.js";
 import { inUnits } from "../support/text.js";
+import { isInstance } from "../support/thrown-values.js";
 
 const BYTES = "ayes:bytes";
 const SIGN = `{"${BYTES}":"`;
 
+/** A value that is checked and encoded already. It passes between the layers of one process, and never reaches an application. */
+export class Encoded {
+  readonly value: CoreValue;
+
+  constructor(value: CoreValue) {
+    this.value = value;
+  }
+}
+
+/** A server adds this field to the options of a read whose values it only sends on. They may then be returned as `Encoded`. */
+export const UNDECODED: unique symbol = Symbol("undecoded");
+
 /** Encodes a value for the core: as JSON text, or as a copy of its bytes. */
 export function encodeValue(value: unknown, name = "the value"): CoreValue {
+  if (isInstance(value, Encoded)) return value.value;
   if (isUint8Array(value)) {
     if (value.byteLength > LIMITS.valueBytes) throw tooLarge(name, `${value.byteLength} bytes`);
     return new Uint8Array(value);

@@ -71,6 +71,13 @@ const ADVICE =
 /** The parts of a cluster that commit nothing. */
 const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "keeping", "nodes"] as const;
 
+const stores = new WeakMap<Store, Store>();
+
+/** The store behind a view. A server owns the arguments that it has received and reads every result, so it needs no view. */
+export function storeBehind<Kind extends Store>(view: Kind): Kind {
+  return (stores.get(view) ?? view) as Kind;
+}
+
 /** With `throw`, the result is a `ThrowingStore` or a `ThrowingCluster`. */
 export async function publicStore(open: () => Promise<EngineStore>, aborts?: Aborts): Promise<Store> {
   const commits = new Commits(checkAborts(aborts));
@@ -113,10 +120,10 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
     files: viewOf(store.files, commits.of(store.files, OF_FILES, "files."), UNCOPIED.files),
     folders: viewOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
   };
-  return Object.assign(
-    viewOf(store, { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close }, UNCOPIED.store),
-    parts,
-  );
+  const wrappers = { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close };
+  const view = Object.assign(viewOf(store, wrappers, UNCOPIED.store), parts);
+  stores.set(view, store);
+  return view;
 }
 
 function viewOf<Part extends object>(part: Part, wrappers?: Methods, uncopied?: Uncopied): Part {

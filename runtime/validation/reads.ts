@@ -2,14 +2,14 @@
 
 import { afterKey, prefixRange, type RangeQuery } from "../../actors/data/key-order.js";
 import type { Page, Read } from "../../actors/message.js";
-import type { Check as CoreCheck, Entry as CoreEntry, KeyRange, NodeId, Stored } from "../../actors/transaction.js";
+import type { Check as CoreCheck, KeyRange, NodeId } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import type { Entry, Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reads.js";
+import type { Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reads.js";
 import { positionText } from "../encoding/positions.js";
 import type { ReadAnswer } from "../encoding/results.js";
 import { shownKey, shownRange } from "../encoding/user-keys.js";
-import { decodeValue } from "../encoding/values.js";
+import { decodeValue, Encoded } from "../encoding/values.js";
 import { mustBe } from "./expectations.js";
 import { checkPrefix, checkReadableKey } from "./keys.js";
 import { checkInteger } from "./numbers.js";
@@ -86,36 +86,36 @@ export function questionOf(
 export function snapshotOf(
   { keys, ranges }: CheckedSnapshot,
   answer: ReadAnswer,
-  { read, cluster }: { read: Reading["read"]; cluster: string },
+  { read, cluster, undecoded }: { read: Reading["read"]; cluster: string; undecoded?: true | undefined },
 ): Snapshot {
+  const decode: typeof decodeValue = undecoded ? (value) => new Encoded(value) as never : decodeValue;
   const { replica, waited, values } = answer;
   const position = positionText(cluster, answer.position);
   const reading = { replica, read, waited, position };
-  const entries = keys.map((key, index) => resultOf(key, values[index], reading));
-  const pages = answer.pages.map((page, index) => pageOf(page, ranges[index], reading));
+  const entries = keys.map((key, index): ReadResult => {
+    const stored = values[index];
+    const value = stored && decode(stored.value);
+    // Every field is named, because copying an object takes long at hundreds of thousands of reads a second.
+    return { key: shownKey(key), value, version: stored?.version, replica, read, waited, position };
+  });
+  const pages = answer.pages.map((page, index) => pageOf(page, ranges[index], reading, decode));
   return { entries, pages, replica, read, waited, position };
 }
 
-/** Names every field: a program may read hundreds of thousands a second, and a copy of an object takes long. */
-function resultOf(key: string, stored: Stored | undefined, reading: Required<Reading>): ReadResult {
-  const { replica, read, waited, position } = reading;
-  const value = stored && decodeValue(stored.value);
-  return { key: shownKey(key), value, version: stored?.version, replica, read, waited, position };
-}
-
-function pageOf({ entries, covered, version, more }: Page, query: RangeQuery | undefined, reading: Reading): ScanPage {
+function pageOf(page: Page, query: RangeQuery | undefined, reading: Reading, decode: typeof decodeValue): ScanPage {
+  const { entries, covered, version, more } = page;
   const last = more ? entries.at(-1) : undefined;
   return {
-    entries: entries.map(entryOf),
+    entries: entries.map(({ key, stored }) => ({
+      key: shownKey(key),
+      value: decode(stored.value),
+      version: stored.version,
+    })),
     range: shownRange(covered),
     version,
     ...(query && last && { next: nextAfter(query, last.key) }),
     ...reading,
   };
-}
-
-function entryOf({ key, stored }: CoreEntry): Entry {
-  return { key: shownKey(key), value: decodeValue(stored.value), version: stored.version };
 }
 
 /** The scan of the next page, after this key. */

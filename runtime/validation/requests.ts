@@ -13,6 +13,7 @@ import {
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { UNDECODED } from "../encoding/values.js";
 import { isWellFormed } from "../support/json-shape.js";
 import { pointsOf, takesTargets } from "./crash-points.js";
 import { checkChoice, mustBe } from "./expectations.js";
@@ -26,7 +27,7 @@ const POINT_NAMES = Object.keys(POINTS) as Point[];
 const TARGETED: readonly string[] = (Object.keys(CRASH_POINTS) as CrashPoint[]).filter(takesTargets);
 
 /** Options of a read, with defaults. Without a replica any one answers. */
-export type CheckedRead = { read: Consistency; replica?: string; deadlineMs: number };
+export type CheckedRead = { read: Consistency; replica?: string; deadlineMs: number; undecoded?: true };
 
 /** Checks the options of a read. */
 export function checkReadOptions(options: unknown = {}): CheckedRead {
@@ -35,6 +36,7 @@ export function checkReadOptions(options: unknown = {}): CheckedRead {
     read: record.read === undefined ? CONSISTENCIES[0] : checkChoice(record.read, CONSISTENCIES, "read"),
     deadlineMs: checkDeadline(record.deadlineMs),
     ...(record.replica !== undefined && { replica: checkNode(record.replica, "replica") }),
+    ...(UNDECODED in record && { undecoded: true }),
   };
 }
 

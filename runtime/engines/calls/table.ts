@@ -85,7 +85,7 @@ const STORE_MS = 6 * 60 * 60_000;
 
 /** By the name that a call has on a connection. */
 export const CALLS = {
-  snapshot: { ...READ, takes: ["snapshot", "readOptions"], deadlineMs: "asked" },
+  snapshot: { ...READ, takes: ["snapshot", "snapshotOptions", "short"], deadlineMs: "asked" },
   count: { ...READ, takes: ["prefix?", "readOptions"], deadlineMs: "asked" },
   transact: { ...WRITE, takes: ["operations", "transactOptions"], deadlineMs: "asked" },
   changes: { ...READ, takes: ["changesQuery"], deadlineMs: "asked" },

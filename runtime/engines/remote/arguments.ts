@@ -6,10 +6,10 @@ import type { Ballot } from "../../api/cluster/ballots.js";
 import type { ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
 import type { Check, Key, Operation, TransactOptions, Value } from "../../api/operations.js";
-import type { Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { shownKey } from "../../encoding/user-keys.js";
-import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { decodeValue, encodeValue, UNDECODED } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import { checkChangeOptions, checkKinds, checkRequiredPrefix, checkRules } from "../../validation/constraints.js";
 import { checkResolveOptions, userName } from "../../validation/heuristic-decisions.js";
@@ -23,7 +23,7 @@ import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, type Method, rowOf } from "../calls/table.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
-type Crossing = { write(given: unknown): unknown; read(crossed: unknown): unknown };
+type Crossing = { write(given: unknown, args?: readonly unknown[]): unknown; read(crossed: unknown): unknown };
 
 const asGiven = (given: unknown): unknown => given;
 
@@ -46,6 +46,9 @@ const ARGUMENTS: Record<ArgumentKind, Crossing> = {
   "prefix?": { write: checkPrefix, read: readKey },
   readOptions: checked(checkReadOptions),
   snapshot: { write: writeQuery, read: readQuery },
+  snapshotOptions: { write: checkReadOptions, read: readSnapshotOptions },
+  // Asks for entries in their short form. Servers up to 0.9.0 ignore this argument, and their clients do not send it.
+  short: { write: () => true, read: asGiven },
   changesQuery: { write: writeChangesQuery, read: asGiven },
   // Limits hold for a transaction as a whole, so the link's client checks both together before they cross.
   operations: { write: asGiven, read: readEntries },
@@ -72,8 +75,8 @@ const ARGUMENTS: Record<ArgumentKind, Crossing> = {
 
 /** Answers with values of keys; all others cross as they are. */
 const ANSWERS: { readonly [Name in Method]?: Crossing } = {
-  snapshot: withValues(convertSnapshot),
-  changes: withValues(convertChanges),
+  snapshot: { write: writeSnapshot, read: readSnapshot },
+  changes: { write: (page) => convertChanges(page, encode), read: (page) => convertChanges(page, decode) },
   ballots: {
     write: (ballots) => writeBallots(ballots as Ballot[]),
     read: (crossed) => readBallots(crossed as Ballot[]),
@@ -90,8 +93,8 @@ export function readArguments(method: Method, args: readonly unknown[]): unknown
   return kindsOf(method).map((kind, index) => ARGUMENTS[kind].read(args[index]));
 }
 
-export function writeAnswer(method: Method, answer: unknown): unknown {
-  return ANSWERS[method]?.write(answer) ?? answer;
+export function writeAnswer(method: Method, answer: unknown, args: readonly unknown[]): unknown {
+  return ANSWERS[method]?.write(answer, args) ?? answer;
 }
 
 export function readAnswer(method: Method, answer: unknown): unknown {
@@ -104,14 +107,19 @@ function kindsOf(method: Method): readonly ArgumentKind[] {
 
 function writeQuery(query: unknown): unknown {
   const { keys, ranges, held } = checkSnapshot(query);
-  return { keys, scans: ranges.map(scanOf), held };
+  return ranges.length + held.length === 0 ? { keys } : { keys, scans: ranges.map(scanOf), held };
 }
 
 function readQuery(query: unknown): SnapshotQuery {
   const record = requireObject(query, "the query");
-  const { keys, held } = record;
-  const readKeys = Array.isArray(keys) ? keys.map(readKey) : keys;
-  return { ...record, keys: readKeys, held: readEntries(held) } as SnapshotQuery;
+  if (Array.isArray(record.keys)) record.keys = record.keys.map(readKey);
+  if (record.held !== undefined) record.held = readEntries(record.held);
+  return record;
+}
+
+/** The cluster checks these options, and leaves the values encoded for the reply. */
+function readSnapshotOptions(options: unknown = {}): object {
+  return Object.assign(requireObject(options, "the options"), { [UNDECODED]: true });
 }
 
 function writeChangesQuery(query: unknown): ChangesQuery {
@@ -154,41 +162,46 @@ function readEntries(entries: unknown): unknown {
 
 function readEntry(entry: unknown): unknown {
   if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return entry;
-  const read: { key?: unknown; value?: unknown } = { ...entry };
-  if (Object.hasOwn(read, "key")) read.key = readKey(read.key);
-  if (Object.hasOwn(read, "value")) read.value = readValue(read.value);
-  return read;
+  if ("key" in entry) entry.key = readKey(entry.key);
+  if ("value" in entry) entry.value = readValue(entry.value);
+  return entry;
 }
 
 /** Converts an entry's value, if it has one. */
 type Convert = <Entry extends { value: unknown }>(entry: Entry) => Entry;
+/** An entry of a snapshot without the fields that only repeat the snapshot's own. */
+type ShortEntry = [key: Key, value: CoreValue | undefined, version: string | undefined];
 
-/** An answer that crosses with its values as the core has them. `convertAll` applies a conversion to each of its entries. */
-function withValues<Answer>(convertAll: (answer: Answer, convert: Convert) => Answer): Crossing {
-  const encode: Convert = (entry) => ({
-    ...entry,
-    value: entry.value === undefined ? undefined : encodeValue(entry.value),
+// A copy that only replaces fields is several times as fast as a copy that adds some.
+const encode: Convert = (entry) => ({ ...entry, value: writeIfAny(entry.value) });
+const decode: Convert = (entry) => ({ ...entry, value: readIfAny(entry.value as CoreValue | undefined) });
+
+function writeSnapshot(answer: unknown, [, , isShort]: readonly unknown[] = []): unknown {
+  const shortened = ({ key, value, version }: ReadResult): ShortEntry => [key, writeIfAny(value), version];
+  return convertSnapshot(answer as Snapshot, encode, isShort === true ? shortened : encode);
+}
+
+function readSnapshot(answer: unknown): unknown {
+  const { replica, read, waited, position } = answer as Snapshot;
+  return convertSnapshot(answer as Snapshot, decode, (entry: ReadResult | ShortEntry) => {
+    if (!Array.isArray(entry)) return decode(entry);
+    return { key: entry[0], value: readIfAny(entry[1]), version: entry[2], replica, read, waited, position };
   });
-  const decode: Convert = (entry) => ({ ...entry, value: readIfAny(entry.value as CoreValue | undefined) });
-  return {
-    write: (given) => convertAll(given as Answer, encode),
-    read: (crossed) => convertAll(crossed as Answer, decode),
-  };
 }
 
-/** A copy that only replaces fields is several times as fast as a copy that adds some. */
-function convertSnapshot(snapshot: Snapshot, convert: Convert): Snapshot {
-  const pages = snapshot.pages.map((page) => ({ ...page, entries: page.entries.map(convert) }));
-  return { ...snapshot, entries: snapshot.entries.map(convert), pages };
+function convertSnapshot(snapshot: Snapshot, ofPage: Convert, ofKey: (entry: ReadResult) => unknown): unknown {
+  const pages = snapshot.pages.map((page) => ({ ...page, entries: page.entries.map(ofPage) }));
+  return { ...snapshot, entries: snapshot.entries.map(ofKey), pages };
 }
 
-function convertChanges({ events, position }: ChangesPage, convert: Convert): ChangesPage {
+function convertChanges(page: unknown, convert: Convert): ChangesPage {
+  const { events, position } = page as ChangesPage;
   return { events: events.map(({ changes, ...event }) => ({ ...event, changes: changes.map(convert) })), position };
 }
 
 /** The answer to `ballots`: what people are asked about has values, too. */
 function writeBallots(ballots: readonly Ballot[]): object[] {
-  const cross = (entry: object) => ("value" in entry ? { ...entry, value: encodeValue(entry.value) } : entry);
+  const cross = (entry: object) => ("value" in entry ? encode(entry) : entry);
   return ballots.map((ballot) => {
     return { ...ballot, operations: ballot.operations.map(cross), checks: ballot.checks.map(cross) };
   });
@@ -203,4 +216,8 @@ function readBallots(ballots: readonly Ballot[]): Ballot[] {
 
 function readIfAny(value: CoreValue | undefined): Value | undefined {
   return value === undefined ? undefined : decodeValue(value);
+}
+
+function writeIfAny(value: unknown): CoreValue | undefined {
+  return value === undefined ? undefined : encodeValue(value);
 }

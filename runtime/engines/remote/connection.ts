@@ -18,6 +18,8 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
  * disks.
  */
 const SLACK_MS = 5000;
+/** A full batch leaves at once, so that the server works on it while the client makes the next one. */
+const BATCH_CALLS = 16;
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
 /** The calls that carry the pieces of files and backups. */
@@ -92,7 +94,8 @@ export class LinkCalls {
       this.#waiting.set(id, waiting);
       if (TRANSFERS.has(method)) this.#transfers.add(waiting);
       this.#queue.add(waiting);
-      this.#schedule();
+      if (this.#queue.size >= BATCH_CALLS) this.#flush();
+      else this.#schedule();
     });
   }
 

@@ -100,7 +100,8 @@ function onlyEmbedded(method: string, route: string): never {
 async function ask(calls: LinkCalls, method: Method, args: readonly unknown[], signal?: AbortSignal): Promise<unknown> {
   const crossing = writeArguments(method, args);
   const { deadlineMs = DEFAULT_DEADLINE_MS } = rowOf(method);
-  const waitMs = deadlineMs === "asked" ? (crossing.at(-1) as { deadlineMs: number }).deadlineMs : deadlineMs;
+  const options = crossing.findLast((argument) => typeof argument === "object") as { deadlineMs: number };
+  const waitMs = deadlineMs === "asked" ? options.deadlineMs : deadlineMs;
   return readAnswer(method, await calls.call(method, crossing, waitMs, signal).catch(refuseOlder));
 }
 

@@ -204,7 +204,7 @@ export class ServedLink {
     if (!isMethod(method)) throw new AyesError("invalid", `unknown method ${JSON.stringify(method.slice(0, 40))}`);
     const read = readArguments(method, args);
     if (method === "transact") return this.#transact(read[0] as Operation[], read[1] as TransactOptions);
-    return writeAnswer(method, await perform(this.#parts, method, read));
+    return writeAnswer(method, await perform(this.#parts, method, read), read);
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {

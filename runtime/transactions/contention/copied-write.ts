@@ -1,9 +1,10 @@
 /** Copies a write at the call, because the caller may change its values and buffers while the write waits or is retried. */
 
 import { isUint8Array } from "node:util/types";
+import type { Value as CoreValue } from "../../../actors/transaction.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Check, Operation, TransactOptions } from "../../api/operations.js";
-import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { Encoded, encodeValue } from "../../encoding/values.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 
 export type Write = { operations: Operation[]; options: TransactOptions };
@@ -11,18 +12,18 @@ export type Write = { operations: Operation[]; options: TransactOptions };
 /** Returns undefined for a write that is not valid or too large. The engine says what is wrong with it. */
 export function copiedWrite(operations: readonly Operation[], options: TransactOptions = {}): Write | undefined {
   let room = LIMITS.transactionBytes;
-  const copyOfValue = (value: unknown): unknown => {
+  const copyOfValue = (value: unknown): CoreValue => {
     const encoded = encodeValue(value);
     room -= encoded.length;
     if (room < 0) throw new RangeError();
-    return isUint8Array(encoded) ? encoded : decodeValue(encoded);
+    return encoded;
   };
   const copy = <Entry extends Operation | Check>(entry: Entry): Entry => {
     const { key, value, content, range } = entry as Record<string, unknown>;
     return {
       ...entry,
       ...(Array.isArray(key) && { key: [...key] }),
-      ...(typeof value === "object" && value !== null && { value: copyOfValue(value) }),
+      ...(typeof value === "object" && value !== null && { value: new Encoded(copyOfValue(value)) }),
       ...(content !== undefined && { content: isUint8Array(content) ? copyOfValue(content) : copyOfArgument(content) }),
       ...(range !== undefined && { range: copyOfArgument(range) }),
     };

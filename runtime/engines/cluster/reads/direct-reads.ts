@@ -48,13 +48,13 @@ export class DirectReads {
   /** Answers at once where nothing has to be awaited. Otherwise a replica is asked. */
   snapshot(
     checked: CheckedSnapshot,
-    { read, replica, deadlineMs }: CheckedRead,
+    { read, replica, deadlineMs, undecoded }: CheckedRead,
     ask: (question: ReadQuestion) => Promise<Snapshot>,
   ): Snapshot | Promise<Snapshot> {
     const question = questionOf(checked, { consistency: read, replica, deadlineMs });
     const answer = this.#answer(question);
     if (!answer) return ask(question);
-    const snapshot = snapshotOf(checked, answer, { read, cluster: this.#cluster });
+    const snapshot = snapshotOf(checked, answer, { read, cluster: this.#cluster, undecoded });
     const pause = this.#yielding.after(answer.values.length, answer.pages);
     return pause ? pause.then(() => snapshot) : snapshot;
   }

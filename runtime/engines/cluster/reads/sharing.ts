@@ -62,7 +62,7 @@ export class Sharing {
     const how = checkReadOptions(options);
     const checked = checkSnapshot(query);
     return this.#reads.snapshot(checked, how, async (question) => {
-      return snapshotOf(checked, await this.#ask(question), { read: how.read, cluster: this.#cluster });
+      return snapshotOf(checked, await this.#ask(question), { ...how, cluster: this.#cluster });
     });
   }
 

@@ -3,8 +3,9 @@
 import { request } from "node:http";
 import { poll, until } from "../../../../cli/terminal/polling.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
-import { encodeFrame } from "../../../../runtime/network/frames.js";
-import { GENEROUS, serve } from "../../../fixture.js";
+import { encodeFrame, FrameReader } from "../../../../runtime/network/frames.js";
+import { connect, GENEROUS, serve } from "../../../fixture.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 import { linked, rawLink, startLinks } from "./link-session.js";
 
@@ -98,6 +99,42 @@ t.test("calls of one turn go in one frame, and so do their answers", async (t) =
   t.ok(frames <= 10, `${frames} frames for 50 answers`);
 });
 
+t.test("a client sends a full batch while it still makes further calls", async (t) => {
+  const proxy = await FaultProxy.to(serving.port);
+  t.teardown(() => proxy.close());
+  const batches: number[] = [];
+  proxy.rule = () => {
+    const reader = new FrameReader();
+    let isUpgraded = false;
+    return {
+      request: (chunk, forward) => {
+        if (isUpgraded) for (const batch of reader.push(chunk)) batches.push((batch as unknown[]).length);
+        isUpgraded = true;
+        forward(chunk);
+      },
+    };
+  };
+  const client = await linked(t, proxy.url);
+  await Promise.all(Array.from({ length: 40 }, () => client.get("absent", GENEROUS)));
+  t.same(batches, [16, 16, 8]);
+});
+
+t.test("each process encodes and decodes a value at most once", async (t) => {
+  const client = await connect(serving.url);
+  t.teardown(() => client.close());
+  const [value, text] = [{ counted: [1] }, '{"counted":[1]}'];
+  const [parse, stringify] = [t.capture(JSON, "parse", JSON.parse), t.capture(JSON, "stringify", JSON.stringify)];
+  const counts = () => ({
+    encoded: stringify().filter((call) => "returned" in call && call.returned === text).length,
+    decoded: parse().filter(({ args }) => args[0] === text).length,
+  });
+  await client.put("counted", value);
+  t.same(counts(), { encoded: 2, decoded: 1 }, "the client encodes a put, and the server checks it");
+  const read = await client.get("counted");
+  t.same(counts(), { encoded: 0, decoded: 1 }, "only the client decodes a read");
+  t.strictSame(read.value, value);
+});
+
 t.test("bad calls are refused one by one", async (t) => {
   const { socket, next } = await rawLink(t, serving.port);
   await next();
@@ -110,6 +147,10 @@ t.test("bad calls are refused one by one", async (t) => {
     ["snapshot", [{ keys: [""] }], "invalid", /must not be empty/],
     ["snapshot", [{ keys: "a" }], "invalid", /must be an array/],
     ["snapshot", [{ keys: ["a"] }, 1], "invalid", /options must be an object/],
+    ["snapshot", [{ keys: ["a"] }, { undecoded: true }], "invalid", /unknown field "undecoded"/],
+    ["snapshot", [{ keys: ["a"] }, { read: "dirty" }], "invalid", /read must be/],
+    ["snapshot", [{ keys: ["a"] }, { deadlineMs: -1 }], "invalid", /deadlineMs must be/],
+    ["snapshot", [{ keys: ["a"] }, { signal: {} }], "invalid", /signal/],
     ["snapshot", [{ keys: ["a"], held: [{ is: "equals", key: "a", value: "?" }] }], "invalid", /is not valid JSON/],
     ["snapshot", [{ scans: [{ limit: 0 }] }], "invalid", /limit must be an integer from 1 to 10000/],
     ["transact", [[put(1)]], "invalid", /JSON text or bytes/],
@@ -133,6 +174,8 @@ t.test("bad calls are refused one by one", async (t) => {
   }
   socket.write(encodeFrame([{ id: 99, method: "snapshot", args: [{ keys: ["a"] }] }]));
   t.match(await next(), [{ id: 99, ok: { entries: [{ key: "a" }] } }], "and the next one is served");
+  socket.write(encodeFrame([{ id: 100, method: "snapshot", args: [{ keys: ["absent"] }, {}, true] }]));
+  t.match(await next(), [{ id: 100, ok: { entries: [["absent", undefined, undefined]] } }], "in short form on request");
 });
 
 t.test("a bad frame ends the link and changes nothing", async (t) => {

@@ -156,6 +156,8 @@ export const ARGUMENTS: Readonly<Record<ArgumentKind, unknown>> = {
   prefix: "own/count/",
   "prefix?": "",
   readOptions: {},
+  snapshotOptions: {},
+  short: true,
   snapshot: { keys: ["own/a"] },
   changesQuery: {},
   operations: [{ op: "del", key: "own/a" }],
