@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
-import { open } from "../fixture.js";
+import { open, settled } from "../fixture.js";
 import { rerun } from "../runtime/engines/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -15,6 +15,7 @@ import { expectExport } from "./exports.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 import { expectGuards } from "./guards.js";
 import { expectRequests } from "./requests.js";
+import { STUCK } from "./stuck.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
 t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
@@ -79,6 +80,17 @@ for (const version of versions) {
     }
   });
 }
+
+t.test("the transaction that ayes 0.9.0 has left stuck ends, and its acknowledged write is present", async (t) => {
+  const data = temporaryFolder(t);
+  unpack(STUCK, data);
+  await using cluster = await open({ data });
+  await settled(cluster);
+  t.same(await cluster.doubt.list(), []);
+  for (const replica of ["n1", "n2"]) t.equal((await cluster.get("order", { replica })).value, "paid", replica);
+  t.match(await cluster.put("order", "shipped"), { outcome: "committed" }, "its key is no longer locked");
+  t.match(await cluster.verify(), { whole: true });
+});
 
 t.test("the export of each release imports, and its constraints can be declared again", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });

@@ -1,35 +1,21 @@
 /** Data folders that 0.9.0 has left with a transaction in doubt after a long outage. */
 
-import { execFile } from "node:child_process";
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { poll } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/client.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
 import { connect, open, settled } from "../../fixture.js";
+import { FAIL, getStuck, inRelease } from "../../formats/stuck.js";
 import { skipOnWindows } from "../../requirements.js";
-import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
+import { NO_HISTORY } from "../../runtime/released.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
 const skip = skipOnWindows("SIGKILL") || NO_HISTORY;
-const FAIL = `for (let round = 0; round < 12; round += 1)
-  await Promise.all(Array.from({ length: 200 }, (_, key) => app.put("visit/" + round + "/" + key, 1, { deadlineMs: 300, retry: false })));`;
-
-/** Runs statements on a cluster of 0.9.0, which they know as `app`. */
-async function inRelease(cwd: string, options: object, statements: string): Promise<void> {
-  const entry = join(await releasedPackage("0.9.0"), "dist/bundled/runtime-client.js");
-  const all = { data: "data", replicas: 2, chaos: true, settings: { retainedOutcomes: 1000 }, ...options };
-  const opening = `const app = await (await import(${JSON.stringify(entry)})).open({ ...${JSON.stringify(all)}, log() {} });`;
-  writeFileSync(join(cwd, "app.mjs"), `${opening}\n${statements}\nawait app.close();`);
-  await promisify(execFile)(process.execPath, ["app.mjs"], { cwd }).catch((error) => {
-    if (error.signal !== "SIGKILL") throw error;
-  });
-}
 
 async function ordersOf(app: Cluster) {
   await settled(app);
@@ -38,16 +24,7 @@ async function ordersOf(app: Cluster) {
 
 t.test("a three-phase commit that another replica has applied ends by itself", { skip }, async (t) => {
   const cwd = temporaryFolder(t);
-  await inRelease(
-    cwd,
-    { protocol: "3pc", settings: { retainedOutcomes: 10 } },
-    `await app.crash("n1", { at: "after-precommit-ack", restart: false });
-    await app.put("order", "paid", { deadlineMs: 60000 });
-    for (const node of ["c1", "n2"]) await app.cut("n1", node);
-    await Promise.race([app.restart("n1").catch(String), new Promise((resolve) => setTimeout(resolve, 3000))]);
-    ${FAIL}`,
-  );
-  await inRelease(cwd, {}, `if ((await app.doubt.list()).length === 0) throw new Error("0.9.0 is not stuck");`);
+  await getStuck(cwd);
   const app = await open({ data: join(cwd, "data") });
   t.teardown(() => app.close());
   t.same(await ordersOf(app), ["paid", "paid"]);
