@@ -16,6 +16,7 @@ import type { Test } from "../tap.js";
 export const FORMATS = fileURLToPath(new URL("../../../test/formats", import.meta.url));
 
 const HALFWAY = fileURLToPath(new URL("./halfway.js", import.meta.url));
+const HALFWAY_RUNS = 20;
 
 const LARGE = Buffer.alloc(70_000, "not in its row ");
 const FAR_MS = 5 * 365 * 24 * 3_600_000;
@@ -58,25 +59,35 @@ export async function expectAll(t: Test, cluster: Cluster, isWhole: boolean): Pr
   t.match(await cluster.verify(), { whole: true });
 }
 
-/** A cluster that was killed while it changed an attached folder, with that folder. */
+/**
+ * A cluster that was killed while it changed an attached folder, with that folder. The files are renamed concurrently, so the kill can
+ * come after the last of them. Such a run is repeated.
+ */
 export function leaveFolder(target: string): void {
-  const home = mkdtempSync(join(tmpdir(), "ayes-format-"));
-  const [data, site] = [join(home, "data"), join(home, "site")];
-  mkdirSync(site);
-  const { NODE_OPTIONS: _, ...env } = process.env;
-  spawnSync(process.execPath, [HALFWAY, data, site], { env, stdio: "inherit" });
-  pack(home, target);
-  rmSync(home, { recursive: true });
+  for (let run = 0; run < HALFWAY_RUNS; run += 1) {
+    const home = mkdtempSync(join(tmpdir(), "ayes-format-"));
+    const [data, site] = [join(home, "data"), join(home, "site")];
+    mkdirSync(site);
+    const { NODE_OPTIONS: _, ...env } = process.env;
+    const { signal } = spawnSync(process.execPath, [HALFWAY, data, site], { env, stdio: "inherit" });
+    const texts = Object.values(textsIn(site));
+    const isHalfway = signal === "SIGKILL" && texts.includes("old") && texts.includes("new");
+    if (isHalfway) pack(home, target);
+    rmSync(home, { recursive: true });
+    if (isHalfway) return;
+  }
+  throw new Error(`none of ${HALFWAY_RUNS} runs of halfway.js was killed in the middle of its change`);
+}
+
+function textsIn(folder: string): Record<string, string> {
+  const names = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isFile());
+  return Object.fromEntries(names.map(({ name }) => [name, readFileSync(join(folder, name), "utf8")]));
 }
 
 /** Opened again, wherever they are now: what was promised is done, and can be undone. */
 export async function expectFolder(t: Test, home: string): Promise<void> {
   const [data, site] = [join(home, "data"), join(home, "site")];
-  const texts = () => {
-    const names = readdirSync(site, { withFileTypes: true }).filter((entry) => entry.isFile());
-    return Object.fromEntries(names.map(({ name }) => [name, readFileSync(join(site, name), "utf8")]));
-  };
-  t.same(new Set(Object.values(texts())), new Set(["old", "new"]), "killed in the middle of it");
+  t.same(new Set(Object.values(textsIn(site))), new Set(["old", "new"]), "killed in the middle of it");
   writeFolders(
     data,
     readFolders(data).map((folder) => ({ ...folder, dir: site })),
@@ -84,10 +95,10 @@ export async function expectFolder(t: Test, home: string): Promise<void> {
   const cluster = await defaultDeadlines.open({ data });
   t.match(await cluster.folders.list(), [{ name: "site", state: "ready", undo: { files: 5 }, conflicts: undefined }]);
   t.equal((await cluster.get("deployed")).value, true);
-  t.same(texts(), { a: "new", b: "new", c: "new" });
+  t.same(textsIn(site), { a: "new", b: "new", c: "new" });
   t.equal(readFileSync(join(site, "made", "d"), "utf8"), "new");
   t.match(await cluster.folders.undo("site"), { outcome: "committed" });
-  t.same(texts(), { a: "old", b: "old", c: "old", gone: "old" });
+  t.same(textsIn(site), { a: "old", b: "old", c: "old", gone: "old" });
   await cluster.close();
 }
 

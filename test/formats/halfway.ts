@@ -13,7 +13,7 @@ const steps = new DiskSteps(dir);
 const cluster = await defaultDeadlines.open({ data, replicas: 1 });
 await cluster.folders.attach("site", dir);
 steps.arm((_step, name) => {
-  // One file is deleted, one is replaced, and the others are as they were.
+  // One file is replaced. The renames of the others may be under way, so `leaveFolder` checks what is left.
   if (name === "rename" && readFileSync(join(dir, "a"), "utf8") === "new") process.kill(process.pid, "SIGKILL");
 });
 await cluster.transaction(async (t) => {
