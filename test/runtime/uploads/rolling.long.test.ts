@@ -26,7 +26,7 @@ t.test("its workers leave the deletions alone", { skip: NO_HISTORY || SKIP.Postg
   t.same(await after.survivors(), [key]);
 });
 
-for (const version of ["0.4.0", "0.5.0", "0.7.0", "0.8.0"] as const)
+for (const version of ["0.4.0", "0.5.0", "0.7.0", "0.8.0", "0.9.0"] as const)
   t.test(
     `${version} and this release finish each other's files`,
     { skip: NO_HISTORY || SKIP.PostgreSQL },
