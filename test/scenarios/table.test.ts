@@ -10,3 +10,8 @@ t.test("the short suite tests every row", async (t) => {
   const listed = textOf("test/runner/short-suite.txt");
   for (const row of ROWS) t.equal(testsOf(row).filter((file) => listed.includes(file)).length, 1, row.words);
 });
+
+t.test("the exercises come before the table", async (t) => {
+  const page = textOf(PAGE);
+  t.ok(page.lastIndexOf("```console") < page.indexOf("\n|"));
+});
