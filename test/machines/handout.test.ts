@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
+import { typeAll } from "../documents/console.js";
 import { textOf } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -47,7 +48,25 @@ t.test("on one computer, the nodes of the manual start without certificates", as
     "the file service's names",
   );
 
-  await Promise.all([a?.kill(), b?.kill()]);
+  await a?.kill();
+  await t.test("at a terminal, the coordinator prints its steps", { skip: process.platform !== "linux" }, async (t) => {
+    const statements = "start TX2 2PC SET y 1; validator B minimum y 0; start TX3 2PC SET y -1";
+    const command = [
+      `ayes ${coordinator.join(" ")} > ready &`,
+      "until [ -s ready ] || ! kill -0 %1; do sleep 0.1; done",
+      `ayes exec --url http://127.0.0.1:${ports[0]} '${statements}' > /dev/null 2>&1; kill %1; wait`,
+    ].join("\n");
+    const screen = typeAll(folder, [{ on: "", command, printed: [] }]).flat();
+    const stepsOf = (txn: string) => screen.flatMap((line) => new RegExp(`A: ${txn} (.*?)  `).exec(line)?.[1] ?? []);
+    const [asked, first, second, ...rest] = stepsOf("TX2");
+    t.same(
+      [asked, [first, second].sort(), rest],
+      ["sent PREPARE to B, C", ["received YES from B", "received YES from C"], ["decided COMMIT"]],
+    );
+    t.match(stepsOf("TX3").join("; "), /received NO \(vetoed\) from B;.* decided ABORT \(vetoed\)/);
+  });
+
+  await b?.kill();
   await start(t, folder, coordinator);
   t.match(await ayes("get", "x", "--replica", "C"), { code: 0, out: "5\n" }, "it restarts while B is down");
 });

@@ -64,7 +64,9 @@ export function addCoordinator(program: Command): void {
 }
 
 async function coordinate({ participants: listed, wal, ...given }: CoordinatorFlags): Promise<number> {
-  const flags = { ...(wal !== undefined && { data: wal }), ...given };
+  // A person at a terminal wants to see each vote. The log file of a service would only fill up.
+  const showSteps = process.stderr.isTTY && !given.quiet;
+  const flags = { ...(wal !== undefined && { data: wal }), ...given, showSteps };
   const folder = resolve(flags.data ?? "ayes-data");
   if (listed) return up({ ...flags, participants: await resolveParticipants(listed, { ...flags, folder }) });
   if (await storedParticipants(folder)) return up(flags);
