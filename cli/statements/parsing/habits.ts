@@ -36,7 +36,11 @@ const PHRASES: readonly (readonly [RegExp, string])[] = [
   [/^(set|put) \S+ \S+ ([nx]x )?[ep]x(at)? \d/, "to let a key expire, type `put KEY VALUE --ttl 60s`"],
   [/^(set|put) \S+ \S+ [nx]x$/, "to set a key on a condition, type `tx check KEY absent|exists, put KEY VALUE`"],
   [/^scan \d+ (match|count|type) /, "`scan` takes a prefix instead of a cursor: `scan PREFIX --limit N`"],
-  [/^start [a-z]\d*$/, "to start a node, type `restart NODE`. To run a transaction, type `start ID 2pc OPERATION`"],
+  [
+    /^start ([a-z]\d*|(coordinator|participant|replica|node)s?( [a-z]\d*)?)$/,
+    "to start a node, type `restart NODE`. To run a transaction, type `start ID 2pc OPERATION`",
+  ],
+  [/^(show|list) (nodes|replicas|participants|cluster|status)$/, "`status` shows the nodes and whether they are up"],
   [/^log$/, "`log NODE` shows the write-ahead log of a node, and `trace` lists the latest transactions"],
   [/^[^\s=]+ ?=( ?[^\s=]+)$/, "to set a key, type `put KEY VALUE`"],
 ];
