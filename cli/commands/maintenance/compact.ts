@@ -14,13 +14,17 @@ import { onStopSignal } from "../../terminal/signals.js";
 
 type CompactFlags = RemoteFlags & { node?: string };
 
+const HISTORY_NOTE =
+  "The history of changes still keeps deleted values on the disk. To erase them, restore a backup into a new folder, " +
+  "and delete the old folder.";
+
 export function addCompact(program: Command): void {
   remote(program.command("compact"))
     .summary("reclaim unused disk space")
     .description(
       "A node's storage never shrinks by itself. This command rewrites the storage of one node at a time, and " +
         "that node is unavailable until its rewrite ends. With `--membership all`, writes abort during that time " +
-        "and reads continue.",
+        `and reads continue. ${HISTORY_NOTE}`,
     )
     .argument("[folder or url]", "the URL of a running cluster, or the data folder of a stopped one")
     .option("--node <node>", "compact only this node")
@@ -36,6 +40,7 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
     ? await inFolder(place)
     : await withCluster(placeOf(place ?? url), (cluster) => cluster.compact(node));
   for (const one of found) process.stdout.write(`${json ? jsonLine(one) : textOf(one)}\n`);
+  if (process.stdout.isTTY && !json) process.stderr.write(`${HISTORY_NOTE}\n`);
   return EXIT.done;
 }
 

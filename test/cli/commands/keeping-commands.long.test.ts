@@ -8,6 +8,7 @@ import { objectsIn } from "../../../cli/commands/import/objects.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { silentUrl } from "../../contract/ports.js";
+import { typeAll } from "../../documents/console.js";
 import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -129,6 +130,11 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   t.match([table.code, table.err], [0, /1 value without fields\. .*--key '\{key\}' --types value:number$/ms]);
   t.match([nothing.code, nothing.out.length, nothing.err], [1, 0, /no key starts with none/]);
   t.equal(compacted.out.toString().trim().split("\n").length, 3);
+  t.match((await shell.run(["compact", "restored"])).err, /^$/, "a script gets no remark");
+  if (process.platform === "linux") {
+    const [shown = []] = typeAll(folder, [{ on: "", command: "ayes compact restored", printed: [] }]);
+    t.match(shown.at(-1), /^The history of changes still keeps deleted values on the disk/);
+  }
   writeFileSync(join(folder, "restored", "note"), "");
   writeFileSync(join(folder, "cut.ayes"), readFileSync(join(folder, "all.ayes")).subarray(0, -100));
   const full = await shell.run(["restore", "all.ayes", "restored"]);
