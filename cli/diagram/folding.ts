@@ -3,6 +3,7 @@
 import type { Message } from "../../actors/message.js";
 import type { Step } from "../../runtime/api/cluster/tracing.js";
 import type { Arrow, Diagram, Fold } from "./diagram.js";
+import { isDuplicate } from "./duplicates.js";
 import type { RowNumber } from "./rows.js";
 import { spanText } from "./spans.js";
 import { messageLabel } from "./terms.js";
@@ -18,22 +19,61 @@ export const QUESTIONS: ReadonlySet<string> = new Set(["inquire", "undecided"]);
 /** The diagram with one row for all repetitions between two records or crashes. */
 export function folded(diagram: Diagram): Diagram {
   const runs = runsIn(diagram).filter((run) => run.length >= FEW);
-  if (runs.length === 0) return diagram;
-  const within = new Set(runs.flat());
+  return runs.length === 0 ? diagram : without(diagram, runs.flat(), runs);
+}
+
+/**
+ * The outline of a crash: the first question with its answers, one band for all other questions, and no needless copy of a
+ * decision or an ACK. A film needs every participant's question, so it is made from `folded` instead.
+ */
+export function outlined(diagram: Diagram): Diagram {
+  const { breaks, coordinator } = diagram;
+  if (breaks.length === 0) return folded(diagram);
+  // A message that is drawn in two halves stays.
+  const arrows = diagram.arrows.filter(({ part, arrives }) => part === "whole" || arrives === undefined);
+  const ofKind = (...kinds: string[]): Arrow[] => arrows.filter(({ body }) => kinds.includes(body.kind));
+  const earlier = ({ row, source, target, body }: Arrow): Arrow[] =>
+    ofKind(body.kind).filter((one) => one.row < row && one.source === source && one.target === target);
+  // A crash can take back what a node has received, and then the node needs the message again.
+  const crashesBefore = ({ row }: Arrow): number =>
+    breaks.filter((one) => one.row < row && !one.up && one.state !== "starting").length;
+  const isCopy = (arrow: Arrow): boolean =>
+    earlier(arrow).some((one) => !one.isLost && one.note === arrow.note && crashesBefore(one) === crashesBefore(arrow));
+  const copies = ofKind("decide", "ack").filter((arrow) => isCopy(arrow) || isDuplicate(arrow, diagram));
+  // A coordinator sends its first COMMIT unasked, also after a restart.
+  const isUnasked = (arrow: Arrow): boolean =>
+    arrow.source === coordinator &&
+    messageLabel(arrow.body) === "COMMIT" &&
+    earlier(arrow).every(({ epoch }) => epoch !== arrow.epoch);
+  const replies = ofKind("decide").filter((arrow) => !copies.includes(arrow) && !isUnasked(arrow));
+  const asker = ofKind("undecided")[0]?.target ?? ofKind("inquire")[0]?.source;
+  const isShown = (arrow: Arrow): boolean =>
+    ((arrow.body.kind === "inquire" ? arrow.source : arrow.target) === asker && earlier(arrow).length === 0) ||
+    replies.some(({ leaves, target }) => leaves === arrow.arrives && target === arrow.source);
+  const rest = ofKind(...QUESTIONS).flatMap((arrow) => (isShown(arrow) ? [] : arrow.row));
+  // Questions after the restart are not part of the wait, so the band ends before it.
+  const restart = breaks.findLast(({ state }) => state === "starting")?.row ?? 0;
+  const waiting = rest.filter((row) => row < restart);
+  const band = waiting.length > 0 ? waiting : rest;
+  return folded(without(diagram, [...rest, ...copies.map(({ row }) => row)], [band]));
+}
+
+/** Removes rows. The last row of each run remains, as a band that describes the run. */
+function without(diagram: Diagram, removed: readonly RowNumber[], runs: readonly RowNumber[][]): Diagram {
+  const within = new Set(removed);
   const last = new Set(runs.map((run) => run.at(-1)));
   const rows = Array.from({ length: diagram.rows }, (_, row) => row);
   const kept = rows.filter((row) => !within.has(row) || last.has(row));
   const place = (row: RowNumber) => kept.findLastIndex((one) => one <= row);
   const folds = runs.flatMap((run): Fold[] => {
     const repeated = repetitionOf(run, diagram);
-    return repeated ? [{ row: place(run.at(-1) ?? 0), left: run.length, ms: msOf(run, diagram), ...repeated }] : [];
+    return repeated ? [{ row: run.at(-1) ?? 0, left: run.length, ms: msOf(run, diagram), ...repeated }] : [];
   });
   return {
-    ...moved(diagram, within, place),
+    ...moved({ ...diagram, folds: [...diagram.folds, ...folds] }, within, place),
     rows: kept.length,
     times: kept.map((row) => diagram.times[row] ?? 0),
     turns: kept.flatMap((row) => diagram.turns[row] ?? []),
-    folds,
   };
 }
 
@@ -108,7 +148,8 @@ function repetitionOf(run: readonly RowNumber[], diagram: Diagram): Omit<Fold, "
   const ms = msOf(run, diagram);
   // Steps are left out of the long wait, not of the moments around it.
   const isCut = trace.omitted !== undefined && ms > LONG_MS;
-  const often = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"} in ${spanText(ms)}`;
+  const span = ms > LONG_MS ? ` in ${spanText(ms)}` : "";
+  const often = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"}${span}`;
   const says = body.kind === "inquire" ? `asked ${often}` : `${messageLabel(body, target)} sent ${often}`;
   return { says, senders: [...new Set(copies.map(({ source }) => source))].sort(), body, target, often };
 }
@@ -121,6 +162,7 @@ function moved(diagram: Diagram, left: ReadonlySet<RowNumber>, place: (row: RowN
   return {
     ...diagram,
     arrows: placed(diagram.arrows.filter(({ row }) => !left.has(row))),
+    folds: placed(diagram.folds),
     marks: placed(diagram.marks),
     breaks: placed(diagram.breaks),
     phases: spans(diagram.phases),

@@ -7,8 +7,8 @@ import type { PhaseName } from "../../diagram/bars.js";
 import { sharedFrames } from "../../diagram/captions.js";
 import type { Diagram } from "../../diagram/diagram.js";
 import type { Item } from "../../diagram/drawing.js";
-import { filmOf, type Moment } from "../../diagram/film.js";
-import { folded } from "../../diagram/folding.js";
+import { type Film, filmOf, type Moment } from "../../diagram/film.js";
+import { folded, outlined } from "../../diagram/folding.js";
 import { showOf } from "../../diagram/shows/show.js";
 import { spanText } from "../../diagram/spans.js";
 import { inTextbookTerms, variantText } from "../../diagram/terms.js";
@@ -36,6 +36,7 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
   const [unfolded, unfold] = useState(false);
   const short = useMemo(() => (whole.trace.stepped ? whole : folded(whole)), [whole]);
   const film = useMemo(() => filmOf(inTextbookTerms(unfolded ? whole : short)), [whole, unfolded]);
+  const outline = useMemo(() => inTextbookTerms(whole.trace.stepped ? whole : outlined(whole)), [whole]);
   const show = useMemo(() => showOf(film), [film]);
   const last = film.moments.length;
   const seen = useMemo(() => (earlier ? sharedFrames(filmOf(folded(earlier)), film) : 0), [earlier, film]);
@@ -44,6 +45,8 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
   useEffect(() => {
     if (isOurs && !playing.isPlaying) address(number === last ? undefined : number);
   }, [number, last, playing.isPlaying]);
+  const drawn = unfolded ? film.diagram : outline;
+  const moment = useMemo(() => momentIn(drawn, film, number), [drawn, film, number]);
   const ending = <Ending diagram={whole} isOurs={isOurs} />;
   return (
     <>
@@ -52,10 +55,10 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
         {children}
       </Player>
       {children && ending}
-      <Sequence diagram={film.diagram} moment={film.moments[number - 1]}>
-        {short.folds.length > 0 && (
+      <Sequence diagram={drawn} moment={moment} unfold={() => unfold(true)}>
+        {outline.arrows.length < whole.arrows.length && (
           <button type="button" class="quiet" onClick={() => unfold(!unfolded)}>
-            {unfolded ? "Fold what repeats" : "Show what repeats"}
+            {unfolded ? "Show fewer messages" : "Show all messages"}
           </button>
         )}
       </Sequence>
@@ -63,14 +66,28 @@ export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier
   );
 }
 
-type SequenceProps = { diagram: Diagram; moment: Moment | undefined; children?: ComponentChildren };
+/** An outline has fewer rows than the film's diagram, so the rows of a moment are found by their turns. */
+function momentIn({ turns, rows }: Diagram, { moments, diagram }: Film, number: number): Moment | undefined {
+  const moment = moments[number - 1];
+  if (!moment || rows === diagram.rows) return moment;
+  const rowsUpTo = (turn: number): number => turns.filter((one) => one.number <= turn).length;
+  const numbers = moment.turns.map((turn) => turn.number);
+  return { ...moment, first: rowsUpTo(Math.min(...numbers) - 1), last: rowsUpTo(Math.max(...numbers)) - 1 };
+}
+
+type SequenceProps = {
+  diagram: Diagram;
+  moment: Moment | undefined;
+  unfold?: () => void;
+  children?: ComponentChildren;
+};
 
 /** The sequence diagram below the player, with the costs of the transaction. */
-export function Sequence({ diagram, moment, children }: SequenceProps) {
+export function Sequence({ diagram, moment, unfold, children }: SequenceProps) {
   const [chosen, choose] = useState<Item | undefined>(undefined);
   // The drawing is large, so it is not drawn again for each frame of an animation.
   const drawing = useMemo(
-    () => <Picture diagram={diagram} chosen={chosen} choose={choose} moment={moment} />,
+    () => <Picture diagram={diagram} chosen={chosen} choose={choose} unfold={unfold} moment={moment} />,
     [diagram, chosen, moment],
   );
   const costs = diagram.trace.stepped ? { ...diagram.costs, spans: [] } : diagram.costs;

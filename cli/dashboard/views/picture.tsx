@@ -13,11 +13,13 @@ type PictureProps = {
   diagram: Diagram;
   chosen: Item | undefined;
   choose(item: Item): void;
+  /** Called after a click on a band of folded messages. */
+  unfold?: (() => void) | undefined;
   /** The moment that a player is at: what comes later is pale. */
   moment?: Moment | undefined;
 };
 
-export function Picture({ diagram, chosen, choose, moment }: PictureProps) {
+export function Picture({ diagram, chosen, choose, unfold, moment }: PictureProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
   const [left, setLeft] = useState(0);
@@ -37,7 +39,7 @@ export function Picture({ diagram, chosen, choose, moment }: PictureProps) {
             <Scroller moved={setLeft}>
               <svg width={drawing.width} height={drawing.height} aria-label="The transaction, from top to bottom">
                 {drawing.figures.map((figure, index) => (
-                  <Shown key={keyOf(figure, index)} figure={figure} chosen={chosen} choose={choose} />
+                  <Shown key={keyOf(figure, index)} figure={figure} chosen={chosen} choose={choose} unfold={unfold} />
                 ))}
                 {moment && <Marker moment={moment} drawing={drawing} />}
               </svg>
@@ -107,10 +109,10 @@ function Times({ labels, drawing, gutter }: { labels: readonly string[]; drawing
   );
 }
 
-type ShownProps = { figure: Figure; chosen: Item | undefined; choose(item: Item): void };
+type ShownProps = { figure: Figure } & Pick<PictureProps, "chosen" | "choose" | "unfold">;
 
 /** Can be chosen by a pointer, a finger or with Tab. */
-function Shown({ figure: { item, shapes }, chosen, choose }: ShownProps) {
+function Shown({ figure: { item, shapes }, chosen, choose, unfold }: ShownProps) {
   const drawn = shapes.map((shape, index) => <Form key={`${index}`} shape={shape} />);
   if (!item) return <g>{drawn}</g>;
   const take = () => choose(item);
@@ -122,7 +124,7 @@ function Shown({ figure: { item, shapes }, chosen, choose }: ShownProps) {
     onFocus: take,
     // An item that scrolls under a resting pointer must not replace the one that has the focus.
     onPointerMove: isChosen ? undefined : take,
-    onClick: take,
+    onClick: item.is === "fold" ? unfold : take,
     ...dataOf(item),
   };
   return (

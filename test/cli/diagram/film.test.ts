@@ -3,7 +3,7 @@
 import { captionOf } from "../../../cli/diagram/captions.js";
 import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { type Film, filmOf } from "../../../cli/diagram/film.js";
-import { folded } from "../../../cli/diagram/folding.js";
+import { folded, outlined } from "../../../cli/diagram/folding.js";
 import { sceneAt } from "../../../cli/diagram/scene.js";
 import { type Box, labelBox, parcelsOf, stageOf } from "../../../cli/diagram/stage.js";
 import { planOf } from "../../../cli/prove/simulation/plan.js";
@@ -199,6 +199,42 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
     "n1, n2 and n3 asked for the outcome.",
     "n1, n2 and n3 did not know the outcome either.",
   ]);
+});
+
+function messagesOf({ arrows }: Diagram, ...kinds: string[]): string[] {
+  return arrows.flatMap(({ body, source, target }) => (kinds.includes(body.kind) ? `${source} to ${target}` : []));
+}
+
+t.test("the outline of a crash has one question, one band, and one COMMIT for each replica", async (t) => {
+  const outline = outlined(recovered());
+  t.same(messagesOf(outline, "inquire"), ["n1 to c1", "n1 to n2", "n1 to n3"]);
+  t.same(messagesOf(outline, "undecided"), ["n2 to n1", "n3 to n1"]);
+  t.same(messagesOf(outline, "decide"), ["c1 to n1", "c1 to n2", "c1 to n3"]);
+  t.same(messagesOf(outline, "ack"), ["n1 to c1", "n2 to c1", "n3 to c1"]);
+  t.match(outline.folds, {
+    length: 1,
+    0: { says: /^asked 87 more times in 9/, row: (outline.breaks[1]?.row ?? 0) - 1 },
+  });
+});
+
+t.test("an outline keeps the question and the copy of COMMIT that end a wait", async (t) => {
+  const story = decided(THREE, false).becomes("c1", "down");
+  askAround(story);
+  story.becomes("c1", "up").turn("n2", { sends: [["c1", INQUIRE]] });
+  story.turn("c1", { takes: [["n2", INQUIRE]], sends: [["n2", COMMIT]] });
+  story.turn("n2", { takes: [["c1", COMMIT]], writes: [{ kind: "concluded", outcome: "committed" }] });
+  story.says("c1", "n3", COMMIT).becomes("n3", "down").becomes("n3", "up");
+  story.turn("n3", { sends: [["c1", INQUIRE]] }).turn("c1", { takes: [["n3", INQUIRE]], sends: [["n3", COMMIT]] });
+  story.turn("n3", { takes: [["c1", COMMIT]], writes: [{ kind: "concluded", outcome: "committed" }] });
+  const outline = outlined(story.told("c1", ...THREE));
+  t.same(messagesOf(outline, "inquire", "decide").slice(3), ["c1 to n2", "c1 to n3", "n3 to c1", "c1 to n3"]);
+  t.match(outline.folds, [{ says: /^asked 7 more times$/ }], "a short band names no time");
+});
+
+t.test("an outline keeps the ACK that a restarted coordinator needs again", async (t) => {
+  const story = decided(THREE, false).says("c1", "n1", COMMIT).says("n1", "c1", ACK).becomes("c1", "down");
+  story.becomes("c1", "up").says("c1", "n1", COMMIT).says("n1", "c1", ACK);
+  t.same(messagesOf(outlined(story.told("c1", ...THREE)), "ack"), ["n1 to c1", "n1 to c1"]);
 });
 
 t.test("what a coordinator had not let go when it died is not on its way while others are blocked", async (t) => {
