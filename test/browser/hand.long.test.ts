@@ -6,6 +6,7 @@ import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";
 import {
   commitIsDisturbed,
+  controlsAreInSight,
   cutLinkBlocks,
   eachClickIsOneFrame,
   lessonsAreOffered,
@@ -26,6 +27,7 @@ if (browser) {
     });
 
   const picture = (view: View) => takePicture(t, browser, stage.url, view);
+  see("the playground shows its choices and Play", (t) => controlsAreInSight(t, proposer));
   see("each click advances the playground by one frame", (t) => eachClickIsOneFrame(t, proposer));
   see("a commit is disturbed in the playground", (t) => commitIsDisturbed(t, proposer, stage));
   see("two writes collide in the playground", (t) => writesCollide(t, proposer));

@@ -41,6 +41,28 @@ async function restingFrame({ page }: Visit): Promise<number> {
   }
 }
 
+/** The names of the parts that are wholly on the screen, and that nothing covers. */
+const IN_SIGHT = `[".segments", ".stage", ".caption", ".play"].filter((name) => {
+  const part = document.querySelector(name);
+  const { left, top, bottom } = part.getBoundingClientRect();
+  return [top + 1, bottom - 1].every((y) => part.contains(document.elementFromPoint(left + 10, y)));
+})`;
+
+export async function controlsAreInSight(t: Test, visit: Visit): Promise<void> {
+  const { page } = visit;
+  await page.setViewportSize({ width: 1366, height: 650 });
+  await visit.open("playground");
+  await visit.see(".caption", "sends PREPARE to n1, n2 and n3");
+  await restingFrame(visit);
+  t.same(await page.evaluate(IN_SIGHT), [".segments", ".stage", ".caption", ".play"], "on a small laptop");
+  await page.setViewportSize({ width: 390, height: 800 });
+  await visit.see(".stage.is-narrow");
+  t.match(await page.evaluate(IN_SIGHT), { 0: ".segments", 1: ".play" }, "on a phone");
+  const topOf = async (part: string) => (await page.locator(part).boundingBox())?.y ?? Number.NaN;
+  t.ok((await topOf(".play")) > (await topOf(".stage")), "Play is not above the picture");
+  await visit.wear({ width: 1280, scheme: "light" });
+}
+
 /** The cluster's second step adds two frames: the commit point, and the reply to the client. */
 export async function eachClickIsOneFrame(t: Test, visit: Visit): Promise<void> {
   await visit.open("playground");

@@ -45,7 +45,7 @@ export function Player({
   const whole = useRef<HTMLElement>(null);
   // On a phone its buttons lie below the first screen.
   useEffect(() => {
-    if ((playing.isPlaying || interaction) && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
+    if (playing.isPlaying && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
   }, [playing.isPlaying, width > 0]);
   const says = captions[number]?.says ?? "";
   return (
