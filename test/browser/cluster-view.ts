@@ -36,6 +36,8 @@ export async function beginnersGetThere(t: Test, visit: Visit, stage: Stage): Pr
   await visit.open("cluster");
   await stage.block();
   await visit.see("[data-tone=blocked] h1", /^Blocked: the write to "tea" waits for c1, which is down\.$/);
+  t.same(await visit.texts(".matrix tbody tr:first-child button"), ["c1 down", "c1 down", "c1 down"]);
+  t.same(await visit.texts(".tour"), [], "the tours have their own page");
   await page.locator("[data-tone=blocked]").getByRole("link", { name: "See what happened" }).click();
   await visit.see(".ending.is-blocked", /^Blocked: n1, n2 and n3 are prepared/);
   const blocked = page.locator(".picture .name.is-blocked");
@@ -46,6 +48,18 @@ export async function beginnersGetThere(t: Test, visit: Visit, stage: Stage): Pr
   await visit.press("Restart c1");
   await visit.press("Restart", "dialog");
   await visit.see("[data-tone=good] h1", "All is well");
+  await visit.press("Play the last one");
+  await visit.see(".picture [data-record=ended]");
+  const count = (kind: string) => page.locator(`.picture [data-kind=${kind}]`).count();
+  t.equal(await count("undecided"), 2, "the answers to one question");
+  const band = page.locator(".picture [data-is=fold]");
+  t.equal(await band.count(), 1, "one band for the wait");
+  await band.click();
+  await visit.see("button", "Show fewer messages");
+  t.ok((await count("undecided")) >= 6, "a click shows the rest");
+  await visit.open("tours");
+  await visit.see(".tour a", "Open the room");
+  await visit.open("cluster");
 }
 
 /** The question is asked once, and Escape is no. */

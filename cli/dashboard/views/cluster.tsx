@@ -1,12 +1,9 @@
-/** The first page: how the cluster is, a live picture of its nodes, where to begin, and guided tours. */
+/** The first page: how the cluster is, a live picture of its nodes, and where to begin. */
 
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../runtime/api/cluster/tracing.js";
-import type { LabList } from "../../lab/lab-desk.js";
-import { ask } from "../live/ask.js";
 import { cluster, heardAt, now, reachable } from "../live/cluster.js";
-import { usePolled } from "../live/polled.js";
-import { has, mayWithChaos } from "../live/session.js";
+import { has } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { Text } from "../parts/text.js";
@@ -17,19 +14,11 @@ import { LivingCluster } from "./living/living.js";
 import { Headlines } from "./overview/headlines.js";
 import { JobProblems, jobHeadlines, useJobHealth } from "./overview/job-health.js";
 import { Processes } from "./processes.js";
-import { Tours } from "./tours.js";
-
-const TOURS_EVERY_MS = 60_000;
 
 export function ClusterView() {
   const status = cluster.value;
   const jobs = useJobHealth();
-  const hasTours = mayWithChaos("record");
-  const read = async () => (hasTours ? await ask<LabList>("v1/labs") : undefined);
-  const { answer: labs, problem } = usePolled(read, `${hasTours}`, TOURS_EVERY_MS);
-  // What arrives later would move the buttons below it.
-  const isComing = hasTours && !labs && !problem;
-  if (!status || isComing) return <p class="faint">Asking the cluster…</p>;
+  if (!status) return <p class="faint">Asking the cluster…</p>;
   const headlines = reachable.value ? headlinesOf(status, jobHeadlines(jobs)) : [silentFor(now.value - heardAt.value)];
   return (
     <section>
@@ -40,7 +29,6 @@ export function ClusterView() {
       <p class="faint under-head">{summaryOf(status)}</p>
       <Processes status={status} />
       <JobProblems health={jobs} />
-      {labs && <Tours labs={labs} />}
       <div class="pair">
         <Links status={status} />
         <Lately lives={status.lives} />

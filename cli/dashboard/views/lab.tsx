@@ -54,7 +54,7 @@ export function LabView() {
       {running ? (
         <Running running={running} busy={busy || isBusy} next={() => go("next")} />
       ) : (
-        <TourList labs={answer} Heading="h2" />
+        <TourList labs={answer} />
       )}
     </section>
   );

@@ -6,6 +6,7 @@ import type { Status } from "../../../runtime/api/cluster/status.js";
 import { spanText } from "../../diagram/spans.js";
 import { tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
+import { awayText } from "../live/states.js";
 import { confirm } from "../parts/confirm.js";
 import { Text } from "../parts/text.js";
 
@@ -34,7 +35,9 @@ export function Links({ status: { nodes, links = [], chaos } }: { status: Status
                   <Text>{one}</Text>
                 </th>
                 {ids.slice(1).map((other, column) => (
-                  <td key={other}>{column >= row && <Link link={linkBetween(one, other, links)} chaos={chaos} />}</td>
+                  <td key={other}>
+                    {column >= row && <Link link={linkBetween(one, other, links)} nodes={nodes} chaos={chaos} />}
+                  </td>
                 ))}
               </tr>
             ))}
@@ -45,8 +48,8 @@ export function Links({ status: { nodes, links = [], chaos } }: { status: Status
   );
 }
 
-function Link({ link, chaos }: { link: LinkStatus; chaos: boolean }) {
-  const [word, tone] = wordsFor(link);
+function Link({ link, nodes, chaos }: { link: LinkStatus } & Pick<Status, "nodes" | "chaos">) {
+  const [word, tone] = wordsFor(link, nodes);
   if (!chaos) return <span class={tone}>{word}</span>;
   const [one, other] = link.between;
   return (
@@ -68,8 +71,10 @@ export function MendButton({ cuts }: { cuts: readonly LinkStatus[] }) {
   );
 }
 
-function wordsFor({ cut, delayMs }: LinkStatus): [string, string] {
+function wordsFor({ between, cut, delayMs }: LinkStatus, nodes: Status["nodes"]): [string, string] {
   if (cut) return ["cut", "bad"];
+  const absent = nodes.find(({ id, state }) => between.includes(id) && state !== "up" && state !== "catching-up");
+  if (absent) return [`${absent.id} ${awayText(absent.id, nodes)}`, "quiet"];
   return delayMs > 0 ? [`+${spanText(delayMs)}`, "warn"] : ["connected", "quiet"];
 }
 

@@ -1,43 +1,11 @@
-/** The guided tours to choose from, on the first page and on one of their own. */
+/** The guided tours to choose from, and the room. */
 
-import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { LabList } from "../../lab/lab-desk.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";
 import { confirm } from "../parts/confirm.js";
 import { hrefOf } from "../parts/route.js";
 import { Alert } from "../parts/text.js";
-
-export function Tours({ labs: all }: { labs: LabList }) {
-  return (
-    <>
-      <h2>Guided tours</h2>
-      <p class="faint under-head">
-        Each runs step by step, on a temporary cluster or in the model checker. Nothing happens to your data.
-      </p>
-      <TourList labs={{ ...all, labs: all.labs.slice(0, FIRST) }} Heading="h3">
-        <article class="card tour">
-          <h3>With other people: the room</h3>
-          <p>
-            Chat with a group, and vote on proposals. When the coordinator crashes, the participants ask each other for
-            the outcome.
-          </p>
-          <p class="filters foot">
-            <a class="button" href="room">
-              Open the room
-            </a>
-          </p>
-        </article>
-      </TourList>
-      <p>
-        <a href={hrefOf("tours")}>All {all.labs.length} tours</a>
-      </p>
-    </>
-  );
-}
-
-/** On the first page. */
-const FIRST = 3;
 
 /** The server runs one tour at a time, so this offers to leave a tour that is still running. */
 async function startTour(lab: string): Promise<void> {
@@ -55,9 +23,7 @@ async function startTour(lab: string): Promise<void> {
   });
 }
 
-type TourListProps = { labs: LabList; Heading: "h2" | "h3"; children?: ComponentChildren };
-
-export function TourList({ labs: { labs, running }, Heading, children }: TourListProps) {
+export function TourList({ labs: { labs, running } }: { labs: LabList }) {
   const [busy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string | undefined>(undefined);
   const start = async (lab: string) => {
@@ -71,7 +37,7 @@ export function TourList({ labs: { labs, running }, Heading, children }: TourLis
       <div class="tours">
         {labs.map(({ lab, title, about, steps }) => (
           <article key={lab} class="card tour" data-lab={lab}>
-            <Heading>{title}</Heading>
+            <h2>{title}</h2>
             <p>{about}</p>
             <p class="filters foot">
               {running?.lab === lab && !running.over ? (
@@ -87,7 +53,18 @@ export function TourList({ labs: { labs, running }, Heading, children }: TourLis
             </p>
           </article>
         ))}
-        {children}
+        <article class="card tour">
+          <h2>With other people: the room</h2>
+          <p>
+            Chat with a group, and vote on proposals. When the coordinator crashes, the participants ask each other for
+            the outcome.
+          </p>
+          <p class="filters foot">
+            <a class="button" href="room">
+              Open the room
+            </a>
+          </p>
+        </article>
       </div>
     </>
   );
