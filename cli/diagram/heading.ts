@@ -1,12 +1,15 @@
 /** Lines above and below a diagram: outcome, costs and times. */
 
+import { stillPrepared } from "./account.js";
 import type { Diagram } from "./diagram.js";
 import { durationText } from "./spans.js";
-import { variantText } from "./terms.js";
+import { outcomeText, variantText } from "./terms.js";
 
-export function headOf({ txn, end, costs, source, isCut }: Diagram): string[] {
+/** With `isPiped`, the title has the outcome as the API names it, because a script may read it. */
+export function headOf({ txn, end, costs, source, isCut, trace }: Diagram, isPiped = false): string[] {
   const { protocol, messages, forcedWrites, rounds, formula, disturbed } = costs;
-  const title = `transaction ${txn}  ${end.blocked ? "blocked" : end.outcome}  ${protocol}`;
+  const outcome = isPiped ? end.outcome : outcomeText(end.outcome, stillPrepared(trace.steps).length > 0);
+  const title = `transaction ${txn}  ${end.blocked ? "blocked" : outcome}  ${protocol}`;
   const variant = costs.way === "led" ? [] : [`${variantText(costs)}.`];
   if (source === "logs") {
     const note =

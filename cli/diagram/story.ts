@@ -117,11 +117,11 @@ function committed(cast: Cast, order: Order): string {
 function undecided(order: Order, { coordinator = CLIENT, participants }: Cast): string {
   const isDown = (node: string) => (order.trace.lives.findLast((life) => life.node === node)?.state ?? "up") !== "up";
   if ([coordinator, ...participants].every(isDown)) {
-    return "Undecided: every node is down. The transaction waits until the nodes restart and read their logs.";
+    return "Outcome unknown: every node is down. The transaction waits until the nodes restart and read their logs.";
   }
   const promised = stillPrepared(order.trace.steps);
   if (promised.length === 0) return "In progress: no participant is prepared yet.";
-  return `In progress: ${prepared(promised)} and waiting for the decision.`;
+  return `In doubt: ${prepared(promised)} and waiting for the decision.`;
 }
 
 function prepared(nodes: readonly string[]): string {

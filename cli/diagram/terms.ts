@@ -4,6 +4,7 @@ import type { Message, OutcomeReport } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Outcome, Way } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/variants/register.js";
+import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import type { Costs } from "./account.js";
@@ -50,6 +51,17 @@ export function messageLabel(body: Message, target = REGISTER): string {
     default:
       return MESSAGES[body.kind] ?? body.kind.toUpperCase();
   }
+}
+
+/** The word for people. The value `undecided` would be misread, because a coordinator that is down may have decided. */
+export function outcomeText(outcome: Outcome | "undecided", isPrepared: boolean): string {
+  if (outcome !== "undecided") return outcome;
+  return isPrepared ? "in doubt" : "in progress";
+}
+
+/** The first flushed record of a transaction without an outcome is a prepare record. */
+export function summaryText({ outcome, forcedWrites }: Pick<TraceSummary, "outcome" | "forcedWrites">): string {
+  return outcomeText(outcome, forcedWrites > 0);
 }
 
 function replyLabel(report: OutcomeReport): string {

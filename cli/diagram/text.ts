@@ -19,12 +19,12 @@ type Centre = (lane: string) => number;
 type Line = { row: RowNumber; draw(canvas: string[], centre: Centre): void };
 
 /** Draws at most `columns` characters wide. Where lanes do not fit it is a list. */
-export function textOf(whole: Diagram, columns = 100): string {
+export function textOf(whole: Diagram, columns = 100, isPiped = false): string {
   const diagram = inTextbookTerms(folded(whole));
   const column = Math.floor((columns - TIME_WIDTH) / Math.max(1, diagram.lanes.length));
   const needed = Math.max(COLUMN.least, ...diagram.arrows.map(({ note }) => note.length + AROUND_LABEL));
   const body = column < needed ? listed(diagram) : lanesText(diagram, Math.min(COLUMN.most, column), columns);
-  return [...headOf(diagram), "", ...body, "", ...signsText(diagram)].join("\n");
+  return [...headOf(diagram, isPiped), "", ...body, "", ...signsText(diagram)].join("\n");
 }
 
 function lanesText(diagram: Diagram, column: number, columns: number): string[] {

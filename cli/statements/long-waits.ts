@@ -34,7 +34,7 @@ export async function* causesOfWait(
 async function causeOfRead(cluster: Cluster): Promise<string | undefined> {
   const { inDoubt, nodes } = await cluster.status();
   if (inDoubt.some(({ ageMs }) => ageMs >= LONG_WAIT_MS / 2))
-    return "an undecided transaction may have locked the key. `status` lists in-doubt transactions";
+    return "an in-doubt transaction may have locked the key. `status` lists such transactions";
   const missing = nodes.filter(({ state }) => state !== "up").map(({ id }) => id);
   if (missing.length === 0) return undefined;
   return `${listed(missing)} cannot be reached, and the read may need ${missing.length > 1 ? "them" : "it"}`;

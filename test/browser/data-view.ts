@@ -67,10 +67,14 @@ export async function doubtIsExplained(t: Test, visit: Visit, stage: Stage): Pro
   await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
   stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
   await visit.see(".card p", /n1, n2, n3 have voted yes, and deciding alone could contradict c1.*down/);
+  await visit.see(".card dd", /c1 is down, and its log shows .* committed/);
   const [card = ""] = await visit.texts(".card");
   t.match(card, /n1 prepared[\s\S]*n3 prepared[\s\S]*c1 is down[\s\S]*doubtful/);
   await visit.open("cluster");
   await visit.see('tr[data-node="n1"] [data-state="blocked"]');
+  await visit.open("transactions");
+  await visit.see(".row .mark", "in doubt");
+  t.match((await visit.texts(".row:has(.mark.warn) .cost")).join(" "), /^\d+ 4$/, "each count has a column");
   await visit.open("doubt");
   await visit.press("Restart c1");
   await visit.press("Restart", "dialog");

@@ -71,7 +71,7 @@ if (browser) {
     t.same(await poll(keys, ({ length }) => length === 1), ["a"]);
     t.same(await visit.texts(".compared td:nth-child(2)"), ["1"]);
     await visit.page.goto(`${visit.url}#/transactions`);
-    await visit.see("[data-txn]", "undecided");
+    await visit.see("[data-txn]", "in doubt");
     await visit.page.locator(`[data-txn="${blocked}"]`).click();
     await visit.see("main .head", blocked);
     t.same(visit.wrongs, [], "nothing from elsewhere, no error, nothing done by a text");

@@ -26,7 +26,7 @@ export const LOOKS = sample(ALL);
 const VIEWS: readonly [name: string, ready: string][] = [
   ["cluster", "[data-tone=blocked]"],
   ["transactions", ".row"],
-  ["doubt", ".card"],
+  ["doubt", ".card button:text('Force commit')"],
   ["data", ".compared td"],
   ["jobs", "[data-queue]"],
 ];

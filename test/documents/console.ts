@@ -85,7 +85,7 @@ export function shownOf(text: string): string[] {
   });
   while (lines.at(-1) === "") lines.pop();
   // Whether a statement waits long enough for these notes depends on the machine.
-  return lines.filter((line) => !/^\((still waiting: |\S+ waited for an undecided write)/.test(line));
+  return lines.filter((line) => !/^\((still waiting: |\S+ waited for an in-doubt write)/.test(line));
 }
 
 /** Ids, times, sizes and numbers of three digits and more are others each time; all else is as the page says. */

@@ -61,7 +61,7 @@ export function DoubtView() {
       {inDoubt.slice(0, SHOWN_MOST).map((doubt) => {
         const known = doubts.find(({ txn, state }) => txn === doubt.txn && state === "undecided");
         const forcing = known && may("resolveDoubt") && <Forcing doubt={known} again={again} />;
-        const shown = { doubt, nodes, locks: answer?.locks ?? [], forcing };
+        const shown = { doubt, nodes, locks: answer?.locks ?? [], logs: known?.logs ?? [], forcing };
         return <DoubtCard key={doubt.txn} {...shown} />;
       })}
       {elsewhere.map((doubt) => (
@@ -122,13 +122,18 @@ type DoubtProps = {
   doubt: InDoubtStatus;
   nodes: readonly NodeStatus[];
   locks: readonly LockStatus[];
+  logs: Doubt["logs"];
   /** Buttons that decide by force, if the session has the right to. */
   forcing: ComponentChildren;
 };
 
-function DoubtCard({ doubt, nodes, locks, forcing }: DoubtProps) {
+function DoubtCard({ doubt, nodes, locks, logs, forcing }: DoubtProps) {
   const { txn, ageMs, phases, waitingFor } = doubt;
   const missing = missingFor(doubt, nodes);
+  // Only a node that waits has a phase. After a colon, a proof says why its node is down, which the first page shows.
+  const others = logs.flatMap(({ node, proves }) =>
+    node in phases ? [] : [[node, proves.replace(/: .*/s, "")] as const],
+  );
   return (
     <article class={missing.length > 0 ? "card stuck" : "card"} data-txn={txn}>
       <Heading txn={txn} ageMs={ageMs} isOld={ageMs >= OLD_MS} />
@@ -136,7 +141,7 @@ function DoubtCard({ doubt, nodes, locks, forcing }: DoubtProps) {
       <dl>
         <dt>What each log proves</dt>
         <dd class="chips">
-          {Object.entries(phases).map(([node, phase]) => (
+          {[...Object.entries(phases), ...others].map(([node, phase]) => (
             <span key={node} class="chip">
               <Text>{node}</Text> <span class="faint">{phase}</span>
             </span>

@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { spanText } from "../../diagram/spans.js";
-import { reasonText } from "../../diagram/terms.js";
+import { reasonText, summaryText } from "../../diagram/terms.js";
 import { cluster } from "../live/cluster.js";
 import { type Filter, type TransactionList, useTransactions } from "../live/transactions.js";
 import { countText, many } from "../parts/amounts.js";
@@ -46,7 +46,8 @@ function List() {
         <span>what it did, and why it was aborted</span>
         <span>id</span>
         <span class="number">took</span>
-        <span class="number">messages, flushed writes</span>
+        <span class="number">messages</span>
+        <span class="number">flushed writes</span>
       </p>
       <Windowed
         items={list ?? []}
@@ -108,7 +109,7 @@ function Row({ txn, title, outcome, why, keys, files, startedAt, tookMs, message
   return (
     <a key={txn} class="row" href={hrefOf("transactions", txn)} data-txn={txn}>
       <span class="at faint">{timeText(startedAt)}</span>
-      <span class={`mark ${TONES[outcome]}`}>{outcome}</span>
+      <span class={`mark ${TONES[outcome]}`}>{summaryText({ outcome, forcedWrites })}</span>
       <span class="about">
         <span class="clip keys">
           <Text>{title ?? names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
@@ -119,9 +120,8 @@ function Row({ txn, title, outcome, why, keys, files, startedAt, tookMs, message
         <Text>{txn}</Text>
       </span>
       <span class="number faint">{tookMs === undefined ? "" : spanText(tookMs)}</span>
-      <span class="number faint cost">
-        {messages}, {forcedWrites}
-      </span>
+      <span class="number faint cost">{messages}</span>
+      <span class="number faint cost">{forcedWrites}</span>
     </a>
   );
 }
@@ -145,7 +145,7 @@ const OUTCOMES: readonly [string, string][] = [
   ["", "any outcome"],
   ["committed", "committed"],
   ["aborted", "aborted"],
-  ["undecided", "undecided"],
+  ["undecided", "in doubt or in progress"],
 ];
 
 export function Filters({ filter, change }: FiltersProps) {

@@ -128,7 +128,7 @@ function row({ txn, state, ageMs, waitingFor, keys }: Doubt): string[] {
 function paragraph(view: View, doubt: Doubt): string {
   const { txn, state, ageMs, waitingFor, logs, forced, readers } = doubt;
   const names = Object.entries(readers).map(([node, count]) => `${count} at ${node}`);
-  const painted = paint(view, state === "mismatch" ? "red" : "yellow", state);
+  const painted = paint(view, state === "mismatch" ? "red" : "yellow", state === "undecided" ? "in doubt" : state);
   const lines = [
     ...(waitingFor.length > 0 ? [`waiting for ${waitingFor.join(", ")}`] : []),
     ...logs.map(({ node, proves }) => `${node}: ${proves}`),

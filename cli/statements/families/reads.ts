@@ -31,7 +31,7 @@ export type ReadReply =
   | { kind: "keys"; keys: Key[]; more: boolean; prefix?: Key };
 
 const READ_HELP = [
-  "A linearizable read (the default) waits if an undecided transaction is writing the key.",
+  "A linearizable read (the default) waits if an in-doubt transaction is writing the key.",
   "A committed read returns the last committed value immediately.",
   "Inside a transaction, a read sees that transaction's writes and does not accept --read, --replica or --deadline.",
 ];
@@ -214,7 +214,7 @@ function pendingMark(view: View, { pending }: { pending?: true }): string {
 
 /** Explains a slow read to a person; with --json `waited` says so. */
 function waitRemark({ waited, replica }: Reading): string | undefined {
-  return waited ? `(${replica} waited for an undecided write)` : undefined;
+  return waited ? `(${replica} waited for an in-doubt write)` : undefined;
 }
 
 function remarks(view: View, all: readonly (string | undefined)[]): Shown {

@@ -3,6 +3,7 @@
 import type { Trace, TraceQuery, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { shortened } from "../../../runtime/support/text.js";
 import { diagramOf } from "../../diagram/diagram.js";
+import { summaryText } from "../../diagram/terms.js";
 import { textOf } from "../../diagram/text.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, type Shown, type View } from "../../terminal/view.js";
@@ -55,7 +56,7 @@ export const TRACE = {
 } satisfies Family<TraceStatement, TraceReply>;
 
 function traceText(view: View, trace: Trace): Shown {
-  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS)), view.columns) };
+  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS, !view.terminal)), view.columns) };
 }
 
 function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = false): Shown {
@@ -67,7 +68,8 @@ function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = fa
     const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
     const shown = names.length > KEYS_SHOWN ? [...names.slice(0, KEYS_SHOWN), `… ${names.length} in total`] : names;
     const took = tookMs === undefined ? "-" : `${tookMs.toFixed(1)} ms`;
-    return [txn, outcome, why?.code ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
+    const state = view.terminal ? summaryText({ outcome, forcedWrites }) : outcome;
+    return [txn, state, why?.code ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
   });
   const header = [
     "transaction",

@@ -1,9 +1,11 @@
 /** `begin`, `commit`, `rollback`, `tx`, `race` and `outcome`: transactions of several operations, and their outcome. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
+import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { EXIT } from "../../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
@@ -40,7 +42,8 @@ export type TransactionReply =
   /** With an account after `commit`, and the files that are called like keys that it has deleted. */
   | { kind: "result"; result: Ending; account?: Account; files?: string[]; changedBy?: string; repeated?: Repeated }
   | { kind: "race"; answers: Reply[]; hasAddition?: boolean }
-  | { kind: "outcome"; answer: OutcomeAnswer };
+  /** `prepared` names the nodes at which the transaction is in doubt. It is looked up only for a terminal. */
+  | { kind: "outcome"; answer: OutcomeAnswer; prepared?: string[] };
 
 const TXN_OPTIONS = { "--id": "ID", "--protocol": "2pc|3pc", "--deadline": "MS" };
 const PROTOCOLS = ["2pc", "3pc"] as const;
@@ -157,7 +160,10 @@ export const TRANSACTION = {
     },
     outcome: async ({ txn }, session) => {
       session.remember(txn);
-      return { kind: "outcome", answer: await (await session.cluster()).outcome(txn) };
+      const cluster = await session.cluster();
+      const answer = await cluster.outcome(txn);
+      if (answer.outcome !== "undecided" || !session.isAtTerminal) return { kind: "outcome", answer };
+      return { kind: "outcome", answer, prepared: await preparedAt(cluster, txn).catch(() => []) };
     },
   },
   outputs: {
@@ -169,7 +175,8 @@ export const TRANSACTION = {
       exit: ({ result }) => OUTCOMES[result.outcome].exit,
     },
     outcome: {
-      text: (view, { answer }) => (isOpen(answer) ? openText(view, answer) : endingText(view, answer)),
+      text: (view, { answer, prepared }) =>
+        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, answer),
       json: ({ answer }) => [answer],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },
@@ -262,9 +269,19 @@ function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
   return outcome === "unknown" || outcome === "undecided";
 }
 
+async function preparedAt(cluster: Cluster, txn: string): Promise<string[]> {
+  const { phases = {} } = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === txn) ?? {};
+  return Object.keys(phases).filter((node) => phases[node] === "prepared" || phases[node] === "precommitted");
+}
+
 /** The usual advice for an open outcome is to ask for it, which this user has just done. */
-function openText(view: View, answer: OutcomeAnswer): Shown {
-  const cause = "why" in answer && answer.why ? causeOf(answer.why) : "the transaction has no outcome yet";
+function openText(view: View, answer: OutcomeAnswer, prepared: readonly string[] = []): Shown {
+  if (prepared.length > 0) {
+    const waiting = `${listed(prepared)} ${prepared.length > 1 ? "are prepared, and wait" : "is prepared, and waits"}`;
+    const remark = `  ${waiting} for the decision. See what each log proves with: ${view.prefix}doubt`;
+    return { result: `${paint(view, "yellow", "in doubt")}  ${harmless(answer.txn)}`, remark: harmless(remark) };
+  }
+  const cause = "why" in answer && answer.why ? causeOf(answer.why) : "the outcome is not known yet";
   const remark = `  ${cause}. See what it waits for with: ${view.prefix}status`;
   return { ...endingText(view, answer), remark: harmless(remark) };
 }

@@ -40,7 +40,7 @@ t.test("a person hears of a transaction in doubt", async (t) => {
   await cluster.crash("c1", { at: "after-decision", restart: false });
   const write = cluster.put("a", 1, { protocol: "2pc" });
   await until("c1 is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
-  t.match(await remarkOnSlowRead(), /^\(still waiting: an undecided transaction may have locked the key/);
+  t.match(await remarkOnSlowRead(), /^\(still waiting: an in-doubt transaction may have locked the key/);
   await cluster.restart("c1");
   await write;
 });

@@ -221,3 +221,15 @@ t.test("a person is told of a key, and not where it is in a request", async (t) 
   t.match(says("operations[2].key has 1500 bytes"), /: the key of operation 3 has/);
   t.match(says("operations[0] and operations[1] both have this key"), /: operation 1 and operation 2 both/);
 });
+
+t.test("a person reads whether a transaction is in doubt, and a script still reads undecided", async (t) => {
+  const summary = { protocol: "2pc", outcome: "undecided", keys: [], nodes: [], startedAt: 1, messages: 3 } as const;
+  const traces = [
+    { ...summary, txn: "sale", forcedWrites: 3 },
+    { ...summary, txn: "young", forcedWrites: 0 },
+  ];
+  t.match(show(TERMINAL, { kind: "traces", traces }).out, /young +in progress.*\nsale +in doubt/);
+  t.match(show(PIPE, { kind: "traces", traces }).out, /sale\tundecided.*\nyoung\tundecided/);
+  const answer = { outcome: "undecided", txn: "sale" } as const;
+  t.match(show(PIPE, { kind: "outcome", answer }), { out: /^undecided sale\n$/, err: /outcome is not known yet/ });
+});

@@ -58,7 +58,7 @@ t.test("several keys, one a line", async (t) => {
 
 t.test("who answered, and whether it waited, is told where it is of interest", async (t) => {
   const waited: Reply = { kind: "read", read: read("a", 1, { waited: true }) };
-  t.same(show(TERMINAL, waited), { out: "1\n", err: "(n2 waited for an undecided write)\n" });
+  t.same(show(TERMINAL, waited), { out: "1\n", err: "(n2 waited for an in-doubt write)\n" });
   t.same(show(PIPE, waited), { out: "1\n", err: "" });
   t.equal(show(TERMINAL, { kind: "read", read: read("a", 1) }, 1.2).out, "1  1.2 ms at n2\n");
   t.equal(show(TERMINAL, READS, 1.2).out.split("\n").at(-2), '"two words"  (not found)  1.2 ms at n2');
@@ -84,7 +84,7 @@ t.test("a scan: entries, then what they are all of", async (t) => {
   });
   t.same(show(TERMINAL, full), {
     out: 'a  1\nb  "x"  (not committed yet)\n',
-    err: "(more keys exist: raise --limit, or use a longer prefix or --start and --end)\n(n1 waited for an undecided write)\n",
+    err: "(more keys exist: raise --limit, or use a longer prefix or --start and --end)\n(n1 waited for an in-doubt write)\n",
   });
   const about = { range: { start: "a" }, version: "2.x", replica: "n1", read: "linearizable" };
   t.same(lines(full), [

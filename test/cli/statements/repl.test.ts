@@ -304,7 +304,9 @@ t.test("a write says that it waits for a person, and Ctrl-C ends the wait", { sk
   person.type("\u0003");
   await person.see(/unknown {2}lunch {2}cancelled.*Ctrl-C ended the wait.*run: outcome lunch.*skipped.*ayes> /s);
   person.type("outcome lunch\r");
-  await person.see(/undecided {2}lunch.*See what it waits for with: status.*ayes> /s);
+  await person.see(/in doubt {2}lunch\s+n1 is prepared, and waits for the decision\..*with: doubt.*ayes> /s);
+  person.type("trace; trace lunch; doubt\r");
+  await person.see(/lunch +in doubt.*lunch {2}in doubt {2}2pc\s+In doubt: n1 is prepared.*in doubt {2}for.*ayes> /s);
   person.type("get lunch --replica n1 --deadline 600000\r");
   await person.see(/still waiting/);
   person.type("\u0003");

@@ -1,6 +1,7 @@
 /** A proposal with its proposer, the vote of each participant, and its outcome. */
 
 import { listed } from "../../../../runtime/support/text.js";
+import { outcomeText } from "../../../diagram/terms.js";
 import type { Answered, Question, Vote } from "../../live/questions.js";
 import { hrefOf } from "../../parts/route.js";
 import { Lines, Text } from "../../parts/text.js";
@@ -16,7 +17,12 @@ export function QuestionCard({ asked, node }: { asked: Answered; node?: string }
     <article class="card question" data-txn={txn} data-outcome={end.outcome}>
       <header>
         <Heading question={question} txn={txn} />
-        <span class={`mark ${TONES[end.outcome]}`}>{end.outcome}</span>
+        <span class={`mark ${TONES[end.outcome]}`}>
+          {outcomeText(
+            end.outcome,
+            votes.some(({ said }) => said === "yes"),
+          )}
+        </span>
       </header>
       <Origin question={question} askedAt={askedAt} />
       {own?.said === "missed" && (

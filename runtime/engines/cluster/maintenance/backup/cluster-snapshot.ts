@@ -111,7 +111,7 @@ async function committedOf(promised: readonly TxnId[], node: NodeId, parts: Mome
       throw new AyesError("blocked", detail, { next: "start the coordinator, or decide them with `ayes doubt`", node });
     }
     if (performance.now() < end) continue;
-    const detail = `the backup timed out waiting for undecided transactions (${open.length}, including ${open[0]})`;
+    const detail = `the backup timed out waiting for in-doubt transactions (${open.length}, including ${open[0]})`;
     const next = "run `ayes doubt` to see what they are waiting for";
     throw new AyesError("blocked", detail, { next, node });
   }

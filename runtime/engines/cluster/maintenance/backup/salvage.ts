@@ -25,7 +25,7 @@ export async function* salvage(path: string, task: Task, warn: (message: string)
     const { size, clock } = await examiner.open({ folder, identity, sinceEpoch: 0, mayBeStale: true });
     const undecided = await examiner.promised();
     const { ends } = await examiner.remembered([]);
-    const rest = undecided.length === 0 ? "" : ` Undecided transactions are left out: ${undecided.length}.`;
+    const rest = undecided.length === 0 ? "" : ` In-doubt transactions are left out: ${undecided.length}.`;
     warn(`this is the data of ${identity.node} alone, so it may lack acknowledged writes or hold wrong values.${rest}`);
     const epoch = ends.reduce((most, { attempt }) => Math.max(most, attempt), 0);
     const writer = new BackupWriter();
