@@ -55,12 +55,12 @@ if (browser) {
     t.same(visit.wrongs.splice(0), []);
   });
 
-  t.test("a second tour offers to leave the first one", async (t) => {
+  t.test("a running tour is shown, and can be left for another one", async (t) => {
     await stage.tell("v1/labs", { lab: "partition" }, "lab");
-    await visit.open("cluster");
+    await visit.open("tours");
+    await visit.see("main h1", "Three-phase commit splits under a partition");
+    await visit.press("Leave the tour");
     await visit.press("Start", "[data-lab=blocking]");
-    await visit.see("dialog", "Leave the tour “Three-phase commit splits under a partition”?");
-    await visit.press("Leave it", "dialog");
     await visit.see("main h1", "Two-phase commit blocks");
     t.same(visit.wrongs.splice(0), []);
   });

@@ -152,12 +152,14 @@ export async function hiddenTabCatchesUp(t: Test, browser: Browser, stage: Stage
     page.evaluate(`document.hidden = ${isHidden}; document.dispatchEvent(new Event("visibilitychange"))`);
   await page.addInitScript(`Object.defineProperty(document, "hidden", { value: true, writable: true });
     const later = setTimeout;
-    window.setTimeout = (work, ms) => (ms >= 10000 ? 0 : later(work, ms))`);
-  await page.goto(stage.url);
-  await visit.see("main", "Asking the cluster");
+    window.setTimeout = (work, ms) => (ms >= 5000 ? 0 : later(work, ms))`);
+  await page.goto(`${stage.url}#/tours`);
+  await visit.see("main", "Loading the tours");
   // Effects run after the next paint.
   for (const _ of [1, 2, 3]) await page.evaluate("new Promise(requestAnimationFrame)");
   await setHidden(false);
+  await visit.see(".tour");
+  await visit.open("cluster");
   await visit.see(".living .log-end");
   await page.route("**/v1/status?*", (route) => route.fulfill({ body: '{"cluster":' }));
   await visit.see(".living .tense", "Last known state");

@@ -54,7 +54,7 @@ export function LabView() {
       {running ? (
         <Running running={running} busy={busy || isBusy} next={() => go("next")} />
       ) : (
-        <TourList labs={answer} />
+        <TourList labs={answer.labs} busy={busy} start={(lab) => act(() => tell("v1/labs", "lab", { lab }))} />
       )}
     </section>
   );
