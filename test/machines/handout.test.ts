@@ -50,9 +50,9 @@ t.test("on one computer, the nodes of the manual start without certificates", as
 
   await a?.kill();
   await t.test("at a terminal, the coordinator prints its steps", { skip: process.platform !== "linux" }, async (t) => {
-    const statements = "start TX2 2PC SET y 1; validator B minimum y 0; start TX3 2PC SET y -1";
+    const statements = "start TX2 2PC SET y 1; start TX4 3PC SET z 1; validator B minimum y 0; start TX3 2PC SET y -1";
     const command = [
-      `ayes ${coordinator.join(" ")} > ready &`,
+      `ayes ${coordinator.join(" ")} --accept-unsafe-3pc > ready &`,
       "until [ -s ready ] || ! kill -0 %1; do sleep 0.1; done",
       `ayes exec --url http://127.0.0.1:${ports[0]} '${statements}' > /dev/null 2>&1; kill %1; wait`,
     ].join("\n");
@@ -63,6 +63,7 @@ t.test("on one computer, the nodes of the manual start without certificates", as
       [asked, [first, second].sort(), rest],
       ["sent PREPARE to B, C", ["received YES from B", "received YES from C"], ["decided COMMIT"]],
     );
+    t.same(stepsOf("TX4").slice(3), ["sent PRE-COMMIT to B, C", "decided COMMIT"]);
     t.match(stepsOf("TX3").join("; "), /received NO \(vetoed\) from B;.* decided ABORT \(vetoed\)/);
   });
 

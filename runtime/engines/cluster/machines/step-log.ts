@@ -30,7 +30,7 @@ export function coordinatorEntries({ node, inputs, records, messages }: JournalL
       : [],
   );
   const decisions = records.flatMap(({ record }) => {
-    if (record.kind !== "decided") return [];
+    if (record.kind !== "decided" && record.kind !== "concluded") return [];
     return record.outcome === "committed" ? "decided COMMIT" : `decided ABORT${reasonText(record.why)}`;
   });
   const requests = Object.entries(REQUESTS).flatMap(([kind, label]) => {
