@@ -19,7 +19,7 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
  */
 const SLACK_MS = 5000;
 /** A full batch leaves at once, so that the server works on it while the client makes the next one. */
-const BATCH_CALLS = 16;
+const BATCH_CALLS = 32;
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
 /** The calls that carry the pieces of files and backups. */

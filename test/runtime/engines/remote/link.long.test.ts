@@ -115,8 +115,8 @@ t.test("a client sends a full batch while it still makes further calls", async (
     };
   };
   const client = await linked(t, proxy.url);
-  await Promise.all(Array.from({ length: 40 }, () => client.get("absent", GENEROUS)));
-  t.same(batches, [16, 16, 8]);
+  await Promise.all(Array.from({ length: 80 }, () => client.get("absent", GENEROUS)));
+  t.same(batches, [32, 32, 16]);
 });
 
 t.test("each process encodes and decodes a value at most once", async (t) => {
