@@ -8,6 +8,7 @@ import type { StoreHistory, Wanted } from "../../../../storage/maintenance/histo
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
+import { HEAP_FLAGS } from "../../../nodes/hosts/host.js";
 import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
 import { LACK } from "../../../nodes/supervisor/restart-policy.js";
 import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../../support/child-programs.js";
@@ -33,7 +34,7 @@ export type StartExaminer = (events: ExaminerEvents) => ExaminerChannel;
 export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
   let folder = "";
   const child = fork(programOf(ENTRY), [], {
-    execArgv: childFlags(),
+    execArgv: [...childFlags(), ...HEAP_FLAGS],
     env: nodeEnvironment(),
     serialization: "advanced",
     // LMDB writes why it ends the process. `reasonOf` says it in plainer words.
