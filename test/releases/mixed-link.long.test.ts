@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type * as Ayes from "../../runtime/client.js";
-import { generous } from "../fixture.js";
+import { connect, generous } from "../fixture.js";
 import { NO_HISTORY, releasedPackage } from "../runtime/released.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -14,8 +14,8 @@ const HERE = fileURLToPath(new URL("../../../", import.meta.url));
 const BYTES = new Uint8Array([0, 255]);
 const VALUES = [null, false, 0, "", "tée \u{1f600}", BYTES, [1, [2]], { b: 1, a: { inner: BYTES } }, { value: "1" }];
 
-async function serverOf(t: Test, folder: string): Promise<string> {
-  const words = ["up", "--data", temporaryFolder(t), "--replicas", "1", "--port", "0", "--quiet"];
+async function serverOf(t: Test, folder: string, data = temporaryFolder(t), port = "0") {
+  const words = ["up", "--data", data, "--replicas", "1", "--port", port, "--quiet"];
   const server = spawn(process.execPath, [`${folder}/dist/bundled/cli-main.cjs`, ...words], {
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -25,7 +25,7 @@ async function serverOf(t: Test, folder: string): Promise<string> {
     await ended;
   });
   const [ready] = await once(server.stdout, "data");
-  return String(ready).trim().replace("ready ", "");
+  return { url: String(ready).trim().replace("ready ", ""), data, server, ended };
 }
 
 async function answersOf(folder: string, url: string): Promise<unknown> {
@@ -58,10 +58,24 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
 
 t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, async (t) => {
   const old = await releasedPackage(LAST_RELEASE);
-  const [oldServer, newServer] = await Promise.all([serverOf(t, old), serverOf(t, HERE)]);
+  const [{ url: oldServer }, { url: newServer }] = await Promise.all([serverOf(t, old), serverOf(t, HERE)]);
   const expected = await answersOf(old, oldServer);
   t.match(expected, /"value":\{"a":2\}/, "the last release has run all calls");
   t.equal(await answersOf(HERE, oldServer), expected, "a new client with an old server");
   t.equal(await answersOf(old, newServer), expected, "an old client with a new server");
   t.equal(await answersOf(HERE, newServer), expected, "a new client with a new server");
+});
+
+t.test("a busy client loses no call over a restart of either server", { skip: NO_HISTORY }, async (t) => {
+  for (const folder of [await releasedPackage(LAST_RELEASE), HERE]) {
+    const { url, data, server, ended } = await serverOf(t, folder);
+    await using app = await connect(url);
+    server.kill("SIGTERM");
+    // The server says farewell and closes the connection while this thread reads nothing.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+    const calls = Promise.allSettled(Array.from({ length: 100 }, () => app.get("absent")));
+    await ended;
+    await serverOf(t, folder, data, new URL(url).port);
+    t.same(new Set((await calls).map(({ status }) => status)), new Set(["fulfilled"]));
+  }
 });

@@ -20,6 +20,8 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
 const SLACK_MS = 5000;
 /** A full batch leaves at once, so that the server works on it while the client makes the next one. */
 const BATCH_CALLS = 32;
+/** After a longer silence, the server may have closed the connection. A second write would then fail before its farewell is read. */
+const FRESH_MS = 10;
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
 /** The calls that carry the pieces of files and backups. */
@@ -94,7 +96,7 @@ export class LinkCalls {
       this.#waiting.set(id, waiting);
       if (TRANSFERS.has(method)) this.#transfers.add(waiting);
       this.#queue.add(waiting);
-      if (this.#queue.size >= BATCH_CALLS) this.#flush();
+      if (this.#queue.size >= BATCH_CALLS && performance.now() - this.#heardAt < FRESH_MS) this.#flush();
       else this.#schedule();
     });
   }

@@ -101,10 +101,10 @@ export class ServedLink {
     await poll(() => this.#running.size === 0, Boolean, withinMs);
     this.#reply({ id: FAREWELL, ok: [...this.#running] });
     this.#flush();
-    // A client that does not read must not keep the server from ending.
+    // The client closes the connection when it has read the farewell. A client that does not read must not keep the server from ending.
     const stuck = setTimeout(() => this.#socket.destroy(), withinMs);
     this.#socket.once("close", () => clearTimeout(stuck));
-    this.#socket.end(() => this.#socket.destroy());
+    this.#socket.end();
   }
 
   /** VOTE10. Closes the connection at once. A call that has not begun never begins, even if its bytes have arrived. */

@@ -1,8 +1,10 @@
 /** A server that is stopped in order and started again: calls over a link take longer, and none fails. */
 
 import { until } from "../../../../cli/terminal/polling.js";
+import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
+import { rawLink } from "./link-session.js";
 
 const WRITERS = 20;
 const RESTARTS = 3;
@@ -35,4 +37,21 @@ t.test("every call through a link is answered, over restarts of its server", asy
     sum,
     "and none was carried out twice",
   );
+});
+
+t.test("calls that cross the farewell do not reset the connection", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  const serving = await serve(cluster);
+  const { socket, next } = await rawLink(t, serving.port);
+  socket.allowHalfOpen = true;
+  await next();
+  const closed = serving.close();
+  t.same(await next(), [{ id: 0, ok: [] }]);
+  await new Promise(setImmediate);
+  for (const id of [1, 2]) {
+    const batch = encodeFrame([{ id, method: "status", args: [] }]);
+    t.error(await new Promise((resolve) => socket.write(batch, resolve)));
+  }
+  socket.destroy();
+  await closed;
 });

@@ -115,8 +115,12 @@ t.test("a client sends a full batch while it still makes further calls", async (
     };
   };
   const client = await linked(t, proxy.url);
+  // A client sends early only just after it has heard from the server, which a busy machine must not change.
+  const now = performance.now();
+  t.capture(performance, "now", () => now);
+  await client.get("absent", GENEROUS);
   await Promise.all(Array.from({ length: 80 }, () => client.get("absent", GENEROUS)));
-  t.same(batches, [32, 32, 16]);
+  t.same(batches, [1, 32, 32, 16]);
 });
 
 t.test("each process encodes and decodes a value at most once", async (t) => {
