@@ -17,6 +17,8 @@ const FORGET_AT_ONCE = 1024;
 const LEAN_AT_ONCE = 256;
 /** Outcomes that are remembered on a full disk too, unless `retainedOutcomes` is lower. */
 const LEAST_RETAINED = 1000;
+/** A map of V8 whose entries come and go holds at most 2^23 of them. */
+const MOST_RETAINED = 8_000_000;
 
 /** A ledger as plain data. */
 export type LedgerSnapshot<State, Rec> = { open: [TxnId, State][]; finished: Rec[]; horizon: Horizon };
@@ -224,7 +226,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
 /** How many of `size` outcomes to forget now. It is 0 until a whole batch is due. */
 function surplusOf(size: number, retained: number, lean: boolean): number {
   const atOnce = lean ? LEAN_AT_ONCE : FORGET_AT_ONCE;
-  const surplus = size - (lean ? Math.min(retained, Math.max(LEAST_RETAINED, size - atOnce)) : retained);
+  const surplus = size - Math.min(retained, lean ? Math.max(LEAST_RETAINED, size - atOnce) : MOST_RETAINED);
   return surplus < Math.min(atOnce, Math.max(retained, 1)) ? 0 : surplus;
 }
 
