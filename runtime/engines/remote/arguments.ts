@@ -5,7 +5,7 @@ import type { Value as CoreValue } from "../../../actors/transaction.js";
 import type { Ballot } from "../../api/cluster/ballots.js";
 import type { ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
-import type { Check, Key, Operation, TransactOptions, Value } from "../../api/operations.js";
+import type { Key, TransactOptions, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { shownKey } from "../../encoding/user-keys.js";
@@ -20,7 +20,7 @@ import { checkTraceQuery } from "../../validation/traces.js";
 import { checkId, OPTION_FIELDS, requireObject } from "../../validation/transactions.js";
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
-import { type ArgumentKind, type Method, rowOf } from "../calls/table.js";
+import { type ArgumentKind, CALLS, type Method } from "../calls/table.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
 type Crossing = { write(given: unknown, args?: readonly unknown[]): unknown; read(crossed: unknown): unknown };
@@ -78,19 +78,19 @@ const ANSWERS: { readonly [Name in Method]?: Crossing } = {
   snapshot: { write: writeSnapshot, read: readSnapshot },
   changes: { write: (page) => convertChanges(page, encode), read: (page) => convertChanges(page, decode) },
   ballots: {
-    write: (ballots) => writeBallots(ballots as Ballot[]),
-    read: (crossed) => readBallots(crossed as Ballot[]),
+    write: (ballots) => convertBallots(ballots, (entry) => ("value" in entry ? encode(entry) : entry)),
+    read: (ballots) => convertBallots(ballots, readEntry),
   },
 };
 
 /** Checks what a program gave for a call. Throws `invalid` or `too-large`. */
 export function writeArguments(method: Method, args: readonly unknown[]): unknown[] {
-  return kindsOf(method).map((kind, index) => ARGUMENTS[kind].write(args[index]));
+  return CALLS[method].takes.map((kind, index) => ARGUMENTS[kind].write(args[index]));
 }
 
 /** Makes arguments for a cluster of those that crossed, which may be anything. */
 export function readArguments(method: Method, args: readonly unknown[]): unknown[] {
-  return kindsOf(method).map((kind, index) => ARGUMENTS[kind].read(args[index]));
+  return CALLS[method].takes.map((kind, index) => ARGUMENTS[kind].read(args[index]));
 }
 
 export function writeAnswer(method: Method, answer: unknown, args: readonly unknown[]): unknown {
@@ -99,10 +99,6 @@ export function writeAnswer(method: Method, answer: unknown, args: readonly unkn
 
 export function readAnswer(method: Method, answer: unknown): unknown {
   return ANSWERS[method]?.read(answer) ?? answer;
-}
-
-function kindsOf(method: Method): readonly ArgumentKind[] {
-  return rowOf(method).takes as readonly ArgumentKind[];
 }
 
 function writeQuery(query: unknown): unknown {
@@ -200,17 +196,9 @@ function convertChanges(page: unknown, convert: Convert): ChangesPage {
 }
 
 /** The answer to `ballots`: what people are asked about has values, too. */
-function writeBallots(ballots: readonly Ballot[]): object[] {
-  const cross = (entry: object) => ("value" in entry ? encode(entry) : entry);
-  return ballots.map((ballot) => {
-    return { ...ballot, operations: ballot.operations.map(cross), checks: ballot.checks.map(cross) };
-  });
-}
-
-function readBallots(ballots: readonly Ballot[]): Ballot[] {
-  return ballots.map((ballot) => {
-    const operations = readEntries(ballot.operations) as Operation<Value>[];
-    return { ...ballot, operations, checks: readEntries(ballot.checks) as Check[] };
+function convertBallots(ballots: unknown, convert: (entry: object) => unknown): object[] {
+  return (ballots as Ballot[]).map((ballot) => {
+    return { ...ballot, operations: ballot.operations.map(convert), checks: ballot.checks.map(convert) };
   });
 }
 
