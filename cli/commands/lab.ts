@@ -90,7 +90,7 @@ export function stepText(view: View, { say, found, lines, trace }: StepResult, n
   const parts = [
     `\n${number}. ${say}`,
     ...(needsLines && lines.length > 0 && !view.quiet ? ["", ...lines.map((line) => `   ${line}`)] : []),
-    ...(trace && !view.quiet ? ["", textOf(diagramOf(trace), columns)] : []),
+    ...(trace && !view.quiet ? ["", textOf(diagramOf(trace), columns, !view.terminal)] : []),
     "",
     ...found.map(({ that, holds }) => {
       return holds ? `   ${paint(view, "green", "✓")} ${that}` : `   ${paint(view, "red", "✗ check failed:")} ${that}`;

@@ -21,7 +21,7 @@ export const backupOperations: Operations = {
     responses: {
       200: media("application/octet-stream", z.any(), "The backup."),
       ...NOT_JSON,
-      504: json(Problem, "The backup timed out waiting for an undecided transaction."),
+      504: json(Problem, "The backup timed out waiting for a transaction in doubt."),
       ...BAD,
     },
   },

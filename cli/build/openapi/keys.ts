@@ -30,7 +30,7 @@ const Read = z
     version: Id,
     replica: z.string(),
     read: z.enum(["linearizable", "committed"]),
-    waited: z.boolean().describe("Whether the read had to wait for an undecided write."),
+    waited: z.boolean().describe("Whether the read had to wait for the outcome of a prepared write."),
   })
   .openapi("Read");
 const FOUND = {

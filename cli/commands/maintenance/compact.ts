@@ -16,7 +16,7 @@ type CompactFlags = RemoteFlags & { node?: string };
 
 const HISTORY_NOTE =
   "The history of changes still keeps deleted values on the disk. To erase them, restore a backup into a new folder, " +
-  "and delete the old folder.";
+  "and delete the old folder and older backups.";
 
 export function addCompact(program: Command): void {
   remote(program.command("compact"))
@@ -32,7 +32,7 @@ export function addCompact(program: Command): void {
     .runs(compact);
 }
 
-async function compact(place: string | undefined, { node, url, json }: CompactFlags): Promise<number> {
+async function compact(place: string | undefined, { node, url, json, quiet }: CompactFlags): Promise<number> {
   const isFolder = place !== undefined && !isUrl(place);
   if (isFolder && node !== undefined)
     throw new Problem("--node works only with a running cluster. Remove it to compact all nodes in the data folder");
@@ -40,7 +40,7 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
     ? await inFolder(place)
     : await withCluster(placeOf(place ?? url), (cluster) => cluster.compact(node));
   for (const one of found) process.stdout.write(`${json ? jsonLine(one) : textOf(one)}\n`);
-  if (process.stdout.isTTY && !json) process.stderr.write(`${HISTORY_NOTE}\n`);
+  if (process.stdout.isTTY && !json && !quiet) process.stderr.write(`${HISTORY_NOTE}\n`);
   return EXIT.done;
 }
 

@@ -124,7 +124,7 @@ function Shown({ figure: { item, shapes }, chosen, choose, unfold }: ShownProps)
     onFocus: take,
     // An item that scrolls under a resting pointer must not replace the one that has the focus.
     onPointerMove: isChosen ? undefined : take,
-    onClick: item.is === "fold" ? unfold : take,
+    onClick: (item.is === "fold" && unfold) || take,
     ...dataOf(item),
   };
   return (

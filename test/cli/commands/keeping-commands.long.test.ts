@@ -134,6 +134,8 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   if (process.platform === "linux") {
     const [shown = []] = typeAll(folder, [{ on: "", command: "ayes compact restored", printed: [] }]);
     t.match(shown.at(-1), /^The history of changes still keeps deleted values on the disk/);
+    const [quiet = []] = typeAll(folder, [{ on: "", command: "ayes compact restored --quiet", printed: [] }]);
+    t.same(quiet.length, shown.length - 1, "--quiet leaves out the remark");
   }
   writeFileSync(join(folder, "restored", "note"), "");
   writeFileSync(join(folder, "cut.ayes"), readFileSync(join(folder, "all.ayes")).subarray(0, -100));
