@@ -78,7 +78,7 @@ if (browser) {
       "and never asked anybody else",
     );
   });
-  see("5,000 transactions stay responsive", (t) => transactions.manyStayResponsive(t, browser));
+  see("1,500 transactions stay responsive", (t) => transactions.manyStayResponsive(t, browser));
 }
 
 /** Somebody who serves the cluster below a path, and nothing else. Resolves with the address. */
