@@ -51,7 +51,7 @@ t.test("large transactions displace older traces", async (t) => {
   }
   const kept = await book.traces();
   t.equal(kept[0]?.txn, "t99");
-  t.ok(kept.length > 20 && kept.length < 34, `${kept.length} traces of 1 MB each`);
+  t.ok(kept.length > 5 && kept.length < 9, `${kept.length} traces of 1 MB each`);
 });
 
 t.test("tracing stops when the nodes report on a backlog, although no transaction begins", async (t) => {
