@@ -50,7 +50,8 @@ t.test("writers of one key through several coordinators agree, and the losers na
   t.same(await violations(several, load.history), [], "they agree");
   const known: string[] = [];
   let committed = 0;
-  for (let round = 0; round < rounds(8, 20); round += 1) {
+  // In about two rounds of three, the replicas lock the key for different writers, and all writers abort.
+  for (let round = 0; round < (committed > 0 ? rounds(8, 20) : 60); round += 1) {
     const ids = Array.from({ length: 16 }, (_, writer) => `round-${round}-${writer}`);
     known.push(...ids);
     const results = await Promise.all(ids.map((id) => several.put("contended", id, { id })));
