@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { open, serve } from "../../../fixture.js";
 import { contains, t } from "../../../tap.js";
 
@@ -45,8 +46,11 @@ t.test("who looks on live is told how many events were missed", async (t) => {
   // Keys are told, too: long ones fill what the system keeps for the reader.
   await write(3000, "k".repeat(1000), "1");
   t.match(await readUntil(socket, /event: missed\ndata: [1-9]\d*\n/), /^event: missed/);
-  await cluster.put("after", 1);
-  t.match(await readUntil(socket, /after/), contains("after"), "and goes on");
+  const seen = readUntil(socket, /after/);
+  // The server's backlog can be full a second time, and then the reader misses the next write too.
+  do await cluster.put("after", 1);
+  while ((await Promise.race([seen, sleep(200)])) === undefined);
+  t.match(await seen, contains("after"), "and goes on");
   socket.destroy();
 });
 
