@@ -14,7 +14,8 @@ type Values = Record<string, string | undefined>;
 // A job fails on purpose.
 process.removeAllListeners("warning");
 
-const cluster = await open({ temporary: true, replicas: 1, chaos: true, trace: true });
+// With a journal, the cluster traces every transaction. Without one, it skips those that arrive faster than 200 a second.
+const cluster = await open({ temporary: true, replicas: 1, chaos: true, trace: true, journal: () => undefined });
 const stalled = await defaultDeadlines.open({ temporary: true, replicas: 1, chaos: true, hosts: "processes" });
 const [serving, stalledServing] = [await serve(cluster, { chaos: true }), await serve(stalled)];
 let resume = () => true;
