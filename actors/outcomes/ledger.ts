@@ -90,14 +90,14 @@ export class Ledger<State, Rec extends TransactionRecord> {
   /** Whether there are clearly more outcomes than `retained`. With `lean`, the log has to become shorter. */
   isDue(retained: number, lean = false): boolean {
     const removals = this.#removals.size;
-    return surplusOf(Math.max(this.#finished.size - removals, removals), retained, lean) > 0;
+    return this.#surplusOf(Math.max(this.#finished.size - removals, removals), retained, lean) > 0;
   }
 
   /** The oldest outcomes, which are to be forgotten then. */
   due(retained: number, lean = false): TxnId[] {
     // EXP6. Removals have an allowance of their own. They also go with any other outcome that is younger.
-    const others = surplusOf(this.#finished.size - this.#removals.size, retained, lean);
-    let rest = others || surplusOf(this.#removals.size, retained, lean);
+    const others = this.#surplusOf(this.#finished.size - this.#removals.size, retained, lean);
+    let rest = others || this.#surplusOf(this.#removals.size, retained, lean);
     const txns: TxnId[] = [];
     for (const txn of others > 0 ? this.#finished.keys() : this.#removals) {
       if (rest === 0) break;
@@ -221,13 +221,14 @@ export class Ledger<State, Rec extends TransactionRecord> {
     this.#finished.delete(txn);
     if (isRemovalId(txn)) this.#removals.delete(txn);
   }
-}
 
-/** How many of `size` outcomes to forget now. It is 0 until a whole batch is due. */
-function surplusOf(size: number, retained: number, lean: boolean): number {
-  const atOnce = lean ? LEAN_AT_ONCE : FORGET_AT_ONCE;
-  const surplus = size - Math.min(retained, lean ? Math.max(LEAST_RETAINED, size - atOnce) : MOST_RETAINED);
-  return surplus < Math.min(atOnce, Math.max(retained, 1)) ? 0 : surplus;
+  /** How many of `size` outcomes to forget now. It is 0 until a whole batch is due. The removals take room in the same map. */
+  #surplusOf(size: number, retained: number, lean: boolean): number {
+    const atOnce = lean ? LEAN_AT_ONCE : FORGET_AT_ONCE;
+    const most = lean ? Math.max(LEAST_RETAINED, size - atOnce) : MOST_RETAINED - this.#removals.size;
+    const surplus = size - Math.min(retained, most);
+    return surplus < Math.min(atOnce, Math.max(retained, 1)) ? 0 : surplus;
+  }
 }
 
 /** The horizon past these forgotten ids. A ULID after `ordered` is from a fast clock. */
