@@ -1,6 +1,7 @@
 /** The picture of the running cluster on the dashboard's first page. */
 
 import { mkdirSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser } from "playwright-core";
 import { poll, until } from "../../cli/terminal/polling.js";
 import { GENEROUS } from "../fixture.js";
@@ -20,6 +21,8 @@ import {
 import { Stage } from "./stage.js";
 
 const PHONE = { width: 390, scheme: "dark" } as const;
+/** Limits the load to 60 puts a second. Above 200 a second, the cluster would not trace the write that follows the load. */
+const LOAD_PAUSE_MS = 50;
 
 const card = (node: string) => `.living [data-member=${node}]`;
 const showing = (what: string) => `.living[data-showing=${what}]`;
@@ -151,7 +154,10 @@ async function otherClusterStartsAfresh(t: Test, visit: Visit, stage: Stage): Pr
 async function loadShowsRates(_t: Test, visit: Visit, stage: Stage): Promise<void> {
   let isLoaded = true;
   const load = (async () => {
-    while (isLoaded) await stage.run("put a 1; put b 2; put c 3");
+    while (isLoaded) {
+      await stage.run("put a 1; put b 2; put c 3");
+      await sleep(LOAD_PAUSE_MS);
+    }
   })();
   await visit.see(`${showing("rates")} [data-member=n1]`, /msg\/s.*flushes\/s/);
   await visit.see(`${showing("rates")} [data-member=client]`, "commits/s");
