@@ -50,13 +50,14 @@ export async function beginnersGetThere(t: Test, visit: Visit, stage: Stage): Pr
   await visit.see("[data-tone=good] h1", "All is well");
   await visit.press("Play the last one");
   await visit.see(".picture [data-record=ended]");
-  const count = (kind: string) => page.locator(`.picture [data-kind=${kind}]`).count();
-  t.equal(await count("undecided"), 2, "the answers to one question");
+  // If a vote takes more than 500 ms, c1 also answers a question before it crashes.
+  const answers = page.locator('.picture [data-kind=undecided]:not([aria-label*="from c1"])');
+  t.equal(await answers.count(), 2, "the answers to one question");
   const band = page.locator(".picture [data-is=fold]");
   t.equal(await band.count(), 1, "one band for the wait");
   await band.click();
   await visit.see("button", "Show fewer messages");
-  t.ok((await count("undecided")) >= 6, "a click shows the rest");
+  t.ok((await answers.count()) >= 6, "a click shows the rest");
   await visit.open("tours");
   await visit.see(".tour a", "Open the room");
   await visit.open("cluster");
