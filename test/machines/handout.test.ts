@@ -63,7 +63,10 @@ t.test("on one computer, the nodes of the manual start without certificates", as
       [asked, [first, second].sort(), rest],
       ["sent PREPARE to B, C", ["received YES from B", "received YES from C"], ["decided COMMIT"]],
     );
-    t.same(stepsOf("TX4").slice(3), ["sent PRE-COMMIT to B, C", "decided COMMIT"]);
+    // The coordinator repeats PRE-COMMIT for a participant that has not acknowledged it within 500 ms.
+    const [precommit, ...later] = stepsOf("TX4").slice(3);
+    const decisions = later.filter((step) => !step.startsWith("sent PRE-COMMIT"));
+    t.same([precommit, decisions], ["sent PRE-COMMIT to B, C", ["decided COMMIT"]]);
     t.match(stepsOf("TX3").join("; "), /received NO \(vetoed\) from B;.* decided ABORT \(vetoed\)/);
   });
 
