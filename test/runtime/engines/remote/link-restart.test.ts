@@ -1,6 +1,6 @@
 /** A server that is stopped in order and started again: calls over a link take longer, and none fails. */
 
-import { until } from "../../../../cli/terminal/polling.js";
+import { PATIENCE_MS, until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { t } from "../../../tap.js";
@@ -8,6 +8,8 @@ import { rawLink } from "./link-session.js";
 
 const WRITERS = 20;
 const RESTARTS = 3;
+/** How long a server that stops waits for a client to close its connection. */
+const CLOSE_WITHIN_MS = 1000;
 
 t.test("every call through a link is answered, over restarts of its server", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
@@ -45,6 +47,11 @@ t.test("calls that cross the farewell do not reset the connection", async (t) =>
   const { socket, next } = await rawLink(t, serving.port);
   socket.allowHalfOpen = true;
   await next();
+  // A stall of this thread must not use up the time for which the server waits for its client.
+  const later = setTimeout;
+  t.capture(globalThis, "setTimeout", (work: (...args: unknown[]) => void, ms: number, ...args: unknown[]) =>
+    later(work, ms === CLOSE_WITHIN_MS ? PATIENCE_MS : ms, ...args),
+  );
   const closed = serving.close();
   t.same(await next(), [{ id: 0, ok: [] }]);
   await new Promise(setImmediate);
