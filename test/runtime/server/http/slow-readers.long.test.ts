@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../cli/terminal/polling.js";
 import { open, serve } from "../../../fixture.js";
 import { contains, t } from "../../../tap.js";
 
@@ -48,8 +49,10 @@ t.test("who looks on live is told how many events were missed", async (t) => {
   t.match(await readUntil(socket, /event: missed\ndata: [1-9]\d*\n/), /^event: missed/);
   const seen = readUntil(socket, /after/);
   // The server's backlog can be full a second time, and then the reader misses the next write too.
-  do await cluster.put("after", 1);
-  while ((await Promise.race([seen, sleep(200)])) === undefined);
+  await until("the reader sees a later write", async () => {
+    await cluster.put("after", 1);
+    return (await Promise.race([seen, sleep(200)])) !== undefined;
+  });
   t.match(await seen, contains("after"), "and goes on");
   socket.destroy();
 });
