@@ -18,10 +18,8 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
  * disks.
  */
 const SLACK_MS = 5000;
-/** A full batch leaves at once, so that the server works on it while the client makes the next one. */
-const BATCH_CALLS = 32;
-/** After a longer silence, the server may have closed the connection. A second write would then fail before its farewell is read. */
-const FRESH_MS = 10;
+/** This many calls of a burst leave ahead of the rest, so that the client and the server work on different batches at the same time. */
+const FIRST_BATCH = 32;
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
 /** The calls that carry the pieces of files and backups. */
@@ -96,8 +94,7 @@ export class LinkCalls {
       this.#waiting.set(id, waiting);
       if (TRANSFERS.has(method)) this.#transfers.add(waiting);
       this.#queue.add(waiting);
-      if (this.#queue.size >= BATCH_CALLS && performance.now() - this.#heardAt < FRESH_MS) this.#flush();
-      else this.#schedule();
+      this.#schedule();
     });
   }
 
@@ -165,22 +162,23 @@ export class LinkCalls {
     });
   }
 
-  /** Sends all calls of one turn of the event loop together. */
-  #schedule(): void {
+  /** Sends the first calls at the end of this turn of the event loop, and all others at the end of the next turn. */
+  #schedule(most: number = FIRST_BATCH): void {
     if (this.#scheduled || !this.#socket) return;
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
-      this.#flush();
+      this.#flush(most);
+      if (most === FIRST_BATCH && this.#queue.size > 0) this.#schedule(Number.POSITIVE_INFINITY);
     });
   }
 
-  #flush(): void {
+  #flush(most?: number): void {
     if (!this.#socket || this.#queue.size === 0) return;
     // Calls that a slow cluster has not room for wait here until `drain`.
     if (this.#socket.writableLength > BACKLOG_BYTES) return;
     const calls = [...this.#queue];
-    this.#queue.clear();
+    this.#queue = new Set(calls.splice(most ?? calls.length));
     for (const call of calls) call.sent = true;
     const entries = calls.map(({ id, method, args, weight }) => ({ entry: { id, method, args }, weight }));
     writeBatch(this.#socket, entries);

@@ -99,6 +99,7 @@ export async function dialPatiently(url: URL, options: ConnectOptions, withinMs:
 /** Connects once. Rejects with `no-cluster`, `other-version`, or the refusal of the cluster. */
 export async function dial(url: URL, options: ConnectOptions, client: string = randomUUID()): Promise<DialedLink> {
   const { socket, head } = await upgrade(url, options, client);
+  deferWriteErrors(socket);
   try {
     return { ...(await receiveGreeting(url, socket, head)), client };
   } catch (error) {
@@ -107,15 +108,22 @@ export async function dial(url: URL, options: ConnectOptions, client: string = r
   }
 }
 
+/** A failed write makes Node drop the unread bytes, such as a farewell. After two immediates, the event loop has read them. */
+function deferWriteErrors(socket: Socket): void {
+  const { _write: write, _writev: writeAll } = socket;
+  const deferred = (done: (error?: Error | null) => void) => (error?: Error | null) =>
+    error ? setImmediate(() => setImmediate(done, error)) : done();
+  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, deferred(done));
+  if (writeAll) socket._writev = (chunks, done) => writeAll.call(socket, chunks, deferred(done));
+}
+
 function upgrade(url: URL, options: ConnectOptions, client: string): Promise<{ socket: Socket; head: Buffer }> {
   return new Promise((resolve, reject) => {
     const attempt = requestTo(url.href, LINK_PATH, options, {
       headers: { connection: "Upgrade", upgrade: LINK_NAME, [CLIENT_HEADER]: client },
       timeout: GREETING_TIMEOUT_MS,
     });
-    attempt.once("upgrade", (_, socket, head) => {
-      resolve({ socket, head });
-    });
+    attempt.once("upgrade", (_, socket, head) => resolve({ socket, head }));
     attempt.once("response", (response) => void refusalIn(url, response).then(reject));
     attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
     attempt.on("error", (error) => reject(unreachable(url, error, options)));

@@ -3,6 +3,7 @@
 import { PATIENCE_MS, until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { connect, open, serve } from "../../../fixture.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 import { rawLink } from "./link-session.js";
 
@@ -61,4 +62,34 @@ t.test("calls that cross the farewell do not reset the connection", async (t) =>
   }
   socket.destroy();
   await closed;
+});
+
+t.test("a write that fails behind the farewell loses no call", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  let serving = await serve(cluster);
+  const proxy = await FaultProxy.to(serving.port);
+  t.teardown(() => proxy.close());
+  t.teardown(() => serving.close());
+  // Small calls share one frame, and large calls need several frames.
+  for (const [value, count] of [["v", 80] as const, ["v".repeat(900_000), 6] as const]) {
+    let atFarewell: (() => void) | undefined;
+    proxy.rule = ({ client }) => ({
+      response: (chunk, forward) => {
+        forward(chunk);
+        if (!atFarewell) return;
+        // The application writes at the end of this turn of the event loop, before it has read the farewell or the reset.
+        client.resetAndDestroy();
+        atFarewell();
+        atFarewell = undefined;
+      },
+    });
+    await using app = await connect(proxy.url);
+    const put = (_: unknown, index: number) => app.put(`k${index}`, value, { retry: false });
+    const results = new Promise<{ outcome: string }[]>((resolve) => {
+      atFarewell = () => resolve(Promise.all(Array.from({ length: count }, put)));
+    });
+    await serving.close();
+    serving = await serve(cluster, { port: serving.port });
+    t.same(new Set((await results).map(({ outcome }) => outcome)), new Set(["committed"]), `${count} calls`);
+  }
 });

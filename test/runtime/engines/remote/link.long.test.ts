@@ -99,7 +99,7 @@ t.test("calls of one turn go in one frame, and so do their answers", async (t) =
   t.ok(frames <= 10, `${frames} frames for 50 answers`);
 });
 
-t.test("a client sends a full batch while it still makes further calls", async (t) => {
+t.test("a client sends the first calls of a burst ahead of the rest", async (t) => {
   const proxy = await FaultProxy.to(serving.port);
   t.teardown(() => proxy.close());
   const batches: number[] = [];
@@ -115,12 +115,17 @@ t.test("a client sends a full batch while it still makes further calls", async (
     };
   };
   const client = await linked(t, proxy.url);
-  // A client sends early only just after it has heard from the server, which a busy machine must not change.
-  const now = performance.now();
-  t.capture(performance, "now", () => now);
-  await client.get("absent", GENEROUS);
   await Promise.all(Array.from({ length: 80 }, () => client.get("absent", GENEROUS)));
-  t.same(batches, [1, 32, 32, 16]);
+  t.same(batches, [32, 48]);
+});
+
+t.test("closing a client at once sends no write of a burst", async (t) => {
+  const client = await connect(serving.url);
+  await client.get("absent");
+  const writes = Array.from({ length: 80 }, (_, index) => client.put(`unawaited/${index}`, 1));
+  const ends = Promise.all(writes.map((write) => write.then(({ outcome }) => outcome).catch(({ code }) => code)));
+  await client.close();
+  t.same(new Set(await ends), new Set(["closed"]));
 });
 
 t.test("each process encodes and decodes a value at most once", async (t) => {
