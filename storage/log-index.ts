@@ -7,7 +7,6 @@
  * in the same commit is not written at all, so the order of a transaction is never turned around.
  */
 
-import { TransactionMap } from "../actors/collections/transaction-map.js";
 import { isLast, isPassing, type LogRecord, type RoleName, roleOf } from "../actors/record.js";
 import type { TxnId } from "../actors/transaction.js";
 
@@ -23,10 +22,7 @@ const SURVIVORS: TxnId = "\0";
 
 export class LogIndex {
   /** The rows of the living records of each transaction, in each role. */
-  readonly #places: Record<RoleName, TransactionMap<Places>> = {
-    coordinator: new TransactionMap(),
-    participant: new TransactionMap(),
-  };
+  readonly #places: Record<RoleName, Map<TxnId, Places>> = { coordinator: new Map(), participant: new Map() };
   /** The number of living records in each row. */
   readonly #living = new Map<number, number>();
   /** Rows that hold living and superseded records. */
@@ -103,7 +99,7 @@ export class LogIndex {
     this.#size += 1;
   }
 
-  #forget(places: TransactionMap<Places>, txn: TxnId, emptied: number[]): void {
+  #forget(places: Map<TxnId, Places>, txn: TxnId, emptied: number[]): void {
     const known = places.get(txn);
     if (known === undefined) return;
     places.delete(txn);

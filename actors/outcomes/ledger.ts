@@ -1,7 +1,6 @@
 /** The ledger of one role at one node: all open transactions, and a bounded memory of how others ended. */
 
 import { PassingMap } from "../collections/passing-map.js";
-import { TransactionMap } from "../collections/transaction-map.js";
 import { isRemovalId } from "../data/expiry.js";
 import { assert, type Env, type Event, type Memory, type Output, type Role } from "../protocol.js";
 import type { Forgotten, Horizon, RoleName, TransactionRecord } from "../record.js";
@@ -29,7 +28,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
   /** Transactions that still have duties. */
   readonly #open = new PassingMap<TxnId, State>();
   /** The last record of each finished transaction, oldest first. Its state follows from that. */
-  readonly #finished = new TransactionMap<Rec>();
+  readonly #finished = new Map<TxnId, Rec>();
   /** EXP6. The removals of expired keys among the finished transactions, oldest first. */
   readonly #removals = new Set<TxnId>();
   #horizon: Horizon = { ordered: "", other: false };

@@ -86,8 +86,7 @@ export class Tally {
   #isRepeated(result: Result): boolean {
     if (result.outcome === "unknown" || (result.outcome === "aborted" && result.why.code === "id-reused")) return false;
     if (this.#ended.has(result.txn)) return true;
-    this.#ended.set(result.txn, true);
-    this.#ended.trim(REMEMBERED);
+    this.#ended.set(result.txn, true).trim(REMEMBERED);
     return false;
   }
 

@@ -27,8 +27,7 @@ const UNUSED_MOST = 10_000;
 /** A new id that this program will send once, to a cluster of its own. */
 export function newUnusedId(): string {
   const id = newId();
-  unused.set(id, true);
-  unused.trim(UNUSED_MOST);
+  unused.set(id, true).trim(UNUSED_MOST);
   return id;
 }
 

@@ -31,6 +31,7 @@ const BOUNDED = new Set([
   "ChangeTable.#taken",
   // Up to 50,000 ids or outcomes, 5,000 traces, and 4,096 dropped changes.
   "TransactionMap",
+  "Ledger.#finished",
   "TraceBook",
   "ChangeIndex.#rows",
   // 1,000 entries each.
