@@ -26,7 +26,8 @@ export class Cleanup {
   readonly #database: JobDatabase;
   readonly #health: LoopHealth;
   readonly #rounds = new Rounds(() => this.#round());
-  readonly #queues = new Set<string>();
+  /** The number of requests for each queue. A batch may not see the job whose end has caused a later request. */
+  readonly #queues = new Map<string, number>();
   #notBefore = 0;
   /** The first round sweeps, so that processes which only drain a queue do it, too. */
   #sweepAt = 0;
@@ -39,9 +40,8 @@ export class Cleanup {
 
   /** Has the next round look at this queue. */
   request(queue: string): void {
-    if (this.#queues.has(queue)) return;
-    this.#queues.add(queue);
-    this.#rounds.wake(Math.max(0, this.#notBefore - performance.now()));
+    if (!this.#queues.has(queue)) this.#rounds.wake(Math.max(0, this.#notBefore - performance.now()));
+    this.#queues.set(queue, (this.#queues.get(queue) ?? 0) + 1);
   }
 
   /** Starts a round if the other queues have not been looked at for a while. */
@@ -70,17 +70,17 @@ export class Cleanup {
 
   async #sweep(): Promise<void> {
     this.#sweepAt = performance.now() + SWEEP_MS;
-    for (const queue of await this.#database.transaction(sweeping)) this.#queues.add(queue);
+    for (const queue of await this.#database.transaction(sweeping)) this.#queues.set(queue, 0);
   }
 
   /** `tookMs` is the time that was spent on finding nothing. It grows while an old transaction keeps dead rows in the index. */
   async #cleanRequested(): Promise<{ hasMore: boolean; tookMs: number }> {
     const outcome = { hasMore: false, tookMs: 0 };
-    for (const queue of [...this.#queues]) {
+    for (const [queue, requests] of [...this.#queues]) {
       const startedAt = performance.now();
       const count = await this.#database.transaction((sql) => cleaning(sql, queue));
       if (count === BATCH) outcome.hasMore = true;
-      else this.#queues.delete(queue);
+      else if (this.#queues.get(queue) === requests) this.#queues.delete(queue);
       outcome.tookMs = Math.max(outcome.tookMs, performance.now() - startedAt);
     }
     return outcome;

@@ -306,6 +306,26 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     t.strictSame(await drained(queue), ["a day later"]);
   },
 
+  async "the clean-up also deletes a job that has ended during a round"(t, server) {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await queue.send("first");
+    // The lock on a dependent row holds the round after it has selected the first job.
+    await database.query(
+      "create table notes (job bigint, foreign key (job) references ayes_jobs (number) on delete cascade)",
+    );
+    await database.query("insert into notes select number from ayes_jobs");
+    const holder = await begin(t, database, "read committed");
+    await holder.query("select * from notes for update");
+    await queue.drain(() => undefined, { keepMs: 0 });
+    await sleep(200);
+    await queue.send("second");
+    await queue.drain(() => undefined, { keepMs: 0 });
+    await holder.query("commit");
+    const isEmpty = async () => (await database.query("select 1 from ayes_jobs")).length === 0;
+    await t.resolves(until("both jobs are deleted", isEmpty, 3 * PATIENCE_MS));
+  },
+
   async "a worker continues after the tables were emptied, and after they were dropped and created again"(t, server) {
     const database = await server.database();
     const app = await appOn(t, database);
