@@ -67,6 +67,16 @@ t.test("the most basic mistake is named first, and a missing fsync is not detect
   t.match(out, /\nbob\t0\t2\tvoted yes on t1, was killed, and forgot t1\neve\t2\t2\t-\n$/);
 });
 
+t.test("each participant gets a port that the system gives to no other program", { skip }, async (t) => {
+  const tellsPort = ["turn = threading.Lock()", "sys.exit(f'port {PORT}')"] as const;
+  const folder = classIn(t, { ann: tellsPort });
+  const { out } = await runAyes(folder, ["grade", "ann", "--start", "20000", "--at-once", "4", "--json"]);
+  const ports = new Set([...out.matchAll(/output was: port (\d+)/g)].map(([, port]) => Number(port)));
+  t.equal(ports.size, 10, "each script has its own port");
+  // Linux assigns ports from 32768 on, and macOS and Windows from 49152 on.
+  t.ok(Math.max(...ports) < 32_768, [...ports].join());
+});
+
 t.test("the order of the built-in scripts lists each script once", async (t) => {
   for (const folder of [SCRIPTS, `${FOLDER}../playlist/scripts`]) {
     const names = readdirSync(folder).flatMap((file) => /^(.*)\.(?:txt|input)$/.exec(file)?.[1] ?? []);

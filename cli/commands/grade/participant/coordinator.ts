@@ -4,6 +4,7 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -22,6 +23,12 @@ export type ParticipantOptions = {
 };
 
 const LAST_WORDS = 300;
+/** The system assigns no port below 32768 by itself, so no other program gets a participant's port while that participant is down. */
+const FIRST_PORT = 29_000;
+const PORTS = 32_768 - FIRST_PORT;
+
+/** The count starts at random, so that two graders on one machine use different ports. */
+let portsTaken = randomInt(PORTS);
 
 export function caseOf({ name, steps }: Script, options: ParticipantOptions): Case {
   const play = async (folder: string) => {
@@ -212,10 +219,17 @@ class Coordinator {
   }
 }
 
+/** The ports are taken in turn, because the port of another script is free until its participant has started. */
 async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
+  for (let tries = 1; ; tries += 1) {
+    const port = FIRST_PORT + (portsTaken++ % PORTS);
+    const server = createServer().listen(port, "127.0.0.1");
+    try {
+      await once(server, "listening");
+      await new Promise((resolve) => server.close(resolve));
+      return port;
+    } catch (error) {
+      if (tries === PORTS) throw error;
+    }
+  }
 }
