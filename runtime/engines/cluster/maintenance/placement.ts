@@ -51,6 +51,11 @@ export function prepareDraft(folder: string): void {
   }
 }
 
+/** Frees the space of a draft that was not placed. If that fails, the next start or the next draft removes it. */
+export function discardDraft(folder: string): void {
+  tryOr(undefined, () => removePath(draftOf(folder)));
+}
+
 /** Puts the draft in its place. Returns where the old storage is kept, under a name that says what became of it. */
 export function place(folder: string, became: Became): string | undefined {
   try {

@@ -27,7 +27,7 @@ import { lackOf } from "../status/serving-replicas.js";
 import { draftLog, orphansOf, readLog } from "./coordinator-log.js";
 import { requireVacant } from "./machine-changes.js";
 import { assignMembers, enroll } from "./members.js";
-import { draftOf, place, prepareDraft } from "./placement.js";
+import { discardDraft, draftOf, place, prepareDraft } from "./placement.js";
 import { StoppedNodes } from "./stopped-nodes.js";
 import { StoreCopy } from "./store-copy.js";
 import { sightingOf } from "./survey.js";
@@ -63,6 +63,8 @@ export class Site {
   readonly #errand: Errand;
   readonly #stopped: StoppedNodes;
   #copy: StoreCopy | undefined;
+  /** The folder of the node for which this procedure has begun a draft. */
+  #drafted: string | undefined;
   #open: (() => void) | undefined;
   /** The machine that is being added. */
   #newcomer: NodeId = "";
@@ -96,6 +98,7 @@ export class Site {
       throw error instanceof Refusal ? new AyesError(error.code, error.message, error.about) : error;
     } finally {
       this.#copy?.close();
+      if (this.#drafted !== undefined) discardDraft(this.#drafted);
       this.#stopped.end();
     }
   }
@@ -157,6 +160,7 @@ export class Site {
     return {
       epochsOf: (node) => this.#epochsOf(node),
       copy: async (node, sources, epoch) => {
+        this.#drafted = folderOf(node);
         const identity = { cluster: parts.shape.cluster, node };
         const draft = { folder: draftOf(folderOf(node)), identity, epoch };
         this.#copy = new StoreCopy({ ...draft, task, examiners, supervisor });
@@ -176,6 +180,7 @@ export class Site {
       draftLog: (node, log) => {
         // POS8. The note of the last raise may have been lost with the log.
         if (parts.distance) writeRaised(parts.folder, Math.max(log.clock, readRaised(parts.folder)));
+        this.#drafted = folderOf(node);
         draftLog(supervisor.child(node).spec, parts.shape, log);
       },
     } satisfies Partial<Carried>;

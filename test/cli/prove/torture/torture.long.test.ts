@@ -59,7 +59,7 @@ t.test("some seconds of it", async (t) => {
 
 t.test("Ctrl-C ends it early, with all checks and nothing left behind", async (t) => {
   const { code, out } = await torture(["--minutes", "30", "--seed", "12"], "recovered after");
-  t.match(out, /^no violations in .* seed 12\n/);
+  t.match(out, /^no violations in .* seed 12\n/, out);
   t.equal(code, 130);
   t.same(leftBehind(), []);
 });

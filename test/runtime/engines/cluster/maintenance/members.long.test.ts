@@ -1,7 +1,7 @@
 /** Replicas are added, removed and replaced while clients write: nobody is refused, nothing is lost, and all agree. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
@@ -86,6 +86,11 @@ t.test("what is in doubt is named, and nothing has changed", async (t) => {
   await until("all replicas promised", async () => (await cluster.locks()).length === 3);
   await until("the coordinator is away", async () => nodeOf(await cluster.status(), "c1").state === "held");
   await t.rejects(cluster.nodes.remove("n2"), { code: "in-doubt", message: /the-one is prepared at n2.*c1/ });
+  const folders = () => readdirSync(join(data, "nodes")).sort();
+  const before = folders();
+  await t.rejects(cluster.nodes.add("n5"), { code: "in-doubt" });
+  await t.rejects(cluster.nodes.replace("n2"), { code: "in-doubt" });
+  t.same(folders(), before, "the copies for the refused changes take no space");
   t.equal(names(await cluster.status()), "c1 n2 n4 n3");
   await cluster.restart("c1");
   t.match(await answer, { outcome: "committed" });

@@ -44,6 +44,7 @@ t.test("what cannot be repaired says why, and stays as it was", async (t) => {
   flip(fileOf(data, "n1"), "value-007");
   // The value stands in the data, and among the changes.
   await t.rejects(cluster.repair("n2"), { code: /^corrupt-/, message: /cannot copy n1.*damaged/, why: { node: "n1" } });
+  t.notOk(existsSync(join(data, "nodes", "n2.draft")), "the partial copy takes no space");
   t.match(nodeOf(await cluster.status(), "n2"), { state: "held" });
   await cluster.restart("n2");
   t.same(await wrongAt(cluster, "n2"), [], "its own store was not touched");
