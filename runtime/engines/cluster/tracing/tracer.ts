@@ -146,15 +146,12 @@ export class Tracer implements Tracing {
 
   async trace(txn: string): Promise<Trace> {
     this.#catchUp();
-    try {
-      return await this.#book.trace(txn);
-    } catch (error) {
-      // JOINT1. A part of a batch is answered before it has a record of its own, and the reports may have arrived only now.
-      this.#catchUp();
-      const heard = this.#book.heard(txn);
-      if (heard) return heard;
-      throw error;
-    }
+    const known = this.#book.trace(txn);
+    // A write can be answered before the reports on it have arrived, and they then arrive while the logs are read. The logs have no
+    // times or messages, and a part of a batch may have no record of its own yet (JOINT1).
+    await Promise.allSettled([known]);
+    this.#catchUp();
+    return this.#book.heard(txn) ?? known;
   }
 
   /** Whether a replica was seen to commit the transaction. It reads no log. */

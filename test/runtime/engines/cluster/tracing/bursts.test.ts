@@ -113,3 +113,24 @@ t.test("a part of a batch is found if the report on the batch arrives while the 
   });
   await t.rejects(tracer.trace("other"), { code: "not-found" });
 });
+
+t.test(
+  "a report that arrives while the logs are read is preferred to their records, which have no times",
+  async (t) => {
+    const request = { txn: "put", attempt: 1, participants: ["n1"], operations: [], checks: [], deadlineMs: 1 };
+    const report = lineWith([
+      { kind: "message", source: "client", body: { kind: "prepare", protocol: "2pc", ...request } },
+    ]);
+    const records = async (_node: string, txn: string) => {
+      if (txn === "put") tracer.hear(report);
+      return [{ kind: "concluded", txn, attempt: 1, outcome: "committed", position: 1 } as const];
+    };
+    const heading = () => t.fail("nothing is recorded") as never;
+    const unrecorded = { whole: undefined, record: undefined, heading, listen: () => undefined };
+    const tracer: Tracer = new Tracer({ ...OPTIONS, ...unrecorded, nodes: () => ["n1"], always: true, records });
+    t.teardown(() => tracer.close());
+    tracer.begin();
+    t.match(await tracer.trace("put"), { source: "journal", steps: [{ at: report.at }] });
+    t.match(await tracer.trace("unreported"), { source: "logs", steps: [{ node: "n1", at: 0 }] });
+  },
+);
