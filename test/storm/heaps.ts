@@ -52,6 +52,8 @@ const BOUNDED = new Set([
 const TOLERATED_BYTES = 16;
 const MAX_ATTEMPTS = 5;
 const CONCURRENCY = 20;
+/** The watches of etcd keep the events of the last two seconds, so their size would follow the speed of a batch. */
+const LINGER_MS = 2500;
 const FIRST_BATCH = rounds(50, 1000);
 /** The last two are equal, so that what lingers briefly after each repetition does not look like growth. */
 const BATCHES = [1, 1, 2, 4, 8, 8].map((factor) => factor * FIRST_BATCH);
@@ -103,6 +105,7 @@ async function repeat(kinds: readonly Work[], count: number): Promise<void> {
 }
 
 async function measure(): Promise<Sizes> {
+  await sleep(LINGER_MS);
   // Finalizers run between this collection and that of the snapshot.
   collect();
   await sleep(100);
