@@ -375,3 +375,21 @@ t.test(
     t.same((await db.query("select * from orders")).rows, []);
   },
 );
+
+t.test(
+  "PGlite is refused also in the millisecond in which that transaction has begun",
+  { skip: skipUnlessChosen("pglite") },
+  async (t) => {
+    const db = await newPglite();
+    t.teardown(() => db.close());
+    await using app = await join({ db: pglite(db) }, { aborts: "throw", log: ignore });
+    await app.put("a", 1);
+    const endings = new Set<string>();
+    for (let round = 0; round < 200; round += 1) {
+      await db.exec("begin");
+      endings.add(await app.get("a").then(String, ({ code }) => code));
+      await db.exec("rollback");
+    }
+    t.same([[...endings], (await app.get("a")).value], [["invalid"], 1]);
+  },
+);

@@ -53,9 +53,11 @@ export function countOpenLoans(pool: unknown): number {
 /**
  * Asks the server, for a library that does not show the status. A simple query that begins its own transaction has that transaction's
  * time. Otherwise a second query decides, because only within a transaction does it see the first query's setting.
+ * The clock of PGlite has whole milliseconds, so equal times prove nothing there.
  */
 export async function probeTransaction(run: Run): Promise<boolean> {
-  const mark = `select (now() = statement_timestamp() and txid_current_if_assigned() is null)::text as alone,
+  const isFineClock = "to_char(now(), 'US') not like '%000' or to_char(clock_timestamp(), 'US') not like '%000'";
+  const mark = `select (now() = statement_timestamp() and (${isFineClock}) and txid_current_if_assigned() is null)::text as alone,
     set_config('ayes.open', '${randomUUID()}', true) as mark`;
   try {
     const [marked] = await run(mark);
