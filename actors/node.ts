@@ -112,9 +112,9 @@ export class Node {
     return this.#expiries.upTo;
   }
 
-  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "forgetsAlone"> {
-    const { nodes, replicas, wasAlone, floor, forgetsAlone = false } = this.#options;
-    return { nodes, replicas, forgetsAlone, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
+  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "forgetsAlone" | "backsOff"> {
+    const { nodes, replicas, wasAlone, floor, forgetsAlone = false, backsOff } = this.#options;
+    return { nodes, replicas, forgetsAlone, backsOff, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
   }
 
   get recollection(): Recollection {
@@ -241,6 +241,7 @@ export class Node {
   }
 
   #dispatch(event: Event, turn: Turn): void {
+    if (event.kind !== "alarm") this.#transactions.backoff?.reset(event.kind === "peer" ? event.node : event.source);
     for (const { source, body } of this.#heldWrites.releaseBefore(event)) this.#route(source, body, turn);
     if (event.kind === "message") {
       if (!this.#holds(event.source, event.body, turn)) this.#route(event.source, event.body, turn);
@@ -258,7 +259,7 @@ export class Node {
   #holds(source: Address, body: Message, turn: Turn): boolean {
     if (!takesLocks(body)) return false;
     this.#letOthersFirst(turn);
-    const isNew = (): boolean => this.#transactions.evidenceOf(body.txn).says === "unseen";
+    const isNew = (): boolean => this.#transactions.evidenceOf(body.txn, turn).says === "unseen";
     return this.#readers.size > 0 && isNew() && this.#heldWrites.hold(source, body, turn.now);
   }
 
@@ -357,7 +358,7 @@ export class Node {
    */
   #refuse(request: Request, membership: Membership, turn: Turn): void {
     const { body } = request;
-    if (body.kind === "begin" && this.#transactions.evidenceOf(body.txn).says !== "unseen") return;
+    if (body.kind === "begin" && this.#transactions.evidenceOf(body.txn, turn).says !== "unseen") return;
     const { self } = this.#options;
     turn.send([refusal(request, { code: "unavailable", node: self, detail: membership.obstacle(turn) })]);
   }
@@ -368,6 +369,7 @@ export class Node {
       isQuiet: () => transactions.isQuiet(),
       ends: () => transactions.ends(),
       horizon: () => transactions.horizon,
+      mayRepeat: (node) => transactions.backoff?.mayRepeat(node, turn) ?? true,
       adopt: (ends) => transactions.adopt(ends, turn),
       begin: (begin) => transactions.onMessage(this.#options.self, begin, turn),
     };

@@ -151,6 +151,14 @@ export function decisionFrom({ txn, attempt, outcome, position, why }: End): Dec
   return { kind: "decide", txn, attempt, outcome, ...where, ...(why && { why }) };
 }
 
+/** The clients have at most this many requests in progress. Earlier ones have timed out, and would pile up at an open transaction. */
+const CLIENTS_MOST = 10_000;
+
+/** Adds a request to those that wait for the outcome of a transaction. */
+export function withClient<Client>(clients: readonly Client[], client: Client): Client[] {
+  return [...clients.slice(1 - CLIENTS_MOST), client];
+}
+
 /** "I do not know how it ended." */
 export function undecided({ txn }: { txn: TxnId }, target: Address): Outgoing {
   return { target, body: { kind: "undecided", txn } };

@@ -127,6 +127,7 @@ export type Why = {
 
 export type AbortCode =
   | "conflict"
+  | "overloaded"
   | "check-failed"
   | "constraint"
   | "not-a-number"

@@ -30,7 +30,7 @@ import {
   type ParticipantRecord,
 } from "./record.js";
 import { member } from "./three-phase/member.js";
-import type { Address, Incarnation, Millis, NodeId, Reach, TxnId } from "./transaction.js";
+import type { Address, Incarnation, Millis, NodeId, Reach, TxnId, Why } from "./transaction.js";
 import type { Actor, Turn } from "./turn.js";
 import { type CoordinatorState, downOf, unavailable } from "./two-phase/coordinator-state.js";
 import { REPEATED } from "./two-phase/participant-state.js";
@@ -38,6 +38,7 @@ import { OpenParts } from "./two-phase/variants/joint-ballot.js";
 import { COUNTED } from "./two-phase/variants/vote-count.js";
 import { coordinator, participant } from "./two-phase/variants/ways.js";
 import { meetsExpiry } from "./vote.js";
+import { Backoff, type BackoffSnapshot } from "./waits/backoff.js";
 import type { DueVote, PendingVotes } from "./waits/pending-votes.js";
 
 /** The rules of all roles. */
@@ -54,14 +55,19 @@ export type TransactionsSnapshot = {
   considering: ReturnType<PendingVotes["snapshot"]>;
   positions: PositionsSnapshot;
   retention?: RetentionSnapshot;
+  backoff?: BackoffSnapshot;
 };
 
 /** A message about one transaction. */
 type Subject = ProtocolMessage | Begin | Ask | Force | Forget;
 type Stepper = Pick<Ledger<unknown, never>, "step">;
 
+/** BACK2. Twice as many as the clients run at a time. */
+export const OVERDUE_MOST = 1024;
+
 export class Transactions {
   readonly locks = new LockTable();
+  readonly backoff: Backoff | undefined;
   readonly positions: Positions;
   readonly #actor: Actor;
   readonly #coordinating: Ledger<CoordinatorState, CoordinatorRecord>;
@@ -78,6 +84,7 @@ export class Transactions {
   constructor(actor: Actor & { reach?: Reach }, roles: Partial<Roles> | undefined, pending: PendingVotes) {
     const all = { coordinator, participant, member, ...roles };
     this.#actor = actor;
+    this.backoff = actor.backsOff ? new Backoff() : undefined;
     this.positions = new Positions(actor.reach ?? { clock: 0, begin: 0 });
     this.#coordinating = new Ledger("coordinator", all.coordinator);
     this.#participating = new Ledger("participant", new Participation({ "2pc": all.participant, "3pc": all.member }));
@@ -134,8 +141,9 @@ export class Transactions {
     return this.#participating.open().flatMap((state) => (state.protocol === "forced" ? [orderOf(state)] : []));
   }
 
-  evidenceOf(txn: TxnId): LogEvidence {
-    return evidenceOf(this.#participating.look(txn));
+  /** Without the data, which has the hashes of forgotten ids, every id before a forgotten one from a fast clock counts as expired. */
+  evidenceOf(txn: TxnId, data?: Pick<Turn, "read">): LogEvidence {
+    return evidenceOf(this.#participating.look(txn, data));
   }
 
   /** Whether it waits for no votes. A participant of three-phase commit may come to lead, so it does not rest. */
@@ -200,6 +208,7 @@ export class Transactions {
     const retention = this.#retention.snapshot();
     return {
       ...(retention && { retention }),
+      ...(this.backoff && { backoff: this.backoff.snapshot() }),
       coordinating: this.#coordinating.snapshot(),
       participating: this.#participating.snapshot(),
       locks: this.locks.list(),
@@ -208,8 +217,17 @@ export class Transactions {
     };
   }
 
-  restore({ coordinating, participating, locks, considering, positions, retention }: TransactionsSnapshot): void {
+  restore({
+    coordinating,
+    participating,
+    locks,
+    considering,
+    positions,
+    retention,
+    backoff,
+  }: TransactionsSnapshot): void {
     this.#retention.restore(retention);
+    this.backoff?.restore(backoff);
     this.#coordinating.restore(coordinating);
     this.#participating.restore(participating);
     for (const { txn, expires, ...footprint } of locks) this.locks.acquire(txn, footprint, expires);
@@ -227,8 +245,9 @@ export class Transactions {
   *stepOpen(event: Event, turn: Turn): Iterable<Output> {
     if (event.kind === "peer" && !event.up) this.#pending.onPeerDown(event.node);
     if (event.kind === "peer" && event.up) this.#retention.onPeerUp();
-    yield* this.#coordinating.stepOpen(event, turn);
-    yield* this.#participating.stepOpen(event, turn);
+    const backoff = event.kind === "alarm" ? this.backoff : undefined;
+    for (const ledger of [this.#coordinating, this.#participating])
+      for (const output of ledger.stepOpen(event, turn)) yield backoff?.limit(output, turn) ?? output;
     yield* this.resume(turn);
   }
 
@@ -330,16 +349,29 @@ export class Transactions {
   }
 
   #onBegin(source: Address, body: Begin, turn: Turn): Output {
-    if (this.#retention.isFull && body.protocol === "2pc" && !this.#ledgerOf(body.txn))
-      return say(refusal({ source, body }, downOf(turn) ?? unavailable(turn.self, "no replica is responding")));
+    const objection = body.protocol === "2pc" && this.#objectionToNewWork(body, turn);
+    if (objection && !this.#ledgerOf(body.txn)) return say(refusal({ source, body }, objection));
     turn.ruling = concernsOwn(body.operations) ? ALWAYS : this.validator;
     return this.#ruled(this.#ledgerFor(body).step(body.txn, { kind: "message", source, body }, turn), turn);
+  }
+
+  /** FORGET3, BACK2. Why a coordinator begins no further two-phase commit. */
+  #objectionToNewWork({ deadlineMs }: Begin, turn: Turn): Why | undefined {
+    if (this.#retention.isFull) return downOf(turn) ?? unavailable(turn.self, "no replica is responding");
+    if (turn.register === undefined || !this.backoff) return undefined;
+    const isUnresponsive = this.backoff.isUnresponsive(turn.register);
+    if (!isUnresponsive && this.#coordinating.openCount < OVERDUE_MOST) return undefined;
+    // The first alarm of a claim gives it a reason.
+    const overdue = this.#coordinating.open().filter(({ phase, why }) => phase === "asking" && why);
+    const isHopeless = isUnresponsive && overdue.some(({ at }) => turn.date - at >= deadlineMs);
+    const detail = `the external decision log (register) in etcd has not answered for ${overdue.length} earlier transactions`;
+    return isHopeless || overdue.length >= OVERDUE_MOST ? { code: "overloaded", detail } : undefined;
   }
 
   /** Votes, or repeats a vote; later if an expiry holds one of the keys, or it is part of a whole that is open. */
   #vote(due: DueVote, turn: Turn): Output {
     const { coordinator: source, prepare: body, ruling } = due;
-    const objection = this.#objectionToParts(body, ruling);
+    const objection = this.#objectionToParts(body, ruling, turn);
     if (objection) return say({ target: source, body: objection });
     if (this.#openParts.has(body.txn) || meetsExpiry(body, turn)) {
       this.#pending.defer(due, turn.now);
@@ -358,10 +390,14 @@ export class Transactions {
   }
 
   /** JOINT1, JOINT4. Each part is a new transaction here, and no validator has to judge it. */
-  #objectionToParts({ parts, protocol, txn, attempt }: Prepare, { rule }: DueVote["ruling"]): VoteReport | undefined {
+  #objectionToParts(
+    { parts, protocol, txn, attempt }: Prepare,
+    { rule }: DueVote["ruling"],
+    turn: Turn,
+  ): VoteReport | undefined {
     // It may have promised the whole already.
     if (!parts || this.#knows(txn)) return undefined;
-    const isNew = (part: TxnId) => this.evidenceOf(part).says === "unseen" && !this.#openParts.has(part);
+    const isNew = (part: TxnId) => this.evidenceOf(part, turn).says === "unseen" && !this.#openParts.has(part);
     if (rule === "always" && parts.every((part) => isNew(part.txn))) return undefined;
     return { kind: "vote", protocol, txn, attempt, vote: "no", why: { ...REPEATED, node: this.#actor.self } };
   }

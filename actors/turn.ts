@@ -36,6 +36,8 @@ export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "setting
   Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">> & {
     /** FORGET2. The coordinator asks no replica before it forgets, because a participant up to 0.9.0 would drop that envelope. */
     forgetsAlone?: boolean | undefined;
+    /** BACK1 to BACK3. It is off for the model checker, where no time passes, and in recordings up to 0.10.0. */
+    backsOff?: boolean | undefined;
   };
 
 /** How many changes to look at together. */

@@ -246,6 +246,8 @@ export class Membership {
   }
 
   #retry(local: LocalTransactions, env: Env): Output {
+    // BACK3. Each repetition can be a page of rows, and the end of a copy holds all writes. The newcomer asks again when it runs.
+    if (this.#sponsor && !local.mayRepeat(this.#sponsor.newcomer)) this.#dismiss();
     if (!this.#sponsor) {
       this.#alarmAt = undefined;
       return this.#sponsorNext(local, env);

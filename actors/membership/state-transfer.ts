@@ -44,6 +44,8 @@ export type LocalTransactions = {
   horizon(): Horizon;
   /** Notes how transactions ended that are not known here. */
   adopt(ends: Ends): Output;
+  /** BACK3. Counts a repeated message. Returns false if that node has answered none of the last ones. */
+  mayRepeat(node: NodeId): boolean;
   /** Begins a transaction as if a client had asked. */
   begin(begin: Begin): Output;
 };

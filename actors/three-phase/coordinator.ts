@@ -14,7 +14,7 @@ import { isTimed, stamped } from "../data/timestamps.js";
 import { isAsked } from "../data/validator.js";
 import { objectionToDeciding } from "../disk-space.js";
 import type { Ask, Begin, PrecommitAck, Prepare, VoteReport } from "../message.js";
-import { type Env, forcing, mayHaveRunBefore, type Outgoing } from "../protocol.js";
+import { type Env, forcing, mayHaveRunBefore, type Outgoing, withClient } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { NodeId, TransactionStatus, Why } from "../transaction.js";
 import { castBallot, meetsExpiry, readLocksOf } from "../vote.js";
@@ -185,7 +185,7 @@ function onRepeatedBegin(state: ProcessState, client: Client, print: number, env
   if (state.fingerprint !== print && state.fingerprint !== UNKNOWN) {
     return still(state, report(state, client, { code: "id-reused", node: env.self }));
   }
-  if (stage(state) === "open") return still({ ...state, clients: [...state.clients, client] });
+  if (stage(state) === "open") return still({ ...state, clients: withClient(state.clients, client) });
   return still(state, report(state, client));
 }
 

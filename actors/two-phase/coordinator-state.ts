@@ -2,7 +2,7 @@
 
 import { fingerprint } from "../data/hash.js";
 import type { Begin, Claim, Decide, Message } from "../message.js";
-import { type Env, type Memory, type Outgoing, type Output, type Stage, still } from "../protocol.js";
+import { type Env, type Memory, type Outgoing, type Output, type Stage, still, withClient } from "../protocol.js";
 import type { CoordinatorRecord } from "../record.js";
 import type { Address, Millis, NodeId, Outcome, Position, TransactionStatus, TxnId, Why } from "../transaction.js";
 
@@ -129,7 +129,7 @@ export function begun(state: CoordinatorState, client: Client, begin: Begin, env
 export function joined(state: CoordinatorState, client: Client, begin: Begin): CoordinatorState | undefined {
   const print = fingerprint(begin.operations, begin.checks);
   if (state.fingerprint !== print && state.fingerprint !== UNKNOWN) return undefined;
-  return changed(state, { fingerprint: print, clients: [...state.clients, client] });
+  return changed(state, { fingerprint: print, clients: withClient(state.clients, client) });
 }
 
 /** Whether what stands at a replica was another request under the same id. */

@@ -13,7 +13,7 @@
 
 import { objectionToDeciding } from "../disk-space.js";
 import type { Ask, Begin, Inquire, Message, VoteReport } from "../message.js";
-import { type Env, type Event, mayHaveRunBefore, still, undecided } from "../protocol.js";
+import { type Env, type Event, mayHaveRunBefore, still, undecided, withClient } from "../protocol.js";
 import type { Append, Decided, Ended } from "../record.js";
 import type { Address, NodeId, Why } from "../transaction.js";
 import * as say from "./coordinator-state.js";
@@ -75,7 +75,7 @@ export class Coordinator {
 
   /** Answers how a transaction ended. With `settle`, an unseen one is aborted for good, so that the answer stays true. */
   protected onAsk(state: CoordinatorState, client: Client, { settle }: Ask, env: Env): Step {
-    const waiting = changed(state, { clients: [...state.clients, client] });
+    const waiting = changed(state, { clients: withClient(state.clients, client) });
     if (settle && state.phase === "working" && state.isHeld) return this.giveUp(waiting, say.NOT_LET, env);
     if (!settle || state.phase !== "blank" || state.memory !== "unseen") return still(state, say.report(state, client));
     const asked = changed(waiting, { attempt: env.epoch, at: env.date });

@@ -79,13 +79,15 @@ export function testifyOfThreePhase(witness: Recollection, node: NodeId, { clock
  */
 export function lackedCommit(
   node: Recollection,
-  history: History,
+  history: History & Pick<World, "read">,
   clock: Position,
   { above, newest }: Testimony,
 ): Commit | undefined {
   const open = openIn(node);
   const isMissing = (commit: Commit): boolean =>
-    commit === newest && node.evidenceOf(commit.txn).says === "unseen" && isInHistory(history, commit) === false;
+    commit === newest &&
+    node.evidenceOf(commit.txn, history).says === "unseen" &&
+    isInHistory(history, commit) === false;
   return [above, newest].find(
     (commit) => commit !== undefined && !open.has(commit.txn) && (commit.position > clock || isMissing(commit)),
   );
@@ -109,7 +111,7 @@ export function lackedInDoubt(
 
 /** Whether the node would rule this transaction out, if a process in doubt asked for it. */
 function hasNeverSeen(node: Recollection, data: Pick<World, "read">, txn: TxnId): boolean {
-  const { says } = node.evidenceOf(txn);
+  const { says } = node.evidenceOf(txn, data);
   return says === "unseen" || (says === "forgotten" && !isTimeOrdered(txn) && isNeverForgotten(txn, data));
 }
 

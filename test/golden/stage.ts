@@ -116,6 +116,7 @@ export class Stage {
       register: this.#isStore ? undefined : this.#entries && REGISTER,
       judge: this.#isStore ? REGISTER : "client",
       roles: this.#roles,
+      backsOff: true,
     });
     for (const record of storage.replay()) core.replay(record);
     const clock = new StageClock(() => this.#now);

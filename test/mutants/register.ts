@@ -62,7 +62,7 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: "runtime/nodes/transport/register-link.js",
-        find: "{ key: mark, changed: this.#mark },",
+        find: "{ key: mark, changed },",
         put: "",
       },
     ],

@@ -16,6 +16,7 @@ import {
   orderedAbort,
   still,
   undecided,
+  withClient,
 } from "../../protocol.js";
 import { aboveLostProposal } from "../../reads/positions.js";
 import type { Address, NodeId, Position, Why } from "../../transaction.js";
@@ -66,7 +67,7 @@ export class SettlingCoordinator extends CarefulCoordinator {
     if (!ask.gaveUp || !isOpen) return super.onAsk(state, client, ask, env);
     const lack = objectionToDeciding(env);
     if (lack) return still(state, say.refused(state, client, lack, env));
-    const waiting = changed(state, { clients: [...clients, client] });
+    const waiting = changed(state, { clients: withClient(clients, client) });
     // VOTE12. An earlier epoch may have committed the transaction, on a disk that has gone back in time since.
     if (ask.epoch !== undefined && ask.epoch !== env.epoch)
       return phase === "gathering" ? still(waiting) : this.askAgain(this.asking(waiting, env), ask.gaveUp, env);

@@ -4,7 +4,7 @@
  */
 
 import type { Ask, Begin, Decide, Message } from "../../message.js";
-import { type Env, still } from "../../protocol.js";
+import { type Env, still, withClient } from "../../protocol.js";
 import type { Address, NodeId, Why } from "../../transaction.js";
 import { abort, Coordinator } from "../coordinator.js";
 import * as say from "../coordinator-state.js";
@@ -30,7 +30,7 @@ export abstract class CarefulCoordinator extends Coordinator {
   /** An answer that was given before a crash stays true: the client waits for it. */
   protected override onAsk(state: CoordinatorState, client: Client, ask: Ask, env: Env): Step {
     if (!isAsking(state)) return super.onAsk(state, client, ask, env);
-    return still(changed(state, { clients: [...state.clients, client] }));
+    return still(changed(state, { clients: withClient(state.clients, client) }));
   }
 
   protected override onPeerUp(state: CoordinatorState, node: NodeId, env: Env): Step {

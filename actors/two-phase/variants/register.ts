@@ -7,7 +7,7 @@
  */
 
 import type { Ask, Claim, Decide, Message, Prepare } from "../../message.js";
-import { decisionFrom, type Env, type Outgoing, still, undecided } from "../../protocol.js";
+import { decisionFrom, type Env, type Outgoing, still, undecided, withClient } from "../../protocol.js";
 import type { Claimed } from "../../record.js";
 import type { Address, NodeId, Why } from "../../transaction.js";
 import { abort, Coordinator, decide } from "../coordinator.js";
@@ -38,7 +38,7 @@ export class ClaimingCoordinator extends Coordinator {
 
   protected override onAsk(state: CoordinatorState, client: Client, ask: Ask, env: Env): leading.Step {
     if (state.phase !== "asking") return super.onAsk(state, client, ask, env);
-    return still(changed(state, { clients: [...state.clients, client] }));
+    return still(changed(state, { clients: withClient(state.clients, client) }));
   }
 
   /** REG1. The wish to commit is durable before the register is asked, so that it is asked again after a crash. */

@@ -118,7 +118,8 @@ export class Actor {
       },
     });
     const { epoch, reach } = storage;
-    const core = new Node({ self: this.self, ...members, founders, register, judge, epoch, reach, settings });
+    const options = { founders, register, judge, epoch, reach, settings, backsOff: true };
+    const core = new Node({ self: this.self, ...members, ...options });
     const records: LogRecord[] = [...storage.replay()];
     const writes = storage.scan({}, EVERYTHING).map(({ key, stored }) => ({ key, ...stored }));
     durable(this.self, this.#unconfirmed(records), storage);

@@ -2,12 +2,14 @@
 
 import { Broken } from "../../../actors/protocol.js";
 import type { Address, Millis, ProtocolName } from "../../../actors/transaction.js";
+import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { Seen } from "../traces.js";
 import { ContentsWatch } from "./checks/contents.js";
 import { Evidence } from "./checks/evidence.js";
 import { judge, type Violation } from "./checks/judge.js";
+import { Repetitions } from "./checks/repetitions.js";
 import { SimulatedClient } from "./client.js";
 import { SimulatedCluster } from "./cluster.js";
 import { SimulatedServer } from "./connections.js";
@@ -79,6 +81,7 @@ class Simulation {
   readonly #operator: Operator;
   readonly #auditor: Auditor | undefined;
   readonly #contents = new ContentsWatch();
+  readonly #repetitions: Repetitions;
   readonly #broken: Violation[] = [];
 
   constructor(plan: Plan, trace: ((line: string) => void) | undefined, seen: Seen | undefined) {
@@ -87,6 +90,9 @@ class Simulation {
     this.#history = new History({ copies: plan.weather.copies > 0, rerunsAborted });
     this.#server = new SimulatedServer(this.#history);
     this.#evidence = new Evidence(plan.replicas, plan.membership);
+    const isWatched = (target: Address) =>
+      target === REGISTER ? plan.register === true : this.#cluster.nodes.includes(target);
+    this.#repetitions = new Repetitions(plan.settings.resendAfterMs, isWatched);
     const chances = { world: new Random(plan.seed, "world"), losses: new Random(plan.seed, "losses") };
     const hasUploads = plan.clients.some(({ requests }) => requests.some((request) => "uploads" in request));
     const lookAt = (node: Address) => hasUploads && this.#lookAt(node);
@@ -105,6 +111,7 @@ class Simulation {
       },
       started: (node) => {
         this.#restore.started(node);
+        this.#repetitions.started(node);
         lookAt(node);
       },
       broken: (node, error) => this.#onBroken(node, error),
@@ -236,7 +243,10 @@ class Simulation {
       );
   }
 
-  #checkInvariants({ node, records }: JournalLine): void {
+  #checkInvariants(line: JournalLine): void {
+    const { node, records } = line;
+    const repeated = this.#repetitions.check(line);
+    if (repeated) this.#break(repeated, "bounded traffic");
     const changed = records.flatMap(({ record }) => ("txn" in record ? [record.txn] : []));
     // Locks and positions follow from the records, so a turn without any leaves them as they were.
     if (changed.length === 0 || !this.#cluster.nodes.includes(node)) return;

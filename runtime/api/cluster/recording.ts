@@ -49,6 +49,7 @@ export type Standpoint = {
     wasAlone?: boolean | undefined;
     floor?: number | undefined;
     forgetsAlone?: boolean | undefined;
+    backsOff?: boolean | undefined;
   };
   /** The state of its core that its log does not have; only when it was running already. */
   core?: NodeSnapshot;

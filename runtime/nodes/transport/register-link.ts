@@ -15,6 +15,7 @@ import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import { REGISTER, standing } from "../../../actors/two-phase/variants/register.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { Semaphore } from "../../async/semaphore.js";
 import { type Answer, EtcdClient, type TransactionOfEtcd } from "../../network/etcd/client.js";
 import { messageOf } from "../../support/thrown-values.js";
 import type { RegisterPlace } from "../node-spec.js";
@@ -34,6 +35,8 @@ type RegisterLinkOptions = {
 const SWEEP_MS = 5000;
 const REMOVED_AT_ONCE = 100;
 const LISTED_AT_ONCE = 500;
+/** After an outage, every replica claims every open transaction. So many connections would keep etcd from answering the coordinator. */
+const PARTICIPANT_CONCURRENCY = 16;
 const TELL_EVERY_MS = 30_000;
 
 const FIELDS: Fields<Omit<Entry, "why">> = {
@@ -72,6 +75,7 @@ export class RegisterLink implements Transport {
   readonly #successors: { key: string; end: string }[];
   /** Transactions with a claim under way. */
   readonly #asked = new Set<TxnId>();
+  readonly #participantClaims = new Semaphore(PARTICIPANT_CONCURRENCY);
   readonly #released = new Set<TxnId>();
   readonly #sweeping: NodeJS.Timeout;
   /** The revision at which the mark was changed last, as far as this node knows. */
@@ -112,9 +116,10 @@ export class RegisterLink implements Transport {
     const { txn } = claim;
     if (this.#asked.has(txn)) return;
     this.#asked.add(txn);
-    await this.#try(async () => {
-      this.#answer(await this.#ask(claim));
-    });
+    // REG5. A claim that waits keeps this mark, so it writes nothing if its entry is deleted meanwhile.
+    const mark = this.#mark;
+    const ask = (): Promise<void> => this.#try(async () => this.#answer(await this.#ask(claim, mark)));
+    await (claim.role === undefined ? this.#participantClaims.run(ask) : ask());
     this.#asked.delete(txn);
   }
 
@@ -132,16 +137,16 @@ export class RegisterLink implements Transport {
   }
 
   /** REG2. */
-  async #ask(claim: Claim): Promise<Message> {
+  async #ask(claim: Claim, markAtSend: number): Promise<Message> {
     const { cluster } = this.#options;
     const [key, mark] = [entriesOf(cluster) + claim.txn, markOf(cluster)];
     const { attempt, coordinator, outcome, position, why } = claim;
     const entry: Entry = { attempt, coordinator, outcome, ...(position && { position }), ...(why && { why }) };
-    for (;;) {
+    for (let changed = markAtSend; ; changed = this.#mark) {
       const { held, found } = await this.#unlessReplaced({
         if: [
           { key, created: 0 },
-          { key: mark, changed: this.#mark },
+          { key: mark, changed },
           { key: mark, value: cluster },
         ],
         do: [{ put: key, value: JSON.stringify(entry) }],

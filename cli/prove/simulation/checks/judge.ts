@@ -33,6 +33,7 @@ export type PromiseName =
   | "contents of files"
   | "changes in order"
   | "termination"
+  | "bounded traffic"
   | "restored disks are found"
   | "no healthy node is accused"
   | "no broken assumption";
