@@ -178,6 +178,11 @@ export class RemoteControl {
     return Math.max(beganAt, endedAt);
   }
 
+  /** A number that changes while the node reads its storage. */
+  get work(): number {
+    return this.#flushSign?.read().work ?? 0;
+  }
+
   get hasExited(): boolean {
     return this.#exit !== undefined;
   }

@@ -15,13 +15,14 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
   try {
     const meter = new NodeMeter(spec.self, host.flushSign, (entry) => host.notify({ notice: "log", entry }));
     const storage = host.openStorage(spec);
+    meter.progress.watch(storage);
     const { self, coordinators, replicas, founders, settings, validator } = spec;
     const nodes = [...new Set([...coordinators, ...replicas])];
     const { epoch, reach } = storage;
     const register = spec.register && REGISTER;
     const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
     const { wasAlone, floor, forgetsAlone } = spec;
-    const core = new TimedNode({ ...options, wasAlone, floor, forgetsAlone }, meter.phases);
+    const core = new TimedNode({ ...options, wasAlone, floor, forgetsAlone, backsOff: true }, meter.phases);
     const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
     const logTail = new LogTail();
     let records = 0;

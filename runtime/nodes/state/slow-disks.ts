@@ -62,8 +62,10 @@ export class Flushes {
 
 /** When the last flush began and ended; 0 when there was none. */
 export type LastFlush = { beganAt: Millis; endedAt: Millis };
+/** `work` is the latest mark of `progress.ts`. */
+type Sign = LastFlush & { work?: number };
 
-const BYTES = 16;
+const BYTES = 24;
 
 /** The node's end of the sign: memory that a thread shares with its supervisor, or the file that a process inherits. */
 export class FlushSign {
@@ -83,6 +85,10 @@ export class FlushSign {
     this.#note(1, at);
   }
 
+  worked(mark: number): void {
+    this.#note(2, mark);
+  }
+
   #note(index: number, at: Millis): void {
     this.#instants[index] = at;
     if (this.#file !== undefined) writeSync(this.#file, this.#instants, 0, BYTES, 0);
@@ -93,7 +99,7 @@ export class FlushSign {
 export class SharedSignReader {
   readonly shared = new SharedArrayBuffer(BYTES);
 
-  read(): LastFlush {
+  read(): Sign {
     return flushIn(new Float64Array(this.shared));
   }
 }
@@ -111,8 +117,8 @@ export class FlushSignReader {
     this.file = tryOr(undefined, () => namelessFile(MEMORY)) ?? namelessFile(temporaryFolder());
   }
 
-  read(): LastFlush {
-    const instants = new Float64Array(2);
+  read(): Sign {
+    const instants = new Float64Array(3);
     if (this.#isOpen) readSync(this.file, instants, 0, BYTES, 0);
     return flushIn(instants);
   }
@@ -137,8 +143,8 @@ function namelessFile(folder: string): number {
   return file;
 }
 
-function flushIn([beganAt = 0, endedAt = 0]: Float64Array): LastFlush {
-  return { beganAt, endedAt };
+function flushIn([beganAt = 0, endedAt = 0, work = 0]: Float64Array): Sign {
+  return { beganAt, endedAt, work };
 }
 
 /** A shorter flush is not slow: it is no reason not to answer, and changes no time-out. */

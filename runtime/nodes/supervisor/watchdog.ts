@@ -2,14 +2,17 @@
 
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import type { Host } from "../hosts/host.js";
+import { SENDING } from "../state/progress.js";
 import { HUNG_MS } from "../state/slow-disks.js";
 import { type Clock, callIfUp, isRunning, REAL_CLOCK, type Running } from "./child.js";
 import type { Supervisor } from "./supervisor.js";
 
 const CHECK_EVERY_MS = 200;
+/** An endless loop can read rows too, so work excuses a node for only so many times the watchdog's limit. */
+const WORK_FACTOR = 100;
 
-/** `flushedAt` is the node's latest flush at the previous check. */
-type Silence = { ms: Millis; isAsked: boolean; flushedAt: Millis };
+/** `flushedAt` and `work` are what the node showed at the previous check. `workedMs` is the part of its silence that work has excused. */
+type Silence = { ms: Millis; workedMs: Millis; isAsked: boolean; flushedAt: Millis; work: number };
 
 export class Watchdog {
   /** How often the watchdog has ended each node. */
@@ -45,17 +48,22 @@ export class Watchdog {
     const { host, spec } = child;
     // Nothing here can end a node on another machine. That node counts as down when its connection times out.
     if (host.kind === "machine") return;
-    const { flushedAt } = host.control;
-    const silence = this.#silences.get(host) ?? { ms: 0, isAsked: false, flushedAt: Number.NaN };
+    const { flushedAt, work } = host.control;
+    const silence = this.#silences.get(host) ?? { ms: 0, workedMs: 0, isAsked: false, flushedAt: Number.NaN, work };
     this.#silences.set(host, silence);
     const isExcused = flushedAt !== silence.flushedAt || spec.step !== undefined || this.#isPaused(host);
-    silence.ms = isExcused ? 0 : silence.ms + passedMs;
-    silence.flushedAt = flushedAt;
+    const isWorking = work === SENDING ? !host.isStopped?.() : work !== silence.work;
+    if (isExcused) silence.ms = silence.workedMs = 0;
+    else if (isWorking && silence.workedMs < WORK_FACTOR * limitMs) {
+      silence.workedMs += silence.ms + passedMs;
+      silence.ms = 0;
+    } else silence.ms += passedMs;
+    Object.assign(silence, { flushedAt, work });
     if (silence.ms < limitMs) return this.#ask(child, silence);
     // As in the status, a flush counts as slow until it has lasted for `HUNG_MS`.
     const excuse = host.isStopped?.() ? undefined : host.control.excuse;
     if (excuse !== undefined && silence.ms < HUNG_MS) return;
-    const why = excuse ?? `it has not responded for ${(silence.ms / 1000).toFixed(1)} s`;
+    const why = excuse ?? `it has not responded for ${((silence.ms + silence.workedMs) / 1000).toFixed(1)} s`;
     if (this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`))
       this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);
   }
@@ -64,6 +72,7 @@ export class Watchdog {
   #ask(child: Running, silence: Silence): void {
     if (silence.isAsked) return;
     silence.isAsked = true;
-    void callIfUp(child, (control) => control.ping().finally(() => Object.assign(silence, { ms: 0, isAsked: false })));
+    const answered = (): Silence => Object.assign(silence, { ms: 0, workedMs: 0, isAsked: false });
+    void callIfUp(child, (control) => control.ping().finally(answered));
   }
 }

@@ -5,6 +5,7 @@ import { Agenda } from "../../../../cli/prove/simulation/agenda.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Host, HostEvents } from "../../../../runtime/nodes/hosts/host.js";
 import type { NodeSpec } from "../../../../runtime/nodes/node-spec.js";
+import { SENDING } from "../../../../runtime/nodes/state/progress.js";
 import { excuseOf } from "../../../../runtime/nodes/state/slow-disks.js";
 import { Supervisor } from "../../../../runtime/nodes/supervisor/supervisor.js";
 import { Watchdog } from "../../../../runtime/nodes/supervisor/watchdog.js";
@@ -25,6 +26,7 @@ class Scene {
   takesMs = { response: 0, replay: 0, end: 0 };
   isPaused = false;
   isStopped = false;
+  work = () => 0;
   launches = 0;
   kills = 0;
 
@@ -77,6 +79,9 @@ class Scene {
       call: (work: (node: object) => unknown) => Promise.resolve(work({ ping })),
       get flushedAt() {
         return Math.max(scene.flush.beganAt, scene.flush.endedAt);
+      },
+      get work() {
+        return scene.work();
       },
       get excuse() {
         return excuseOf(scene.flush, agenda.now + agenda.skippedMs);
@@ -141,6 +146,38 @@ t.test("a process that was stopped in a flush gets no extra time", async (t) => 
   Object.assign(scene, { isStopped: true, flush: { beganAt: scene.agenda.now, endedAt: 0 } });
   await scene.pass(LIMIT_MS + 201);
   t.match(scene.lives, [/it has not responded for 3\.0 s/]);
+});
+
+t.test("a node that reads rows is spared, but only for a hundred times the limit", async (t) => {
+  const scene = await Scene.begin();
+  scene.freeze();
+  scene.work = () => scene.agenda.now;
+  await scene.pass(100 * LIMIT_MS);
+  t.equal(scene.kills, 0);
+  await scene.pass(LIMIT_MS + 400);
+  t.match(scene.lives[0], /it has not responded for 30\d\.\d s/);
+});
+
+t.test("a node that has worked and then spins is ended at the limit", async (t) => {
+  const scene = await Scene.begin();
+  scene.freeze();
+  const workedUntil = scene.agenda.now + LONG_MS;
+  scene.work = () => Math.min(scene.agenda.now, workedUntil);
+  await scene.pass(LONG_MS + LIMIT_MS - 1);
+  t.equal(scene.kills, 0);
+  await scene.pass(400);
+  t.equal(scene.kills, 1);
+});
+
+t.test("a node that copies a large response is spared, unless its process was stopped", async (t) => {
+  const scene = await Scene.begin();
+  scene.freeze();
+  scene.work = () => SENDING;
+  await scene.pass(LONG_MS);
+  t.equal(scene.kills, 0);
+  scene.isStopped = true;
+  await scene.pass(LIMIT_MS + 400);
+  t.equal(scene.kills, 1);
 });
 
 const SPARED: Record<string, (scene: Scene) => unknown> = {
