@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { OutcomeReport, Page, Values } from "../../actors/message.js";
 import type { NodeId, Position, Stored, TransactionStatus, TxnId } from "../../actors/transaction.js";
 import { ERRORS } from "../api/error-codes.js";
-import { AyesError, asAyesError } from "../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { OutcomeAnswer, Result } from "../api/operations.js";
 import { passId } from "./ids.js";
 import { positionText } from "./positions.js";
@@ -22,14 +22,9 @@ export type ReadAnswer = {
  * Refuses a transaction after one round of the event loop: a program that tries again at once, in a loop, would
  * otherwise never hear that a node is back.
  */
-export async function notBegun(
-  txn: TxnId,
-  code: "overloaded" | "unavailable" | "changing",
-  node?: NodeId,
-): Promise<Result> {
+export async function notBegun(txn: TxnId, why: Why): Promise<Result> {
   await setImmediate();
-  const down = node === undefined ? {} : { node, detail: `coordinator ${node} is down` };
-  return { outcome: "unknown", txn, why: { code, ...down } };
+  return { outcome: "unknown", txn, why };
 }
 
 /**

@@ -9,6 +9,7 @@ import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate } from "node:tls";
 import { type Fields, isNumber, isOne, isText, optional, record } from "../../actors/data/shape.js";
+import type { Envelope } from "../../actors/message.js";
 import type { Millis, NodeId } from "../../actors/transaction.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
@@ -19,6 +20,7 @@ import { VERSION as RELEASE } from "../support/version.js";
 import { endpointOf } from "../validation/machine-addresses.js";
 import { type CertificateFailure, failureOf, ownFailure, rejectionOf } from "./certificate-failures.js";
 import type { Certificates } from "./certificates.js";
+import { CONGESTED_BYTES, withoutReadResults } from "./congestion.js";
 import { encodeFrame, FrameReader } from "./frames.js";
 
 /** Where a machine listens for lines, by the header `upgrade`. */
@@ -48,8 +50,6 @@ const isRefusal = record<Refusal>({
   refused: record<Refusal["refused"]>({ code: isText, message: isText, outdated: optional(isOne("log", "members")) }),
 }) as (frame: unknown) => frame is Refusal;
 
-/** Frames that wait for a machine that does not read. Beyond it, they are lost. */
-const BACKLOG_BYTES = 64 * 1024 * 1024;
 const TICK_MS = 1000;
 /** After so many ticks without a word a line is lost. Ticks are counted, so that a busy machine does not blame the other. */
 const QUIET_TICKS = 5;
@@ -101,7 +101,13 @@ export class Line {
   }
 
   send(frame: unknown): void {
-    if (this.#socket.writable && this.#socket.writableLength < BACKLOG_BYTES) this.#socket.write(encodeFrame(frame));
+    if (this.#socket.writable && this.#socket.writableLength < CONGESTED_BYTES) this.#socket.write(encodeFrame(frame));
+  }
+
+  /** Unlike other frames, the messages of the protocols are also sent over a congested line. */
+  sendEnvelope(whole: Envelope): void {
+    const envelope = this.#socket.writableLength < CONGESTED_BYTES ? whole : withoutReadResults(whole);
+    if (this.#socket.writable) this.#socket.write(encodeFrame({ envelope }));
   }
 
   /** Resolves with true if the other end still had the connection open after this call, and with false if it is lost. */

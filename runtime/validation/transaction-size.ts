@@ -1,12 +1,12 @@
 /** Adds up the size of a transaction entry by entry, so that one beyond the limit is refused before all of it is in memory. */
 
 import { payloadOf } from "../../actors/data/operations.js";
-import type { Check, ClientOperation } from "../../actors/transaction.js";
+import type { Check, Operation } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import { inUnits } from "../support/text.js";
 
-type Entry = ClientOperation | Check;
+type Entry = Operation | Check;
 
 export class TransactionSize {
   #bytes = 0;
@@ -26,6 +26,10 @@ export class TransactionSize {
     this.#bytes = bytes;
     this.#operations = operations;
   }
+}
+
+export function bytesOfEntries(entries: readonly Entry[]): number {
+  return entries.reduce((sum, entry) => sum + bytesOf(entry), 0);
 }
 
 function operationsIn(entry: Entry | undefined): number {

@@ -173,10 +173,25 @@ t.test("sockets: a peer that does not read costs bounded memory", onUnix, async 
   const value = "x".repeat(1024 * 1024);
   const before = process.memoryUsage().rss;
   for (let seq = 0; seq < 200; seq += 1) {
-    sender.send(envelope("n1", "deaf", seq, [{ kind: "ack", txn: value }]));
+    const values = [{ value, version: "t1" }];
+    sender.send(envelope("n1", "deaf", seq, [{ kind: "values", request: seq, values, waited: false, position: 1 }]));
     if (seq % 20 === 0) await sleep(1);
   }
-  t.ok(process.memoryUsage().rss - before < 160 * 1024 * 1024, "what is beyond the limit is lost");
+  t.ok(process.memoryUsage().rss - before < 160 * 1024 * 1024, "the results of reads beyond the limit are lost");
+});
+
+t.test("sockets: a peer that reads late gets every message of the protocols, in order", onUnix, async (t) => {
+  const { join } = sockets(t, temporaryFolder(t));
+  const seen: number[] = [];
+  await join("n2", ({ seq, bodies }) => seen.push(...bodies.map(() => seq)));
+  const sender = await join("n1", () => undefined);
+  const txn = "x".repeat(1024 * 1024);
+  // The peer is in this thread, so it reads nothing before the loop ends.
+  const sent = Array.from({ length: 80 }, (_, seq) => seq);
+  for (const seq of sent) sender.send(envelope("n1", "n2", seq, [{ kind: "ack", txn }]));
+  sender.send(envelope("n1", "n2", 80, [{ kind: "ack", txn: "last" }]));
+  await until("the last one has arrived", () => seen.includes(80));
+  t.same(seen, [...sent, 80]);
 });
 
 t.test("sockets: a folder of sockets of a program that was killed is taken over", onUnix, async (t) => {

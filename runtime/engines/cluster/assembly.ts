@@ -150,7 +150,8 @@ export class Assembly {
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
     this.#watchdog = new Watchdog(supervisor, (host) => this.faults.isPaused(host));
-    this.metrics = new Metrics(supervisor, this.tally, this.#commits.counter.phases, this.#stores, this.#watchdog);
+    const [{ phases }, { backlogs }] = [this.#commits.counter, this.router];
+    this.metrics = new Metrics(supervisor, this.tally, phases, this.#stores, this.#watchdog, backlogs);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);

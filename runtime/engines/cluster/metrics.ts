@@ -13,6 +13,7 @@ import { STORE_METRICS } from "../../participants/recovery/metrics.js";
 import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
 import type { VoteCounter } from "./commit/vote-counter.js";
+import type { Backlogs } from "./routing/backlogs.js";
 
 export type ClusterSeen = {
   status: Status;
@@ -52,7 +53,12 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
 ];
 
 /** A node with its figures; none if it does not answer. */
-export type NodeSeen = { node: NodeStatus; measured: Measured | undefined; watchdogRestarts?: number | undefined };
+export type NodeSeen = {
+  node: NodeStatus;
+  measured: Measured | undefined;
+  watchdogRestarts?: number | undefined;
+  backlogBytes?: number | undefined;
+};
 
 const STATES: readonly NodeState[] = ["starting", "catching-up", "up", "silent", "down", "held", "gave-up", "stopped"];
 
@@ -78,6 +84,12 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
     help: "Times that the watchdog has ended a node because it did not respond, since the cluster was opened.",
     type: "counter",
     samples: (seen) => seen.map(({ node, watchdogRestarts: value = 0 }) => ({ labels: { node: node.id }, value })),
+  },
+  {
+    name: "ayes_node_backlog_bytes",
+    help: "Bytes of writes that a node has not confirmed yet. A healthy node confirms every 8 MiB. At 32 MiB, new writes wait.",
+    type: "gauge",
+    samples: (seen) => seen.map(({ node, backlogBytes: value = 0 }) => ({ labels: { node: node.id }, value })),
   },
   {
     name: "ayes_flush_duration_seconds",
@@ -182,6 +194,7 @@ export class Metrics {
   readonly #lateness = new EventLoopDelay();
   readonly #counted: VoteCounter["phases"];
   readonly #watchdog: Watchdog | undefined;
+  readonly #backlogs: Backlogs | undefined;
 
   constructor(
     supervisor: Pick<Supervisor, "host">,
@@ -189,7 +202,9 @@ export class Metrics {
     counted: VoteCounter["phases"],
     stores = new StoreReports(),
     watchdog?: Watchdog,
+    backlogs?: Backlogs,
   ) {
+    this.#backlogs = backlogs;
     this.#watchdog = watchdog;
     this.#counted = counted;
     this.#stores = stores;
@@ -234,7 +249,8 @@ export class Metrics {
     const host = node.details && this.#supervisor.host(node.id);
     const measured = await host?.control.call((control) => control.measured()).catch(() => undefined);
     const watchdogRestarts = this.#watchdog?.restarts.get(node.id);
-    return { node, measured: measured && this.#withCounted(node.id, measured), watchdogRestarts };
+    const backlogBytes = this.#backlogs?.bytes(node.id);
+    return { node, measured: measured && this.#withCounted(node.id, measured), watchdogRestarts, backlogBytes };
   }
 
   /** VOTE1. Adds the transactions on which this program has counted the votes itself. */

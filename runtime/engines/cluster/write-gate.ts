@@ -77,12 +77,12 @@ export class WriteGate implements RouterListener {
       const hasVotes = asksFor === "commit" && this.#voted.delete(txn);
       const passing = barrier.pass(deadline, hasVotes);
       isInside = passing === true || (await passing);
-      if (!isInside) return await notBegun(txn, "changing");
+      if (!isInside) return await notBegun(txn, { code: "changing" });
       if (asksFor === "votes") this.#voted.add(txn);
 
       // 5. The nodes have room. A transaction with databases skips this wait: it holds locks there, and their pools limit its kind.
       if (hasVotes || asksFor === "votes" || write.decider !== undefined) return await this.#send(write);
-      const refuse = (): Promise<Result> => notBegun(txn, "overloaded");
+      const refuse = (): Promise<Result> => notBegun(txn, { code: "overloaded" });
       return await this.admission.run(deadline, { send: () => this.#send(write), refuse, isServed });
     } finally {
       if (asksFor === "votes") this.#voted.delete(txn);
@@ -96,7 +96,7 @@ export class WriteGate implements RouterListener {
     if (write.asksFor === "commit") this.#options.onBegin();
     ballots.begin(write.txn);
     try {
-      // 6. Additions to one key wait for each other, and commit as a batch.
+      // 6. Additions to one key wait for each other, and commit as a batch. 7. The dispatcher waits for a node whose backlog is full.
       return await this.#additions.run(write);
     } finally {
       ballots.end(write.txn);

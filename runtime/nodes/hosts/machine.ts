@@ -174,8 +174,8 @@ class DistantHost implements Host {
     const { tellDelayMs } = this.#distance;
     const [decisions, rest] =
       tellDelayMs > 0 ? partedBy(envelope, ({ kind }) => kind === "decide") : [undefined, envelope];
-    if (rest) this.#line?.send({ envelope: rest });
-    if (decisions) setTimeout(() => this.#line?.send({ envelope: decisions }), tellDelayMs).unref();
+    if (rest) this.#line?.sendEnvelope(rest);
+    if (decisions) setTimeout(() => this.#line?.sendEnvelope(decisions), tellDelayMs).unref();
   }
 
   /** A vote that has come counts, also when its node has ended since. */

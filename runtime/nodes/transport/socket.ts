@@ -10,6 +10,7 @@ import { type Fields, isCount, isOne, isText, record } from "../../../actors/dat
 import type { Envelope } from "../../../actors/message.js";
 import type { Address } from "../../../actors/transaction.js";
 import { isOutOfSpace, memoryFolder, removeSync, socketPath } from "../../../storage/system.js";
+import { CONGESTED_BYTES, withoutReadResults } from "../../network/congestion.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
 import { isDiskFull } from "../../support/thrown-values.js";
 import { isEnvelope } from "./message-shape.js";
@@ -26,8 +27,6 @@ export type SocketOptions = {
   detour?: string | undefined;
 };
 
-/** Limit for bytes that wait for a peer that does not read. Beyond it, envelopes are lost. */
-const BACKLOG_BYTES = 64 * 1024 * 1024;
 /** How often a transport checks that its socket still exists. */
 const CHECK_EVERY_MS = 1000;
 const TEMPORARY_PREFIX = "ayes-links-";
@@ -88,7 +87,7 @@ export class SocketTransport implements Transport {
   send(envelope: Envelope): void {
     if (this.#closed) return;
     const socket = this.#outgoing.get(envelope.target) ?? this.#dial(envelope.target);
-    if (socket && socket.writableLength < BACKLOG_BYTES) socket.write(encodeFrame(envelope));
+    socket?.write(encodeFrame(socket.writableLength < CONGESTED_BYTES ? envelope : withoutReadResults(envelope)));
   }
 
   close(): void {

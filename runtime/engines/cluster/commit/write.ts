@@ -53,8 +53,9 @@ export function countedOf({ txn, operations, checks, deadline, date, decider }: 
 
 /** The result of a write that this node cannot take now, or undefined if it can. */
 export function refusalAt({ router }: Client, { txn }: Write, node: NodeId): Promise<Result> | undefined {
-  if (!router.isUp(node)) return notBegun(txn, "unavailable", node);
-  return router.isFull(node) ? notBegun(txn, "overloaded") : undefined;
+  if (!router.isUp(node)) return notBegun(txn, { code: "unavailable", node, detail: `coordinator ${node} is down` });
+  const overload = router.overload(node);
+  return overload && notBegun(txn, overload);
 }
 
 /** The result for the caller. Without an `end`, `node` has not answered in time. */

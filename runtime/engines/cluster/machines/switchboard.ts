@@ -57,7 +57,7 @@ export class Switchboard {
     for (const address of addresses) {
       if (!host || this.#ports.has(address)) continue;
       const { port1: near, port2: far } = new MessageChannel();
-      hearFrom(near, (envelope) => this.#lines.get(address)?.send({ envelope }));
+      hearFrom(near, (envelope) => this.#lines.get(address)?.sendEnvelope(envelope));
       this.#ports.set(address, new PortSender(near));
       void host.control.link(address, far).catch(() => undefined);
     }

@@ -6,6 +6,7 @@
 import type { Message } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Transport } from "../../../nodes/transport/transport.js";
+import { Backlogs } from "./backlogs.js";
 
 export type OutboxOptions = { address: string; epoch: number; transport: Transport };
 
@@ -15,27 +16,37 @@ export type OutboxOptions = { address: string; epoch: number; transport: Transpo
  */
 const UNHEARD_MOST = 1000;
 const SILENT_LOOKS = 100;
-/** How often a deaf node still gets one question: its answer shows that it is back. */
-const PROBE_MS = 500;
+/** A read counts once more for so many keys, so that large reads reach the limit at about 32 MiB. */
+const KEYS_A_QUESTION = 32;
 
-type Unheard = { count: number; looks: number; probedAt: number };
+type Unheard = { count: number; looks: number };
 
 export class Outbox {
+  readonly backlogs = new Backlogs((node, probe) => this.#queue(node, probe));
   readonly #options: OutboxOptions;
   /** Questions to each node since its last message. */
   readonly #unheard = new Map<NodeId, Unheard>();
   #batches = new Map<NodeId, Message[]>();
   #seq = 0;
 
-  constructor(options: OutboxOptions) {
+  /** The nodes that get the writes of a `begin` for this leader. */
+  readonly #reached: (leader: NodeId) => readonly NodeId[];
+
+  constructor(options: OutboxOptions, reached: (leader: NodeId) => readonly NodeId[]) {
     this.#options = options;
+    this.#reached = reached;
   }
 
   post(node: NodeId, body: Message): void {
-    const unheard = this.#unheard.get(node) ?? { count: 0, looks: 0, probedAt: 0 };
-    unheard.count += 1;
-    if (unheard.count === 1) this.#unheard.set(node, unheard);
-    if (unheard.looks >= SILENT_LOOKS && !this.isDeaf(node)) unheard.probedAt = performance.now();
+    const unheard = this.#unheard.get(node) ?? { count: 0, looks: 0 };
+    if (unheard.count === 0) this.#unheard.set(node, unheard);
+    unheard.count += 1 + (body.kind === "read" ? Math.floor(body.keys.length / KEYS_A_QUESTION) : 0);
+    this.#queue(node, body);
+    if (body.kind === "prepare") this.backlogs.add([node], body);
+    else if (body.kind === "begin") this.backlogs.add(this.#reached(node), body);
+  }
+
+  #queue(node: NodeId, body: Message): void {
     if (this.#batches.size === 0) setImmediate(() => this.#flush());
     const batch = this.#batches.get(node);
     if (batch) batch.push(body);
@@ -49,13 +60,17 @@ export class Outbox {
 
   /** To be called every 50 ms. */
   look(): void {
-    for (const unheard of this.#unheard.values()) if (unheard.count >= UNHEARD_MOST) unheard.looks += 1;
+    for (const [node, unheard] of this.#unheard) {
+      if (unheard.count < UNHEARD_MOST) continue;
+      unheard.looks += 1;
+      // A node that runs answers a probe, although all its requests may be waiting.
+      if (unheard.looks === SILENT_LOOKS / 2) this.backlogs.probe(node);
+    }
   }
 
   /** Whether questions to this node had better be refused: they would only pile up. */
   isDeaf(node: NodeId): boolean {
-    const unheard = this.#unheard.get(node);
-    return unheard !== undefined && unheard.looks >= SILENT_LOOKS && performance.now() - unheard.probedAt < PROBE_MS;
+    return (this.#unheard.get(node)?.looks ?? 0) >= SILENT_LOOKS;
   }
 
   #flush(): void {

@@ -44,7 +44,8 @@ export class Reads {
   /** If the caller has named a replica, no other replica is asked. */
   async #ask(named: NodeId | undefined, request: ReplicaRequest): Promise<{ answer: Answer; source: NodeId }> {
     const node = this.#choose(named);
-    if (this.#router.isFull(node)) throw new AyesError("overloaded");
+    const overload = this.#router.overload(node);
+    if (overload) throw new AyesError("overloaded", overload.detail, overload.node === undefined ? {} : { node });
     const exchange = this.#router.exchange(request.deadlineMs);
     const asked = new Set([node]);
     try {
@@ -66,7 +67,7 @@ export class Reads {
     // Silence is normal for a replica that waits for changes.
     if (request.kind === "read") for (const replica of asked) this.#router.responders.avoid(replica);
     const [other] = this.#router.liveReplicas(asked);
-    if (other === undefined || this.#router.isFull(other)) return;
+    if (other === undefined || this.#router.overload(other)) return;
     asked.add(other);
     exchange.send(other, request);
   }

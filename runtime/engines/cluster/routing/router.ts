@@ -3,14 +3,16 @@
  * are up. `reads.ts`, `outcomes.ts` and the files in `../commit/` decide what to send.
  */
 
-import type { Envelope, Message } from "../../../../actors/message.js";
+import type { Envelope, Message, OutcomeReport } from "../../../../actors/message.js";
 import type { Millis, NodeId, Position } from "../../../../actors/transaction.js";
 import type { Shape } from "../../../api/cluster/shape.js";
+import type { Why } from "../../../api/errors.js";
 import { positionOf } from "../../../encoding/results.js";
 import type { Clock } from "../../../nodes/clock.js";
 import { DiskLag } from "../../../nodes/state/slow-disks.js";
 import type { Transport } from "../../../nodes/transport/transport.js";
 import type { ExpiryClock } from "../expiry/clock.js";
+import type { Backlogs } from "./backlogs.js";
 import { Coordinators } from "./coordinators.js";
 import { type Exchange, Exchanges } from "./exchanges.js";
 import { Outbox, Responders } from "./outbox.js";
@@ -52,21 +54,29 @@ export class Router {
   readonly coordinators: Coordinators;
   readonly responders = new Responders();
   readonly diskLag = new DiskLag();
+  readonly backlogs: Backlogs;
   /** The latest position of a commit that a client knows of. */
   acknowledged: Position = 0;
   readonly #up = new Set<NodeId>();
   readonly #epochs = new Map<NodeId, number>();
+  /** The in-sync replicas whose missing vote has aborted a write since their last message. */
+  readonly #missed = new Set<NodeId>();
   readonly #outbox: Outbox;
   readonly #exchanges: Exchanges;
   readonly #listeners: RouterListener[] = [];
   readonly #sweeper: NodeJS.Timeout;
+  #sweptAt: Millis = 0;
 
   constructor(options: RouterOptions) {
     this.members = options.members;
     this.clock = options.clock;
     this.expiryClock = options.expiryClock;
     this.coordinators = new Coordinators(options.members, (node) => this.#up.has(node));
-    this.#outbox = new Outbox(options);
+    this.#outbox = new Outbox(options, (leader) => [
+      leader,
+      ...this.members.replicas.filter((node) => node !== leader && this.#up.has(node)),
+    ]);
+    this.backlogs = this.#outbox.backlogs;
     this.#exchanges = new Exchanges(this.#outbox, this.responders);
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
@@ -96,12 +106,20 @@ export class Router {
 
   /** Whether a node is up and has not stopped answering. */
   isReady(node: NodeId): boolean {
-    return this.#up.has(node) && !this.#outbox.isDeaf(node);
+    return this.#up.has(node) && !this.#outbox.isDeaf(node) && !this.backlogs.full.has(node);
   }
 
-  /** Whether a request to this node must be refused, because it would only wait behind many others. */
-  isFull(node: NodeId): boolean {
-    return this.waiting >= LIMIT || this.#outbox.isDeaf(node);
+  /** Why a request to this node must be refused: it would only wait behind many others. */
+  overload(node: NodeId): Why | undefined {
+    if (this.#outbox.isDeaf(node)) return { code: "overloaded", node, detail: `${node} is not responding` };
+    return this.waiting >= LIMIT ? { code: "overloaded" } : undefined;
+  }
+
+  /** A node whose full backlog a write must wait for. In-sync replicas commit without a replica that is catching up. */
+  congested(leader: NodeId | undefined): NodeId | undefined {
+    const { membership, replicas } = this.members;
+    const votes = (node: NodeId): boolean => (membership === "all" ? replicas.includes(node) : this.#missed.has(node));
+    return [...this.backlogs.full].find((node) => node === leader || votes(node));
   }
 
   /** The replicas that are up. A silent replica is left out, unless all of them are silent. */
@@ -121,16 +139,24 @@ export class Router {
     this.#heard(source);
     this.diskLag.hear(envelope);
     for (const body of bodies) {
-      if (body.kind === "outcome") this.acknowledged = Math.max(this.acknowledged, positionOf(body));
+      if (body.kind === "outcome") this.#noteOutcome(body);
+      else if (body.kind === "values") this.backlogs.onAnswer(body, source);
       const isAnswer = body.kind === "outcome" || body.kind === "values" || body.kind === "changes";
       if (isAnswer) this.#exchanges.onAnswer(body, source);
       else for (const listener of this.#listeners) listener.onMessage?.(body, source);
     }
   }
 
+  #noteOutcome(report: OutcomeReport): void {
+    this.acknowledged = Math.max(this.acknowledged, positionOf(report));
+    const why = report.standing.state === "aborted" ? report.standing.why : report.refused;
+    if (why?.code === "unavailable" && why.node !== undefined && this.#up.has(why.node)) this.#missed.add(why.node);
+  }
+
   /** Takes a report of the failure detector. */
   peer(node: NodeId, isUp: boolean, epoch = 0): void {
     this.#heard(node);
+    this.backlogs.clear(node);
     if (isUp) {
       // From now on the process lives until `close`, because a call may wait while all nodes are down.
       this.#sweeper.ref();
@@ -148,16 +174,23 @@ export class Router {
   close(): void {
     clearInterval(this.#sweeper);
     this.#exchanges.close();
+    for (const node of this.backlogs.full) this.backlogs.clear(node);
     for (const listener of this.#listeners) listener.onSweep?.(Number.POSITIVE_INFINITY);
   }
 
   #heard(node: NodeId): void {
     this.#outbox.heard(node);
     this.responders.heard(node);
+    this.#missed.delete(node);
   }
 
   #sweep(): void {
-    this.#outbox.look();
+    // The clock stands still while a person steps through transactions, and no node counts as unresponsive then.
+    if (this.clock.now() !== this.#sweptAt) {
+      this.#outbox.look();
+      this.backlogs.tick(SWEEP_MS);
+    }
+    this.#sweptAt = this.clock.now();
     this.responders.look();
     // Where disks are slow, every deadline is extended by two flushes.
     const now = this.clock.now() - 2 * this.diskLag.slowestMs;

@@ -34,7 +34,8 @@ t.test("a node that takes nothing is not sent ever more", async (t) => {
   // What it had said before it was paused may come only now, and then the count begins anew: it is asked on and on.
   await until("it is taken for deaf", async () => (await ask(300)).includes("overloaded"));
   const later = await ask(1500);
-  t.ok(later.filter((code) => code === "overloaded").length >= 1490, "all but some that look whether it is back");
+  t.equal(later.filter((code) => code === "overloaded").length, 1500);
+  await t.rejects(cluster.get("a", { replica: "n1" }), /n1 is not responding/);
   t.equal(await codeOf(cluster.get("a", { replica: "n2" })), "answered", "others are asked");
   t.same(new Set(await first), new Set(["timeout"]));
   await cluster.resume("n1");

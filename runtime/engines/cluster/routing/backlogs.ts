@@ -1,0 +1,104 @@
+/**
+ * Flow control for writes: counts the bytes that each node has been sent and may not have read yet. No link drops a message, so
+ * a write must wait before it is sent. The count covers the whole way, also through a coordinator or to another machine.
+ *
+ * A node reads its mailbox in order. So its answer to a probe, which is a read of no keys, confirms what was sent before the probe.
+ */
+
+import type { Answer, Message } from "../../../../actors/message.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import { Waiters } from "../../../async/wake-up.js";
+import { bytesOfEntries } from "../../../validation/transaction-size.js";
+
+export const BACKLOG_BYTES = 32 * 1024 * 1024;
+/** Each write counts this much more, so that a backlog has at most 2,048 writes, which may all stay open at some node. */
+export const WRITE_OVERHEAD = 16 * 1024;
+/** A healthy node confirms this much long before its backlog is full. */
+const PROBE_EVERY_BYTES = BACKLOG_BYTES / 4;
+/** A probe is lost only if a connection fails, so it is repeated seldom. */
+const PROBE_AGAIN_MS = 2000;
+/** The request number of a probe is this plus the KiB that it confirms. No exchange counts that far. */
+const PROBES = 2 ** 52;
+
+/** `sent`, `probed` and `read` are running totals. `waitedMs` is the time since the node has last confirmed a probe. */
+type Backlog = { sent: number; probed: number; read: number; waitedMs: Millis | undefined };
+
+export class Backlogs {
+  /** The nodes whose backlog is full. */
+  readonly full = new Set<NodeId>();
+  /** Wakes when a backlog is no longer full. */
+  readonly room = new Waiters();
+  readonly #backlogs = new Map<NodeId, Backlog>();
+  readonly #post: (node: NodeId, probe: Message) => void;
+
+  constructor(post: (node: NodeId, probe: Message) => void) {
+    this.#post = post;
+  }
+
+  /** Counts a write for each node that it will reach. */
+  add(nodes: readonly NodeId[], { operations, checks }: Extract<Message, { kind: "begin" | "prepare" }>): void {
+    const bytes = WRITE_OVERHEAD + Math.ceil((bytesOfEntries(operations) + bytesOfEntries(checks)) / 1024) * 1024;
+    for (const node of nodes) {
+      const backlog = this.#backlogOf(node);
+      backlog.sent += bytes;
+      if (backlog.sent - backlog.probed >= PROBE_EVERY_BYTES) this.#probe(node, backlog);
+      if (backlog.sent - backlog.read >= BACKLOG_BYTES) this.full.add(node);
+    }
+  }
+
+  /** Probes a node until it answers. */
+  probe(node: NodeId): void {
+    const backlog = this.#backlogOf(node);
+    if (backlog.waitedMs === undefined) this.#probe(node, backlog);
+  }
+
+  onAnswer({ request }: Answer, node: NodeId): void {
+    if (request >= PROBES) this.#confirm(node, (request - PROBES) * 1024);
+  }
+
+  /** A node that ends loses its mailbox, and nothing is kept for a node that is down. */
+  clear(node: NodeId): void {
+    this.#confirm(node, this.#backlogOf(node).sent);
+  }
+
+  bytes(node: NodeId): number {
+    const { sent = 0, read = 0 } = this.#backlogs.get(node) ?? {};
+    return sent - read;
+  }
+
+  /** How long the node has been confirming nothing, although it was probed. */
+  waitedMs(node: NodeId): Millis {
+    return this.#backlogs.get(node)?.waitedMs ?? 0;
+  }
+
+  /** To be called every `ms`, which must divide two seconds. A stall of this process therefore does not count. */
+  tick(ms: Millis): void {
+    for (const [node, backlog] of this.#backlogs) {
+      if (backlog.waitedMs === undefined) continue;
+      backlog.waitedMs += ms;
+      if (backlog.waitedMs % PROBE_AGAIN_MS === 0) this.#probe(node, backlog);
+    }
+  }
+
+  #probe(node: NodeId, backlog: Backlog): void {
+    backlog.probed = backlog.sent;
+    backlog.waitedMs ??= 0;
+    const request = PROBES + backlog.sent / 1024;
+    // A node answers this consistency at once, also while it catches up or waits for its witnesses.
+    this.#post(node, { kind: "read", request, keys: [], consistency: "committed", deadlineMs: PROBE_AGAIN_MS });
+  }
+
+  #confirm(node: NodeId, upTo: number): void {
+    const backlog = this.#backlogOf(node);
+    backlog.read = Math.max(backlog.read, upTo);
+    backlog.probed = Math.max(backlog.probed, upTo);
+    backlog.waitedMs = backlog.read < backlog.probed ? 0 : undefined;
+    if (backlog.sent - backlog.read < BACKLOG_BYTES && this.full.delete(node)) this.room.wakeAll();
+  }
+
+  #backlogOf(node: NodeId): Backlog {
+    const backlog = this.#backlogs.get(node) ?? { sent: 0, probed: 0, read: 0, waitedMs: undefined };
+    if (backlog.sent === 0) this.#backlogs.set(node, backlog);
+    return backlog;
+  }
+}
