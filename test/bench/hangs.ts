@@ -1,6 +1,7 @@
 /**
  * `npm run hangs -- table [RUNS [SETUP]]` measures the table in `docs/operations/replicas.md`.
  * `npm run hangs -- overload [MINUTES]` overloads a cluster, and fails if the watchdog restarts a node.
+ * `npm run hangs -- outage [MINUTES [SETUP]]` measures the memory during long outages, and the time to the first commit after them.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,6 +10,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import { open } from "../../runtime/client.js";
 import { Ledger, violationsOf } from "../crash/replicas/ledger.js";
+import { outages } from "./long-outages.js";
 
 const WATCHDOG_MS = 3000;
 /** Writes count as stopped if none commits for this long. */
@@ -95,4 +97,5 @@ async function overload(minutes = 10): Promise<void> {
 }
 
 const [mode, amount, only = ""] = process.argv.slice(2);
-await (mode === "overload" ? overload : table)(amount === undefined ? undefined : Number(amount));
+const size = amount === undefined ? undefined : Number(amount);
+await (mode === "outage" ? outages(size, only) : mode === "overload" ? overload(size) : table(size));

@@ -1,5 +1,6 @@
 /** Every bug that is planted. */
 
+import { BOUND_MUTANTS } from "./bounds.js";
 import { BY_VOTES_MUTANTS } from "./by-votes.js";
 import { CONCLUSION_MUTANTS } from "./conclusions.js";
 import { CONSTRAINTS } from "./constraints.js";
@@ -48,6 +49,7 @@ export const ALL: readonly Mutant[] = [
   ...SAGA_MUTANTS,
   ...UPLOAD_MUTANTS,
   ...LEAK_MUTANTS,
+  ...BOUND_MUTANTS,
   ...WAITING_MUTANTS,
   ...SCENARIO_MUTANTS,
 ];

@@ -1,11 +1,16 @@
-/** One long outage under load. Afterwards every transaction must have ended alike at all replicas, and the cluster must work. */
+/**
+ * One long outage under load. While it lasts, memory, open transactions and queued bytes must stay bounded. Afterwards every
+ * transaction must have ended alike at all replicas, and the cluster must work.
+ */
 
 import { renameSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster, CrashPoint, TransactOptions } from "../../../runtime/client.js";
 import { connect, settled } from "../../fixture.js";
+import type { ServerProcess } from "../../servers/server-process.js";
 import type { Test } from "../../tap.js";
+import { medianOf, megabytesOf, queuesOf } from "./gauge.js";
 import { interruptOrder, type Order } from "./orders.js";
 import type { Site } from "./sites.js";
 
@@ -24,11 +29,17 @@ export type Outage = {
   /** Half of the clients also write one key. */
   isContested?: boolean;
   order?: Order;
+  /** The size of the values that are written during the outage. */
+  valueBytes?: number;
+  /** The etcd of the register fails first, and returns last. */
+  register?: { etcd: ServerProcess; fault: "crash" | "freeze" };
 };
 
 type Book = Record<"committed" | "aborted" | "unknown", number>;
 
 const CLIENTS = 8;
+/** The documented limits: 2,048 writes in a backlog, and 32 MiB. One more write can be on its way. */
+const MOST = { locks: 2048 + 3 * CLIENTS, bytes: 33 * 2 ** 20, growthMb: 60 };
 const QUIET = { log: () => undefined };
 
 export class Trial {
@@ -45,7 +56,7 @@ export class Trial {
   }
 
   async run(t: Test): Promise<void> {
-    const { order, killed, fault } = this.#outage;
+    const { order, killed, fault, register } = this.#outage;
     t.teardown(async () => {
       this.#isOver = true;
       await this.#app?.close();
@@ -56,12 +67,16 @@ export class Trial {
     const load = Promise.all(this.#books.map((book, client) => this.#transfer(book, client)));
     await until("every client has committed", () => this.#books.every(({ committed }) => committed >= 3));
     if (killed === "before" || fault === "no disk") await this.#reboot((disk) => renameSync(disk, `${disk}.away`));
+    if (register?.fault === "crash") await register.etcd.kill();
+    else register?.etcd.pause();
     await this.#fail();
-    await this.#keepWriting();
+    await this.#checkBounds(t);
     this.#isOver = true;
     await load;
     if (killed === "after" || fault === "no disk") await this.#reboot(mount);
     else await this.#heal();
+    if (register?.fault === "crash") await register.etcd.restart();
+    else register?.etcd.resume();
     await until("a write commits", async () => (await this.#app.put("probe", 1)).outcome === "committed");
     await endOrder?.();
     await this.#checkReplicas(t);
@@ -124,14 +139,39 @@ export class Trial {
     await this.#site.survey(this.#app);
   }
 
-  async #keepWriting(): Promise<void> {
+  /** Returns the memory after every hundredth write. */
+  async #keepWriting(): Promise<number[]> {
+    const { writes, valueBytes = 1 } = this.#outage;
+    const [value, megabytes] = ["x".repeat(valueBytes), [] as number[]];
     let sent = 0;
     const write = async () => {
       const how = { deadlineMs: 300, retry: false };
-      while (sent < this.#outage.writes)
-        await this.#app.put(`visit/${sent++}`, 1, how).then(({ outcome }) => outcome, String);
+      while (sent < writes) {
+        if (sent % 100 === 0) megabytes.push(megabytesOf(this.#site));
+        await this.#app.put(`visit/${sent++}`, value, how).then(({ outcome }) => outcome, String);
+      }
     };
     await Promise.all(Array.from({ length: 400 }, write));
+    return megabytes;
+  }
+
+  async #checkBounds(t: Test): Promise<void> {
+    const writing = this.#keepWriting();
+    const samples: { locks: number; bytes: number }[] = [];
+    let megabytes: number[] | undefined;
+    do {
+      megabytes = await Promise.race([writing, sleep(1000, undefined)]);
+      samples.push(await queuesOf(this.#site));
+    } while (!megabytes);
+    for (const name of ["locks", "bytes"] as const) {
+      const seen = samples.map((sample) => sample[name]);
+      t.ok(Math.max(...seen) <= MOST[name], `the ${name} stay bounded: ${seen}`);
+    }
+    // Small writes take less memory than the retained outcomes and the garbage collector's slack.
+    if (this.#outage.valueBytes === undefined) return;
+    const quarter = megabytes.length >> 2;
+    const growth = medianOf(megabytes.slice(-quarter)) - medianOf(megabytes.slice(quarter, 2 * quarter));
+    t.ok(growth < MOST.growthMb, `the memory grows by ${growth} MB in half of the outage: ${megabytes}`);
   }
 
   async #checkReplicas(t: Test): Promise<void> {

@@ -11,9 +11,11 @@ import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { type Fault, type Outage, Trial } from "./outage.js";
-import { machines, oneServer } from "./sites.js";
+import { type Hosts, machines, oneServer } from "./sites.js";
 
-type Setup = Pick<Outage, "options" | "isContested" | "order"> & {
+type Setup = Pick<Outage, "options" | "isContested" | "order" | "valueBytes"> & {
+  hosts?: Hosts;
+  registerFault?: "crash" | "freeze";
   flags?: string[];
   faults?: Fault[];
   /** The groups of nodes, of which one fails. The first group has one replica. */
@@ -59,6 +61,25 @@ const SETUPS: Record<string, Setup> = {
   "a deciding database that is down": { order: { canPrepare: false, away: "database" } },
 };
 
+const LARGE = { valueBytes: 50_000, faults: ["freeze"] satisfies Fault[] };
+const THREADS = { ...LARGE, hosts: "threads" } as const;
+const UNSAFE_3PC = { isRemote: true, flags: ["--protocol", "3pc", "--accept-unsafe-3pc"], victims: [["B"]] };
+
+/** Something stops reading or answering, and nobody ends it. */
+const STALLS: Record<string, Setup> = {
+  "a replica's thread hangs": { ...THREADS, victims: [["n3"]] },
+  "a replica's process hangs": { ...LARGE, victims: [["n1"]] },
+  "the only replica hangs": { ...THREADS, flags: ["--replicas", "1"], victims: [["n1"]] },
+  "the coordinator hangs": { ...THREADS, flags: ["--protocol", "3pc"], victims: [["c1"]] },
+  "an in-sync replica hangs": { ...THREADS, flags: ["--membership", "up-set"], victims: [["n3"], ["n1"]] },
+  "etcd is down": { ...LARGE, hasRegister: true, registerFault: "crash", victims: [[]] },
+  "etcd is frozen": { ...LARGE, hasRegister: true, registerFault: "freeze", victims: [[]] },
+  "etcd is down, and a replica hangs too": { ...THREADS, hasRegister: true, registerFault: "crash", victims: [["n2"]] },
+  "a thread hangs in three-phase commit on several machines": { ...THREADS, ...UNSAFE_3PC },
+  // A frozen machine counts as down although it runs again later, which is what makes three-phase commit unsafe there.
+  "a machine crashes in three-phase commit": { ...LARGE, ...UNSAFE_3PC, faults: ["crash"] },
+};
+
 function drawOutage(random: Random, setup: Setup): Outage {
   const { faults = FAULTS, victims = VICTIMS, retained = 1000, isThreePhase } = setup;
   const fault = random.pick(faults);
@@ -70,8 +91,8 @@ function drawOutage(random: Random, setup: Setup): Outage {
     fault,
     victims: random.pick(fault === "crash point" || fault === "no disk" ? victims.slice(0, 1) : victims),
     point: random.pick(points),
-    killed: random.pick(["before", "after", "after", "never"]),
-    writes: Math.min(4 * retained, retained + 4000),
+    killed: setup.valueBytes ? "never" : random.pick(["before", "after", "after", "never"]),
+    writes: setup.valueBytes ? 8000 : Math.min(4 * retained, retained + 4000),
   };
 }
 
@@ -87,8 +108,11 @@ function testOutage(name: string, setup: Setup): void {
       const etcd = await EtcdServer.start();
       t.teardown(() => etcd.stop());
       flags.push("--register", etcd.url());
+      const [member] = etcd.members;
+      if (member && setup.registerFault) outage.register = { etcd: member, fault: setup.registerFault };
     }
-    await new Trial(await (setup.isRemote ? machines : oneServer)(temporaryFolder(t), flags), outage).run(t);
+    const site = await (setup.isRemote ? machines : oneServer)(temporaryFolder(t), flags, setup.hosts);
+    await new Trial(site, outage).run(t);
   });
 }
 
@@ -107,4 +131,5 @@ t.test("every row of the table of variants has a setup", async (t) => {
 // Every seed has the default commit.
 const chosen = new Set(["no other row applies", ...sample(Object.keys(SETUPS), { stride: 6 })]);
 for (const [name, setup] of Object.entries(SETUPS)) if (chosen.has(name)) testOutage(name, setup);
+for (const [name, setup] of sample(Object.entries(STALLS), { stride: 3 })) testOutage(name, setup);
 testOutage("the default retention", { retained: SETTINGS.retainedOutcomes, faults: ["no disk"] });

@@ -19,6 +19,7 @@ export class Processes {
   readonly folder: string;
   /** The participants that the operator lists when the coordinator starts. */
   members: string[];
+  environment: Record<string, string> = {};
   readonly #ports: readonly number[];
   readonly #servers = new Map<string, Server>();
 
@@ -40,6 +41,10 @@ export class Processes {
     return this.#servers.get(name)?.state ?? "stopped";
   }
 
+  pid(name: string): number | undefined {
+    return this.#servers.get(name)?.child.pid;
+  }
+
   log(name: string): string {
     return this.#servers.get(name)?.log ?? "";
   }
@@ -50,7 +55,10 @@ export class Processes {
     const list = this.members.map((member) => `${member}=${this.address(member)}`).join();
     const role = name === COORDINATOR ? ["coordinator", "--participants", list] : ["participant"];
     const words = [...role, "--id", name, "--port", this.#port(name), "--data", name, ...flags];
-    const child = spawn(process.execPath, [...LATE_OPTIMIZATION, MAIN, ...words], { cwd: this.folder, env: {} });
+    const child = spawn(process.execPath, [...LATE_OPTIMIZATION, MAIN, ...words], {
+      cwd: this.folder,
+      env: this.environment,
+    });
     const server: Server = { child, ended: once(child, "close"), state: "starting", log: "" };
     this.#servers.set(name, server);
     child.once(
