@@ -47,11 +47,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
     const book = new LoadBook((await cluster.status()).data, () => cluster.status());
     load = book;
     // Statements have the rights of an admin: chaos only where the cluster allows it.
-    const seen = restricted(cluster, {
-      grant: { role: "admin" },
-      chaos: options.chaos,
-      heuristics: options.heuristics,
-    });
+    const seen = restricted(cluster, { grant: { role: "admin" }, chaos: options.chaos });
     const extras = [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras];
     const { storeBehind } = await import("../../runtime/transactions/public-store.js");
     await entrance.open(storeBehind(cluster), extras);

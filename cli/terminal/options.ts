@@ -11,7 +11,7 @@ export const MEMBERSHIP =
   "replica is down";
 
 /** The help of `--chaos`. */
-export const CHAOS = "allow fault injection (crash, pause, cut and similar commands) and heuristic decisions";
+export const CHAOS = "allow fault injection (crash, pause, cut and similar commands)";
 
 /** The help of `--retain`. */
 export const RETAIN = "number of transaction outcomes that each node retains (default: 50000)";

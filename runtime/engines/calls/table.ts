@@ -142,9 +142,8 @@ export const CALLS = {
   record: RULE,
 
   listDoubt: { ...READ_ALL, part: "doubt", name: "list", takes: [] },
-  // A forced outcome may contradict the real one, so forcing counts as a fault.
-  resolveDoubt: { ...FAULT, part: "doubt", name: "resolve", takes: ["id", "any", "resolveOptions"] },
-  forgetDoubt: { ...FAULT, part: "doubt", name: "forget", takes: ["id"] },
+  resolveDoubt: { ...RULE, part: "doubt", name: "resolve", takes: ["id", "any", "resolveOptions"] },
+  forgetDoubt: { ...RULE, part: "doubt", name: "forget", takes: ["id"] },
 
   // A program that joins stores coordinates them: for that it must be able to rule out any transaction.
   foresee: { ...CLIENT, part: "decisions", takes: ["operations", "transactOptions"], deadlineMs: "asked" },
@@ -211,13 +210,13 @@ export function partsFrom(answer: (method: Method, args: unknown[]) => Promise<u
   return parts as Parts;
 }
 
-/** Grant of a caller, and whether its cluster allows faults. `heuristics`: it allows heuristic decisions even without faults. */
-export type Rights = { grant: Grant; chaos: boolean; heuristics?: boolean | undefined };
+/** Grant of a caller, and whether its cluster allows faults. */
+export type Rights = { grant: Grant; chaos: boolean };
 
 /** Returns what a caller lacks for a call, if anything. The dashboard uses it too, so nothing here may need Node. */
-export function lackFor({ grant, chaos, heuristics }: Rights, call: Call): "chaos" | "role" | "keys" | undefined {
-  const need: Need & Pick<CallRow, "part"> = CALLS[call];
-  if (need.chaos && !chaos && !(heuristics && need.part === "doubt")) return "chaos";
+export function lackFor({ grant, chaos }: Rights, call: Call): "chaos" | "role" | "keys" | undefined {
+  const need: Need = CALLS[call];
+  if (need.chaos && !chaos) return "chaos";
   if (!includes(grant.role, need.role)) return "role";
   return grant.prefixes === undefined || need.scoped ? undefined : "keys";
 }

@@ -35,7 +35,7 @@ import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
 import type { TraceBook } from "./tracing/trace-book.js";
 
-export type About = { folder: string; lives: Life[]; traces: TraceBook; chaos: boolean; log: Log | undefined };
+export type About = { folder: string; lives: Life[]; traces: TraceBook; log: Log | undefined };
 
 /** The cluster for clients of a participant. */
 export function viewOf(post: Post, enrolment: Enrolment, about: About): ClusterEngine {
@@ -157,7 +157,7 @@ class View {
       hosts: "threads",
       protocol: "2pc",
       membership: "all",
-      chaos: this.#about.chaos,
+      chaos: false,
       nodes: [...own, ...others.map((node) => this.#otherStatus(node, coordinators.includes(node)))],
       ...seen,
       traffic: new Tally().traffic,

@@ -30,8 +30,6 @@ import { Views } from "./views.js";
 /** `chaos`: whether admins may ask for faults. */
 export type ServeOptions = Place & {
   chaos: boolean;
-  /** Whether admins may make heuristic decisions without `chaos`. */
-  heuristics?: boolean | undefined;
   /** How long a client may take for the next 64 KiB of a file that it sends, or read nothing of an answer. Default: 60 s. */
   patienceMs?: number;
   limits?: Limits;
@@ -84,7 +82,7 @@ export async function listenFirst(
   folder: string,
   reason = () => "the cluster is starting",
 ): Promise<Entrance> {
-  const { chaos, heuristics, patienceMs = PATIENCE_MS, log } = options;
+  const { chaos, patienceMs = PATIENCE_MS, log } = options;
   const place = checkPlace(options, folder);
   const tokens = new Tokens(place.certificate?.isMutual ? undefined : tokensPath(folder), log);
   const availability = new Availability(namesOf(place), reason);
@@ -103,7 +101,7 @@ export async function listenFirst(
     const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
     authenticator.follow(server, true);
     traffic.show(followEndings(server, place.certificate, tokens, log));
-    const views = new Views(cluster, { chaos, heuristics, patienceMs, extras, traffic, room });
+    const views = new Views(cluster, { chaos, patienceMs, extras, traffic, room });
     const appFor = (grant: Grant) => views.of(grant).http;
     const isReady = readinessOf(cluster, options.obstacle);
     traffic.serves(extras.map(({ path }) => path));

@@ -23,9 +23,9 @@ export class Views {
   readonly #bodies: Bodies;
   readonly #views = new Map<string, View>();
 
-  constructor(cluster: Cluster, { chaos, heuristics, ...options }: Shared & Omit<Rights, "grant">) {
+  constructor(cluster: Cluster, { chaos, ...options }: Shared & Omit<Rights, "grant">) {
     this.#cluster = cluster;
-    this.#allowed = { chaos, heuristics };
+    this.#allowed = { chaos };
     this.#options = options;
     this.#bodies = new Bodies(options.patienceMs);
   }

@@ -2,24 +2,36 @@
 
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { nodeOf } from "../../../cli/prove/torture/nodes.js";
-import { poll } from "../../../cli/terminal/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/client.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
 import { connect, open, settled } from "../../fixture.js";
-import { FAIL, getStuck, inRelease } from "../../formats/stuck.js";
+import { unpack } from "../../formats/golden.js";
+import { FAIL, getStuck, inRelease, STUCK } from "../../formats/stuck.js";
 import { skipOnWindows } from "../../requirements.js";
 import { NO_HISTORY } from "../../runtime/released.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
-import { t } from "../../tap.js";
+import { contains, type Test, t } from "../../tap.js";
 
 const skip = skipOnWindows("SIGKILL") || NO_HISTORY;
 
 async function ordersOf(app: Cluster) {
   await settled(app);
   return Promise.all(["n1", "n2"].map(async (replica) => (await app.get("order", { replica })).value));
+}
+
+/** Serves the folder `data` without options. `ayes` runs a command as a shell would. */
+async function defaultServer(t: Test, cwd: string) {
+  const [port] = await freePorts(1);
+  const server = await startAyes(cwd, ["up", "--data", "data", "--port", `${port}`]);
+  t.teardown(server.stop);
+  const AYES_URL = `http://127.0.0.1:${port}`;
+  const app = await connect(AYES_URL);
+  t.teardown(() => app.close());
+  const wordsOf = (line: string) => [...line.matchAll(/"(.*?)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
+  return { app, ayes: (line: string) => runAyes(cwd, wordsOf(line), { AYES_URL }) };
 }
 
 t.test("a three-phase commit that another replica has applied ends by itself", { skip }, async (t) => {
@@ -34,12 +46,13 @@ for (const [order, value] of sample([
   ["commit", "paid"],
   ["abort", undefined],
 ] as const)) {
-  t.test(`if no disk proves the outcome, the advised command can ${order}`, { skip }, async (t) => {
+  t.test(`if no disk proves the outcome, the advised commands can ${order}`, { skip }, async (t) => {
     const cwd = temporaryFolder(t);
     await inRelease(
       cwd,
       {},
-      `await app.put("order", "paid", { deadlineMs: 60000 }); process.kill(process.pid, "SIGKILL");`,
+      `await Promise.all(["bill", "order"].map((key) => app.put(key, "paid", { deadlineMs: 60000 })));
+      process.kill(process.pid, "SIGKILL");`,
     );
     const disk = join(cwd, "data/nodes/n2");
     renameSync(disk, join(cwd, "away"));
@@ -47,19 +60,34 @@ for (const [order, value] of sample([
     rmSync(disk, { recursive: true, force: true });
     renameSync(join(cwd, "away"), disk);
 
-    const [port] = await freePorts(1);
-    const server = await startAyes(cwd, ["up", "--data", "data", "--port", `${port}`, "--chaos"]);
-    t.teardown(server.stop);
-    const AYES_URL = `http://127.0.0.1:${port}`;
-    const app = await connect(AYES_URL);
-    t.teardown(() => app.close());
-    const next = await poll(async () => nodeOf(await app.status(), "c1").next, Boolean);
-    t.match(next, /--chaos.*reported as aborted.*acknowledged/);
-    const [, command = "", reason = ""] = /`ayes (.*?) "(.*?)"`/.exec(next ?? "") ?? [];
-    const ended = await runAyes(cwd, [...command.replace("commit", order).split(" "), reason], { AYES_URL });
-    t.match(ended, { code: 0 });
+    const { app, ayes } = await defaultServer(t, cwd);
+    // Usually both writes are stuck. On a busy machine, a replica may have logged the outcome of the first one.
+    const isCounted = async (): Promise<boolean> => {
+      const [{ nodes }, { length }] = [await app.status(), await app.doubt.list()];
+      return nodes.some(({ reason }) => reason?.startsWith(`${length} transaction`));
+    };
+    await until("the status counts all stuck transactions", isCounted);
+    for (let left = (await app.doubt.list()).length; left > 0; left -= 1) {
+      const { out: advice } = await ayes("status");
+      t.match(advice, contains(`c1: ${left === 1 ? "1 transaction needs" : "2 transactions need"} a decision`));
+      t.match(advice, /reported as aborted.*acknowledged/);
+      const [resolve = "", list = ""] = [...advice.matchAll(/`ayes (.*?)`/g)].map(([, command]) => command);
+      t.equal((await ayes(list)).out.match(/\tundecided\t/g)?.length, left);
+      t.match(await ayes(resolve.replace("commit", order)), { code: 0 });
+    }
     t.same(await ordersOf(app), [value, value]);
     t.same(await app.doubt.list(), []);
     t.match(await app.put("order", "shipped"), { outcome: "committed" });
   });
 }
+
+t.test("a default server ends the recorded transaction of 0.9.0, and asks for no decision", { skip }, async (t) => {
+  const cwd = temporaryFolder(t);
+  unpack(STUCK, join(cwd, "data"));
+  const { app, ayes } = await defaultServer(t, cwd);
+  t.same(await ordersOf(app), ["paid", "paid"]);
+  t.notMatch((await ayes("status")).out, /decision|in doubt/);
+  t.match(await ayes("doubt"), { code: 0, out: "" });
+  const { version } = await app.get("order");
+  t.match(await ayes(`doubt resolve ${version} abort --reason "too late"`), { err: /is not in doubt/ });
+});

@@ -56,14 +56,16 @@ export function adviceForOrphans(node: NodeId, hasDatabases: boolean): string {
   return `if the coordinator's log is lost, ${decide}`;
 }
 
-export function adviceForStranded(txn: string): { reason: string; next: string } {
+export function adviceForStranded(txns: readonly string[]): { reason: string; next: string } {
+  const [txn] = txns;
   const steps = [
     `run \`ayes doubt resolve ${txn} commit --reason "outcome forgotten"\`, or the same with \`abort\``,
-    "A server must run with --chaos for that",
     "A commit may apply a write that was reported as aborted, and an abort may drop a write that was acknowledged",
+    "To list all transactions in doubt, run `ayes doubt`",
   ];
+  const needs = txns.length === 1 ? "1 transaction needs" : `${txns.length} transactions need`;
   return {
-    reason: `it may have forgotten the outcome of transaction ${txn}, which all replicas have in doubt`,
+    reason: `${needs} a decision, because all replicas are in doubt and the coordinator may have forgotten the outcome`,
     next: steps.join(". "),
   };
 }

@@ -33,11 +33,11 @@ export async function statusOf(
   const reports = inspected.map((one) => one?.report);
   const canAsk = !isQuick && reports.every(Boolean);
   const stranded = await Promise.all(
-    children.map((child) => canAsk && strandedAt(child.spec.self, { children, reports, shape })),
+    children.map((child) => (canAsk ? strandedAt(child.spec.self, { children, reports, shape }) : [])),
   );
   const nodes = children.map((child, index) => ({
     ...nodeStatus(child, inspected[index], { children, reports, shape }),
-    ...(stranded[index] && adviceForStranded(stranded[index])),
+    ...(stranded[index]?.length && adviceForStranded(stranded[index])),
     ...(paused[index] && {
       state: "silent" as const,
       reason: "it is paused (SIGSTOP)",
@@ -59,15 +59,15 @@ export async function statusOf(
   return { nodes, ...found, ...(leader !== undefined && { leader }) };
 }
 
-/** A transaction that only an operator can end. The nodes are asked only if a replica has waited for this node for a while. */
-async function strandedAt(node: string, { children, reports, shape }: Seen): Promise<string | undefined> {
+/** The transactions that only an operator can end. The nodes are asked only if a replica has waited for this node for a while. */
+async function strandedAt(node: string, { children, reports, shape }: Seen): Promise<string[]> {
   const all = children.map((child, index) => ({ child, node: child.spec.self, inDoubt: reports[index]?.inDoubt }));
   const old = all.flatMap(({ inDoubt = [] }) => inDoubt.filter(({ at }) => Date.now() - at > ANSWER_MS));
   const txns = shape.replicas.includes(node) ? [] : [...new Set(waitingOnlyFor(node, old))];
-  if (txns.length === 0) return undefined;
+  if (txns.length === 0) return [];
   const nodes = all.filter((one) => one.node === node || shape.replicas.includes(one.node));
   const found = await Promise.all(nodes.map(({ child }) => callIfUp(child, (own) => own.evidenceOf(txns), ANSWER_MS)));
-  return txns.find((txn, index) => {
+  return txns.filter((txn, index) => {
     const withEvidence = nodes.map((one, place) => ({ ...one, evidence: found[place]?.[index] }));
     return isStranded(txn, node, withEvidence);
   });

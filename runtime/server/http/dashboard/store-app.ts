@@ -51,7 +51,7 @@ export function offerOf({ store, readOnly }: Shown): Offer {
 
 export function routesOf(shown: Shown): Route<FilesServed>[] {
   const welcome = async () => ({ ...ok(WELCOME), headers: { vary: "accept" } });
-  // A cluster takes heuristic decisions only through its own server, which knows whether `--chaos` allows them.
+  // Like restarts and repairs, heuristic decisions in a cluster need an admin of the cluster's own server.
   const own =
     shown.store instanceof ClusterStore
       ? [...statusRoutes, ...traceRoutes, ...doubtRoutes.filter(({ method }) => method === "get")]

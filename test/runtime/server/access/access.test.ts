@@ -84,11 +84,11 @@ t.test("too many wrong tokens are answered with 429, and right ones are served m
   t.equal((await guarded.ask(secrets.reader, "/v1/status")).status, 200);
 });
 
-t.test("without leave for faults, forcing an outcome is not there at all", async (t) => {
+t.test("without --chaos, an admin and nobody else can make a heuristic decision", async (t) => {
   const quiet = await serve(guarded.cluster, { port: 0, chaos: false });
   t.teardown(() => quiet.close());
   const headers = { "x-ayes": "doubt", "content-type": "application/json" };
-  for (const secret of [secrets.reader, secrets.admin]) {
+  for (const secret of [secrets.reader, secrets.client, secrets.admin]) {
     const answer = await fetch(`${quiet.url}/v1/doubt/t1`, {
       method: "POST",
       headers: { ...headers, authorization: `Bearer ${secret}` },
@@ -97,11 +97,12 @@ t.test("without leave for faults, forcing an outcome is not there at all", async
     const isAdmin = secret === secrets.admin;
     t.match(
       [answer.status, await answer.json()],
-      isAdmin ? [404, { error: { code: "no-chaos" } }] : [403, { error: { code: "forbidden" } }],
+      isAdmin ? [404, { error: { code: "not-found" } }] : [403, { error: { code: "forbidden" } }],
     );
+    await using link = await connect(quiet.url, { token: secret });
+    const code = isAdmin ? "not-found" : "forbidden";
+    await t.rejects(link.doubt.resolve("t1", "abort", { reason: "x" }), { code });
+    await t.rejects(link.doubt.forget("t1"), { code });
+    if (isAdmin) await t.rejects(link.crash("n1"), { code: "no-chaos" });
   }
-  const link = await connect(quiet.url, { token: secrets.admin });
-  t.teardown(() => link.close());
-  await t.rejects(link.doubt.resolve("t1", "abort", { reason: "x" }), { code: "no-chaos" });
-  await t.rejects(link.doubt.forget("t1"), { code: "no-chaos" });
 });

@@ -202,7 +202,7 @@ t.test("while its coordinator is up it is nobody else's to decide", async (t) =>
 });
 
 t.test("over a link, over HTTP, and at the prompt", async (t) => {
-  const serving = await serve(cluster, { port: 0, chaos: true });
+  const serving = await serve(cluster, { port: 0, chaos: false });
   t.teardown(() => serving.close());
   const link = await connectLink(serving.url);
   t.teardown(() => link.close());
