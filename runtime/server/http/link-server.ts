@@ -179,7 +179,7 @@ export class ServedLink {
         this.#held -= weight;
         this.#cost -= cost;
         this.#share.hold(this.#bytes, Number.POSITIVE_INFINITY);
-        this.#reply(reply, piece !== undefined);
+        this.#reply(reply, piece !== undefined, watches > 0);
         piece?.end();
         this.#regulate();
       });
@@ -216,9 +216,9 @@ export class ServedLink {
   }
 
   /** Sends the replies that become ready together in one write, and before the messages to the nodes, for which no client waits. */
-  #reply(reply: Reply, hasRoom = false): void {
+  #reply(reply: Reply, hasRoom = false, isOfWatch = false): void {
     const weight = sizeOf(reply);
-    const error = hasRoom ? undefined : whyNot(() => requireRoom(weight));
+    const error = hasRoom ? undefined : whyNot(() => requireRoom(weight, isOfWatch));
     if (this.#replies.length === 0) process.nextTick(() => this.#flush());
     this.#replies.push(error ? { entry: { id: reply.id, error }, weight: weigh(error) } : { entry: reply, weight });
   }
@@ -244,11 +244,11 @@ function decodedBytesOf([operations]: readonly unknown[]): number {
   return operations.reduce((sum: number, operation) => sum + bytesOf(operation?.value), 0);
 }
 
-/** Throws for an answer that no frame has room for, or no memory. */
-function requireRoom(weight: number): void {
+/** Throws for an answer that no frame has room for, or no memory. A watch asks again for a page that was refused. */
+function requireRoom(weight: number, isOfWatch: boolean): void {
   if (weight > WEIGHT_LIMIT)
     throw new AyesError("too-large", "the response is too large to send", { next: "request less data per call" });
-  requireRoomToAnswer(weight);
+  requireRoomToAnswer(weight, isOfWatch);
 }
 
 function whyNot(work: () => void): Why | undefined {

@@ -1,7 +1,7 @@
 /**
  * Limits the memory that clients take together: requests under way, and answers that they have not read. A request that
  * needs more than is left is refused at once, and a stream waits. Answers may not take all of it, so that small requests
- * are always served.
+ * are always served, and streams may take less than single answers.
  */
 
 import type { Writable } from "node:stream";
@@ -15,6 +15,8 @@ const MIB = 1024 * 1024;
 export const MEMORY_BYTES = Math.min(256 * MIB, Math.max(96 * MIB, getHeapStatistics().heap_size_limit / 3));
 /** Up to here large answers are given. */
 const ANSWERS_BYTES = 0.75 * MEMORY_BYTES;
+/** Streams that wait take each piece of room as soon as it is free. Single answers cannot wait, so the rest is kept for them. */
+const STREAMS_BYTES = 0.625 * MEMORY_BYTES;
 /** The most that one request counts for. So the largest request is served when it comes alone, even with the smallest budget. */
 export const REQUEST_BYTES = 0.75 * MEMORY_BYTES;
 /** A larger answer counts as a large one. */
@@ -54,12 +56,12 @@ export class Share {
 
   /**
    * Counts more bytes of an answer, unless the answer is large and too little is left. A stream that is already ahead of its client
-   * leaves half of the room to the others, and disconnects nobody.
+   * leaves half of the room for answers to the others, and disconnects nobody.
    */
   tryAdd(bytes: number, most?: number): boolean {
     const total = this.#bytes + bytes;
     const isAhead = this.#bytes > 0 || (this.#answer?.writableLength ?? 0) > 0;
-    const limit = most ?? (isAhead ? ANSWERS_BYTES / 2 : ANSWERS_BYTES);
+    const limit = most ?? (isAhead ? ANSWERS_BYTES / 2 : STREAMS_BYTES);
     if (total > HEAVY_BYTES && !this.#isOver && !hasRoom(Math.min(bytes, ANSWERS_BYTES / 2), limit)) {
       if (!isAhead) cutOffStalled();
       return false;
@@ -117,8 +119,8 @@ function hasRoom(bytes: number, most: number): boolean {
 }
 
 /** Throws `overloaded` for a large answer for which too little is left. Nothing is lost when what was only read is refused. */
-export function requireRoomToAnswer(bytes: number): void {
-  if (bytes > HEAVY_BYTES) requireMemory(bytes, ANSWERS_BYTES);
+export function requireRoomToAnswer(bytes: number, isOfStream = false): void {
+  if (bytes > HEAVY_BYTES) requireMemory(bytes, isOfStream ? STREAMS_BYTES : ANSWERS_BYTES);
 }
 
 function unreadBytes(): number {

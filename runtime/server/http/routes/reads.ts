@@ -42,8 +42,9 @@ export const readRoutes: readonly Route[] = [
       const given = queryOf(request, [...SCAN_FIELDS, ...READ_FIELDS]);
       const options = readOptionsOf(given);
       const look = lookWith(cluster, options, flagOf(given.values) !== false);
-      const page = await look(scanOf(given, await boundsIn(given, probeOf(cluster, options))));
-      if (wantsLines(request)) return linesFrom(request, page, look);
+      const query = scanOf(given, await boundsIn(given, probeOf(cluster, options)));
+      const page = await look(query);
+      if (wantsLines(request)) return linesFrom(request, query, page, look);
       return ok(page.next ? { ...page, next: unambiguous(page.next) } : page);
     },
   },
@@ -114,7 +115,7 @@ function wantsLines(request: Request): boolean {
 }
 
 /** All entries from a first page on, one a line. What goes wrong later than with the first page is the last line. */
-function linesFrom(request: Request, first: PageBody, look: ReturnType<typeof lookWith>): Response {
+function linesFrom(request: Request, start: ScanQuery, first: PageBody, look: ReturnType<typeof lookWith>): Response {
   let { chunks, bytes, next } = linesOf(first);
   requireRoomToAnswer(bytes);
   // The next page is probably as large as the last.
@@ -127,12 +128,20 @@ function linesFrom(request: Request, first: PageBody, look: ReturnType<typeof lo
   request.header("cache-control", "no-store");
   return stream(request, (out) =>
     withShare(request, out, async (share) => {
-      for (;;) {
-        share.hold(bytes, Number.POSITIVE_INFINITY);
-        await handOver(out, chunks.splice(0));
+      // A scan of one page is a single response, which has got its room above.
+      let reserved = next === undefined ? bytes : 0;
+      for (let query = start; ; ) {
         share.hold(0);
-        if (next === undefined || out.aborted) return;
-        ({ chunks, bytes, next } = await nextPage(share, next).then(linesOf, (error: unknown) =>
+        if (bytes <= reserved || share.tryAdd(bytes)) {
+          share.hold(bytes, Number.POSITIVE_INFINITY);
+          await handOver(out, chunks.splice(0));
+          share.hold(0);
+          if (next === undefined || out.aborted) return;
+          query = next;
+        }
+        // A page that had no room is dropped, and read again when it has room.
+        [chunks, reserved] = [[], bytes];
+        ({ chunks, bytes, next } = await nextPage(share, query).then(linesOf, (error: unknown) =>
           linesOf({ entries: [answerToError(errorForClient(error)).body as object] }),
         ));
       }

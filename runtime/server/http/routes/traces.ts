@@ -65,7 +65,7 @@ function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Respon
   // Throws for a token that may not see traces, so it comes before the stream has begun with status 200.
   const end = tracing.observe((event) => {
     const size = bytes < BACKLOG_BYTES ? heapBytesOf(event) : undefined;
-    if (size === undefined || !share.tryQueue(size)) missed += 1;
+    if (size === undefined || !share.tryAdd(size)) missed += 1;
     else {
       events.push(event);
       bytes += size;

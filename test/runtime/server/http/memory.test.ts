@@ -13,7 +13,7 @@ import {
   Share,
 } from "../../../../runtime/server/http/protocol/memory.js";
 import { followProgress } from "../../../../runtime/server/http/protocol/stalled-clients.js";
-import { open } from "../../../fixture.js";
+import { connect as connectLink, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
@@ -57,6 +57,41 @@ t.test("unread streams of a mounted dashboard take no room from other requests",
     unread.push(await get("scan", { accept: "application/x-ndjson" }), await get("watch?since=begin"));
   t.equal((await get("keys/large")).status, 200);
   await Promise.all(unread.map(({ body }) => body?.cancel()));
+});
+
+t.test("streams that have taken all their room wait, and single responses are served meanwhile", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  const { url, close } = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(close);
+  await using link = await connectLink(url);
+  const [value, { position: since }] = ["x".repeat(200_000), await cluster.changes()];
+  for (const key of ["a", "b", "c"]) await cluster.put(key, value);
+  await cluster.files.write("film", value);
+  const streams: Share[] = [];
+  t.teardown(() => streams.map((share) => share.end()));
+  do streams.push(new Share());
+  while (streams.at(-1)?.tryAdd(100_000));
+
+  const get = (path: string, headers = {}) => fetch(`${url}/v1/${path}`, { headers });
+  const lines = { accept: "application/x-ndjson" };
+  const scan = (await get("scan?limit=1", lines)).body?.pipeThrough(new TextDecoderStream()).getReader();
+  const firstLine = scan?.read();
+  const downloads = [
+    get("files/film").then((answer) => answer.text()),
+    link.files.read("film").then((file) => file.text()),
+  ];
+  t.match(await (await get("keys/a")).json(), { value });
+  t.match(await link.get("a"), { value });
+  t.match(await (await get("scan?prefix=a", lines)).json(), { value }, "a scan of one page is a single response");
+  await t.rejects(link.changes({ since }), { code: "overloaded" }, "a watch asks again later");
+  t.equal(await Promise.race([firstLine, ...downloads, sleep(300, "waiting")]), "waiting");
+
+  for (const share of streams) share.end();
+  t.same(await Promise.all(downloads), [value, value]);
+  let text = "";
+  for (let next = await firstLine; next?.value; next = await scan?.read()) text += next.value;
+  t.same(text.match(/"key":"\w"/g), ['"key":"a"', '"key":"b"', '"key":"c"']);
+  t.match((await link.changes({ since })).events[0], { changes: [{ key: "a" }] });
 });
 
 t.test("unread answers", async (t) => {
