@@ -99,7 +99,14 @@ export type SnapshotQuery = {
   scans?: readonly SnapshotScan[];
   /** Checks that must hold in the same snapshot. If one fails, the call rejects with `check-failed`. */
   held?: readonly Check[];
+  /** Also reports when each of `keys` expires. Default: false. */
+  expiries?: boolean | undefined;
 };
 
 /** The result of `snapshot()`: `entries` for the keys and `pages` for the scans, in the order of the query. */
-export type Snapshot = Reading & { entries: ReadResult[]; pages: ScanPage[] };
+export type Snapshot = Reading & {
+  entries: ReadResult[];
+  pages: ScanPage[];
+  /** If the query asks for them: when each of its keys expires, in milliseconds since 1970, or null for a key without an expiry. */
+  expiries?: (number | null)[];
+};

@@ -16,11 +16,11 @@ import { checkInteger } from "./numbers.js";
 import { checkFlag } from "./requests.js";
 import { checkChecks, checkRange, requireObject } from "./transactions.js";
 
-const QUERY_FIELDS = ["keys", "scans", "held"];
+const QUERY_FIELDS = ["keys", "scans", "held", "expiries"];
 const SCAN_FIELDS = ["prefix", "start", "end", "limit", "reverse", "values"];
 
 /** A question that was checked. */
-export type CheckedSnapshot = { keys: string[]; ranges: RangeQuery[]; held: CoreCheck[] };
+export type CheckedSnapshot = { keys: string[]; ranges: RangeQuery[]; held: CoreCheck[]; expiries?: true };
 
 export function checkSnapshot(query: unknown): CheckedSnapshot {
   const record = requireObject(query, "the query", QUERY_FIELDS);
@@ -33,7 +33,8 @@ export function checkSnapshot(query: unknown): CheckedSnapshot {
   const ranges = listOf(record.scans, LIMITS.readScans, "scans").map((scan, index) =>
     checkScan(scan, `scans[${index}]`),
   );
-  return { keys, ranges, held: checkChecks(record.held, "held") };
+  const checked = { keys, ranges, held: checkChecks(record.held, "held") };
+  return checkFlag(record.expiries ?? false, "expiries") ? { ...checked, expiries: true } : checked;
 }
 
 /** The disjoint prefixes of a token, in order. A cluster's `count` and `keys` take them as a prefix, and read one snapshot. */
@@ -84,7 +85,7 @@ export function questionOf(
 
 /** The answer of a replica, in the order of the question. */
 export function snapshotOf(
-  { keys, ranges }: CheckedSnapshot,
+  { keys, ranges, expiries }: CheckedSnapshot,
   answer: ReadAnswer,
   { read, cluster, undecoded }: { read: Reading["read"]; cluster: string; undecoded?: true | undefined },
 ): Snapshot {
@@ -99,7 +100,8 @@ export function snapshotOf(
     return { key: shownKey(key), value, version: stored?.version, replica, read, waited, position };
   });
   const pages = answer.pages.map((page, index) => pageOf(page, ranges[index], reading, decode));
-  return { entries, pages, replica, read, waited, position };
+  const snapshot = { entries, pages, replica, read, waited, position };
+  return expiries ? { ...snapshot, expiries: keys.map((_, index) => values[index]?.expiresAt ?? null) } : snapshot;
 }
 
 function pageOf(page: Page, query: RangeQuery | undefined, reading: Reading, decode: typeof decodeValue): ScanPage {

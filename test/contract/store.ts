@@ -210,6 +210,18 @@ rule("another request under a used id is refused, whichever of its checks fails"
   t.equal((await shop.get("reused/new")).value, undefined);
 });
 
+rule("a snapshot reports the expiries of its keys, so that a write can keep them", async (t, [shop, other]) => {
+  await shop.put("lasting/1", 1, { ttlMs: 3_600_000 });
+  await shop.put("lasting/2", 1);
+  const query = { keys: ["lasting/2", "lasting/1", "lasting/3"], expiries: true };
+  const { expiries } = await other.snapshot(query);
+  t.match(expiries, [null, Number, null]);
+  await other.transact([{ op: "put", key: "lasting/1", value: 2, expiresAt: Number(expiries?.[1]) }]);
+  t.match(await shop.snapshot(query), { entries: [{ value: 1 }, { value: 2 }, { value: undefined }], expiries });
+  t.match(await shop.snapshot({ keys: query.keys }), { expiries: undefined });
+  await shop.clear({ prefix: "lasting/" });
+});
+
 rule("a key with a time to live goes", async (t, [shop, other]) => {
   const watch = shop.watch();
   await watch.started;

@@ -69,11 +69,18 @@ const Question = z
       .array(Check)
       .max(LIMITS.checks)
       .describe("Checks on earlier reads, which must still hold in this snapshot."),
+    expiries: z.boolean().describe("Whether to report when each of `keys` expires. Default: false."),
   })
   .partial()
   .extend(ReadQuery.partial().shape)
   .openapi("Question");
-const SnapshotBody = z.object({ entries: z.array(EntryBody), pages: z.array(Page), ...READING }).openapi("Snapshot");
+const Expiries = z
+  .array(z.int().nullable())
+  .optional()
+  .describe("Milliseconds since the Unix epoch, or null for no expiry.");
+const SnapshotBody = z
+  .object({ entries: z.array(EntryBody), pages: z.array(Page), expiries: Expiries, ...READING })
+  .openapi("Snapshot");
 
 export const readOperations: Operations = {
   scan: {

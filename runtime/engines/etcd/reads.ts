@@ -120,7 +120,8 @@ export class Moments {
       return undefined;
     }
     this.#known.noteEntries([entry]);
-    return storedIn(entry.value);
+    const [stored, expiresAt] = [storedIn(entry.value), expiryOf(entry)];
+    return Number.isFinite(expiresAt) ? { ...stored, expiresAt } : stored;
   }
 }
 

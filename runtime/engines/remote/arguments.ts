@@ -102,8 +102,9 @@ export function readAnswer(method: Method, answer: unknown): unknown {
 }
 
 function writeQuery(query: unknown): unknown {
-  const { keys, ranges, held } = checkSnapshot(query);
-  return ranges.length + held.length === 0 ? { keys } : { keys, scans: ranges.map(scanOf), held };
+  const { keys, ranges, held, expiries } = checkSnapshot(query);
+  const written = ranges.length + held.length === 0 ? { keys } : { keys, scans: ranges.map(scanOf), held };
+  return expiries ? { ...written, expiries } : written;
 }
 
 function readQuery(query: unknown): SnapshotQuery {

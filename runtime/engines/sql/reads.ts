@@ -20,7 +20,12 @@ const ALL_BYTES = 32 * 1024 * 1024;
 /** Keys whose values are together not too large, whatever they are. */
 const FEW = 16;
 
-export type Question = { keys: readonly Key[]; ranges: readonly RangeQuery[]; checks: readonly Check[] };
+export type Question = {
+  keys: readonly Key[];
+  ranges: readonly RangeQuery[];
+  checks: readonly Check[];
+  expiries?: true;
+};
 export type Found = {
   values: (Stored | undefined)[];
   pages: Page[];
@@ -31,11 +36,11 @@ export type Found = {
 type Seen = Found & { moment: Moment };
 
 /** Which part of the question a row answers. Ranges have the numbers from 0. */
-const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
+const [EXPIRY, TAKEN, IS_BEHIND, VALUE, VERSION] = [-5, -4, -3, -2, -1];
 
 /** Whether this read can share its statement with others. */
-export function mayShare({ keys, ranges, checks }: Question): boolean {
-  return keys.length <= FEW && ranges.length + checks.length === 0;
+export function mayShare({ keys, ranges, checks, expiries }: Question): boolean {
+  return keys.length <= FEW && ranges.length + checks.length === 0 && !expiries;
 }
 
 export function readsFiles({ keys, ranges }: Question): boolean {
@@ -71,7 +76,11 @@ export class KeyReader {
     const columns = `${dialect.asText("number")} as name, ${dialect.storedText("txn")} as version, null as value, null as bytes`;
     const { answer, moment } = await this.#order.locate(async (queries) => {
       const tails = queries.map((query) => `select ${TAKEN} as part, ${columns} from (${query}) c`);
-      const rows = await ask(dialect.onPrimary([...this.#parts(question, place), ...tails].join(" union all ")));
+      const rows = await ask(
+        dialect.onPrimary(
+          [...this.#parts(question, place), ...this.#expiries(question, place), ...tails].join(" union all "),
+        ),
+      );
       return { answer: rows, changes: rowsOf(rows, TAKEN).map((row) => row.slice(1)) };
     }, branch);
     return { ...foundIn(question, answer, dialect), moment };
@@ -154,6 +163,16 @@ export class KeyReader {
     return parts;
   }
 
+  /** The expiries are a part of their own, so that ordinary reads need no column for them. */
+  #expiries({ keys, expiries }: Question, place: string): string[] {
+    if (!expiries || keys.length === 0) return [];
+    const { hex, asText, bytes } = this.#tables.dialect;
+    const where = `expires is not null and encoded in (${keys.map((key) => bytes(Buffer.from(key))).join(", ")})`;
+    return [
+      `select ${EXPIRY}, ${hex("encoded")}, null, ${asText("expires")}, null from ${place}${KEYS_TABLE} where ${where}`,
+    ];
+  }
+
   #shown(part: number, rows: string): string {
     const { dialect } = this.#tables;
     const texts = `${dialect.storedText("version")} as version, ${dialect.storedText("value")} as value`;
@@ -203,12 +222,14 @@ function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[], { idI
   let bytes = 0;
   for (const [part, key, version, value, hex] of rows) {
     const place = Number(part);
-    if (place === TAKEN || place === IS_BEHIND) continue;
+    if (place === TAKEN || place === IS_BEHIND || place === EXPIRY) continue;
     const entry = entryOf(key, idIn(version), value, hex);
     bytes += entry.stored.value.length;
     if (place < 0) stored.set(entry.key, entry.stored);
     else if (!lists.get(place)?.push(entry)) lists.set(place, [entry]);
   }
+  for (const [, key, , at] of rowsOf(rows, EXPIRY))
+    Object.assign(stored.get(keyIn(key)) ?? {}, { expiresAt: Number(at) });
   if (bytes > ALL_BYTES)
     throw new AyesError("too-large", "the read would return more than 32 MiB", { next: "read fewer keys at a time" });
   // Ranges may overlap.

@@ -1,6 +1,7 @@
 /** Routes for reads beyond a single key: a scan, as pages or as a stream of lines, and a snapshot. */
 
 import { stream } from "hono/streaming";
+import type { StreamingApi } from "hono/utils/stream";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import type {
   Entry,
@@ -99,9 +100,9 @@ function lookWith(cluster: Cluster, options: ReadOptions, values: boolean) {
 
 /** The cluster checks what is in the lists. */
 async function snapshotIn(request: Request): Promise<{ query: SnapshotQuery; options: ReadOptions }> {
-  const body = await readObject(request, ["keys", "scans", "held", ...READ_FIELDS], BODY_BYTES.transaction);
-  const { keys, scans, held, ...options } = body;
-  const query = compact({ keys, scans, held: withBytes(held, "held") });
+  const body = await readObject(request, ["keys", "scans", "held", "expiries", ...READ_FIELDS], BODY_BYTES.transaction);
+  const { keys, scans, held, expiries, ...options } = body;
+  const query = compact({ keys, scans, held: withBytes(held, "held"), expiries });
   return { query: query as SnapshotQuery, options: options as ReadOptions };
 }
 
@@ -118,35 +119,34 @@ function wantsLines(request: Request): boolean {
 function linesFrom(request: Request, start: ScanQuery, first: PageBody, look: ReturnType<typeof lookWith>): Response {
   let { chunks, bytes, next } = linesOf(first);
   requireRoomToAnswer(bytes);
+  // A scan of one page is a single response, which has just got its room.
+  let reserved = next === undefined ? bytes : 0;
   // The next page is probably as large as the last.
   const nextPage = async (share: Share, query: SnapshotScan): Promise<PageBody> => {
+    [chunks, reserved] = [[], bytes];
     await share.add(bytes);
     await pauseAfter(bytes);
     return look(query);
   };
+  // A page without room is dropped, and read again when it has room.
+  const send = async (out: StreamingApi, share: Share): Promise<void> => {
+    for (let query: SnapshotScan | undefined = start; ; ) {
+      share.hold(0);
+      if (bytes <= reserved || share.tryAdd(bytes)) {
+        share.hold(bytes, Number.POSITIVE_INFINITY);
+        await handOver(out, chunks.splice(0));
+        share.hold(0);
+        query = next;
+      }
+      if (query === undefined || out.aborted) return;
+      ({ chunks, bytes, next } = await nextPage(share, query).then(linesOf, (error: unknown) =>
+        linesOf({ entries: [answerToError(errorForClient(error)).body as object] }),
+      ));
+    }
+  };
   request.header("content-type", LINES);
   request.header("cache-control", "no-store");
-  return stream(request, (out) =>
-    withShare(request, out, async (share) => {
-      // A scan of one page is a single response, which has got its room above.
-      let reserved = next === undefined ? bytes : 0;
-      for (let query = start; ; ) {
-        share.hold(0);
-        if (bytes <= reserved || share.tryAdd(bytes)) {
-          share.hold(bytes, Number.POSITIVE_INFINITY);
-          await handOver(out, chunks.splice(0));
-          share.hold(0);
-          if (next === undefined || out.aborted) return;
-          query = next;
-        }
-        // A page that had no room is dropped, and read again when it has room.
-        [chunks, reserved] = [[], bytes];
-        ({ chunks, bytes, next } = await nextPage(share, query).then(linesOf, (error: unknown) =>
-          linesOf({ entries: [answerToError(errorForClient(error)).body as object] }),
-        ));
-      }
-    }),
-  );
+  return stream(request, (out) => withShare(request, out, (share) => send(out, share)));
 }
 
 function linesOf({ entries, next }: PageBody): { chunks: Uint8Array[]; bytes: number; next: PageBody["next"] } {
