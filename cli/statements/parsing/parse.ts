@@ -18,7 +18,14 @@ import {
   topicNamed,
 } from "./grammar.js";
 import { habitIn, hintFor, possibleSqlIn, refuseSqlDelete } from "./habits.js";
-import { ambiguityIn, bothReadings, markSplitTransactions, missingSeparator, strayWordIn } from "./separators.js";
+import {
+  ambiguityIn,
+  bothReadings,
+  markSplitTransactions,
+  missingSeparator,
+  strayWordIn,
+  withLostQuotes,
+} from "./separators.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */
@@ -94,7 +101,8 @@ function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]):
   try {
     const statement = parseTokens(tokens, shellOptions);
     const ambiguity = possibleSqlIn(typed) ?? ambiguityIn(typed, isValid, inShell) ?? lostBackslashesIn(tokens);
-    return { ...statement, ...(ambiguity === undefined ? strayWordIn(statement, typed, inShell) : { ambiguity }) };
+    if (ambiguity !== undefined) return { ...statement, ambiguity };
+    return { ...statement, ...withLostQuotes(strayWordIn(statement, typed, inShell), typed) };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     const words = inShell ? tokens.flatMap(splitComma) : tokens;

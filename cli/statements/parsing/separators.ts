@@ -1,5 +1,6 @@
 /** Explains a line that lacks a comma or a semicolon, and shows the corrected line. */
 
+import { shortened } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Ambiguous, Statement } from "../statement.js";
 import { isOption, quote } from "./arguments.js";
@@ -63,19 +64,34 @@ export function ambiguityIn(tokens: readonly Token[], isValid: IsValid, inShell:
 const LIKE_OPTION = /^[-–—][a-z?]/i;
 const LIKE_COMMENT = /^(#|--|\/[/*])/;
 
-/** Finds a name in a list of deletions that looks like an option or a comment, as in `del config -p 7500` or `del old #keep new`. */
+/**
+ * Finds a name in a list of deletions that looks like an option or a comment, as in `del config -p 7500` or `del old #keep new`. A shell
+ * has already removed its comments, so none of its words is one.
+ */
 export function strayWordIn(statement: Statement, tokens: readonly Token[], inShell: boolean): Ambiguous {
   if (statement.kind !== "steps" || !takesList(tokens)) return {};
   const names = tokens.filter((token) => token.bare && !token.behindOptions && !isOption(token));
-  const { text } = names.find((name) => LIKE_OPTION.test(name.text) || LIKE_COMMENT.test(name.text)) ?? {};
+  const { text } =
+    names.find((name) => LIKE_OPTION.test(name.text) || (!inShell && LIKE_COMMENT.test(name.text))) ?? {};
   if (text === undefined) return {};
   const noun = commandOf(tokens[0]) === "rm" ? "file" : "key";
   const looks = `${quote(text)} looks like ${LIKE_OPTION.test(text) ? "an option" : "a comment"}`;
-  const remedy = inShell
-    ? `write -- before it: -- ${text.replace(/^[#/].*/s, "'$&'")}`
-    : `put it in quotes: ${quote(text)}`;
+  const remedy = inShell ? `write -- before it: -- ${text}` : `put it in quotes: ${quote(text)}`;
   const runsAs = `a deletion of ${statement.steps.length} ${noun}s`;
   return { ambiguity: `${looks}. If it is a ${noun}, ${remedy}`, runsAs, question: `${looks}. Run this as ${runsAs}?` };
+}
+
+/** Adds a question about a word such as `rock'n'roll`, which loses its quotes, to the other doubts about its statement. */
+export function withLostQuotes(other: Ambiguous, tokens: readonly Token[]): Ambiguous {
+  const { apostrophized, text = "" } = tokens.find((token) => token.apostrophized !== undefined) ?? {};
+  if (apostrophized === undefined) return other;
+  const means = `${shortened(apostrophized)} means ${quote(text)}`;
+  const advice = "To keep a quote, write a backslash before it, or put the whole word in the other kind of quotes";
+  return {
+    ...other,
+    ambiguity: `${means}. ${advice}${other.ambiguity ? `. Also, ${other.ambiguity}` : ""}`,
+    question: `${means}, without its quotes. ${other.question ?? "Run the statement?"}`,
+  };
 }
 
 export function bothReadings(word: string, separated: string, quoted: string): string {
@@ -106,6 +122,8 @@ export function markSplitTransactions(parsed: readonly Parsed[], text: string, c
   const line = [...calls, lineOf(corrected, false)].join("; ");
   first.ambiguity = `a semicolon ends the \`${first.kind}\` after one operation. To include the others, use commas:\n  ${line}\nTo run them one after the other, put them on separate lines`;
   first.runsAs = "separate transactions";
+  // A yes to a question about one of its words must not excuse this mistake.
+  delete first.question;
 }
 
 function hasOneOperation({ tokens, statement }: Parsed): boolean {

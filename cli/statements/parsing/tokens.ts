@@ -21,6 +21,8 @@ export type Token = {
   curly?: string;
   /** How it was typed, if it has a backslash outside quotes before a letter or digit, as a Windows path has. */
   backslashed?: string;
+  /** How it was typed, if one of its quotes stands between two letters, as in rock'n'roll. */
+  apostrophized?: string;
   /** The meaning of a whole call such as `writeFile(a, text)`, whose arguments are not cut into words. */
   call?: Statement;
   start: number;
@@ -38,8 +40,8 @@ type AllowsComment = (tokens: readonly Token[]) => boolean;
 /** Whether a line alone is at least one valid statement. */
 type IsStatement = (line: string) => boolean;
 
-/** The positions of a quoted text with a line break that begins inside a word, as in O'Brien. */
-type InnerQuote = { word: number; open: number; end: number };
+/** The positions of a quoted text that begins inside a word, as in O'Brien, and a separator that the text encloses. */
+type InnerQuote = { word: number; open: number; end: number; separator: RegExp };
 
 /** Cuts a text into statements that are not empty. Throws an unfinished `Problem` when a quote or bracket is open. */
 export function tokenize(
@@ -68,6 +70,10 @@ const CURLY: Readonly<Record<string, string>> = { "“": "”", "„": "“”",
 const ESCAPES: Record<string, string> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f" };
 /** Between double quotes, JSON, a POSIX shell or JavaScript reads a backslash before one of these characters as that character. */
 const SELF_ESCAPED = "\"\\/$`'";
+const ENDS_STATEMENT = /[\n;]/;
+/** A comma before a word that could be a command. Other commas separate the arguments of a call. */
+const ENDS_OPERATION = /[\n;]|,(?=\s*[a-z]+[\s(])/i;
+const APOSTROPHE = /(?<=[\p{L}\p{M}])['"]\p{L}/uy;
 /** Each mark costs a parse of its statement. A list such as `del` ends by its second mark, so the limit never makes a comment a key. */
 const MAX_MARKS = 100;
 
@@ -221,23 +227,40 @@ class Scanner {
       return { kind: "word", text: curly.slice(1, -1), bare: false, curly, start, end: this.#at };
     const path = this.#windowsPath();
     if (path !== undefined) return { kind: "word", text: `@${path}`, bare: true, start, end: this.#at };
+    return this.#plainWord(start);
+  }
+
+  #plainWord(start: number): Token {
     let text = "";
     let bare = true;
     let isPathLike = false;
     let followsPlain = false;
+    let hasApostrophe = false;
     while (!this.#endsWord(this.#at) && !this.#atSeparator(start)) {
       const at = this.#at;
       const isEscape = this.#text[at] === "\\";
       const piece = this.#special(start);
       if (piece !== undefined) bare = false;
-      if (!isEscape && followsPlain && piece !== undefined && this.#text.slice(at, this.#at).includes("\n"))
-        this.#innerQuotes.push({ word: start, open: at, end: this.#at });
+      const isQuoted = !isEscape && piece !== undefined;
+      if (isQuoted && followsPlain) this.#noteInnerQuote(start, at);
+      hasApostrophe ||= isQuoted && [at, this.#at - 1].some((quote) => isApostrophe(this.#text, quote));
       followsPlain = piece === undefined;
       isPathLike ||= isEscape && /[\p{L}\p{N}]/u.test(piece ?? "");
       text += piece ?? this.#text[this.#at++];
     }
     const token: Token = { kind: "word", text, bare, start, end: this.#at };
-    return isPathLike ? { ...token, backslashed: this.#text.slice(start, this.#at) } : token;
+    if (isPathLike) token.backslashed = this.#text.slice(start, this.#at);
+    if (hasApostrophe) token.apostrophized = this.#text.slice(start, this.#at);
+    return token;
+  }
+
+  /** Only after a letter or digit can a quote be an apostrophe or an inch mark. So `sql='begin; commit'` may enclose statements. */
+  #noteInnerQuote(word: number, open: number): void {
+    const followsLetter = /[\p{L}\p{M}\p{N}]$/u.test(this.#text.slice(Math.max(word, open - 2), open));
+    const inLine = takesOperations(this.#current[0]?.text ?? "") ? ENDS_OPERATION : ENDS_STATEMENT;
+    const quoted = this.#text.slice(open, this.#at);
+    const separators = (followsLetter ? [/\n/, inLine] : [/\n/]).filter((one) => one.test(quoted));
+    for (const separator of separators) this.#innerQuotes.push({ word, open, end: this.#at, separator });
   }
 
   #mistakeIn(quotes: readonly InnerQuote[]): Problem | undefined {
@@ -248,10 +271,10 @@ class Scanner {
     return this.#badEscape;
   }
 
-  /** The mistake of a quote, if a later line of it is a statement. */
-  #swallowing({ word, open, end }: InnerQuote): Problem | undefined {
-    const [first = "", ...lines] = this.#text.slice(open, end - 1).split("\n");
-    const [head, mark, tail] = [lines.pop(), first[0], this.#text.slice(end).split("\n", 1)[0]];
+  /** The mistake of a quote, if the text after one of its separators is a statement. */
+  #swallowing({ word, open, end, separator }: InnerQuote): Problem | undefined {
+    const [first = "", ...lines] = this.#text.slice(open, end - 1).split(separator);
+    const [head, mark, tail] = [lines.pop(), first[0], this.#text.slice(end).split(separator, 1)[0]];
     // On its own line, the closing quote would open a text or be an apostrophe too. A line of a `tx` can end with a comma.
     const isStatement = (line: string): boolean => this.#isStatement(line.replace(/,\s*$/, ""));
     const isLastOne = (): boolean => isStatement(`${head}${mark}${tail}`) || isStatement(`${head}${tail}`);
@@ -259,8 +282,8 @@ class Scanner {
     if (swallowed === undefined) return undefined;
     const name = shortened(this.#text.slice(word, open) + first.split(/[\s,;)]/, 1)[0]);
     const found = `the quote in ${name} would make a later statement part of this word: ${shortened(swallowed.trim())}`;
-    const advice = `To keep the quote, write \\${mark}. For a text of several lines, begin the word with the quote`;
-    return new Problem(`${found}\nNone of these lines was run. ${advice}`, open);
+    const advice = `To keep the quote, write \\${mark}. To quote all of that text, begin the word with the quote`;
+    return new Problem(`${found}\nNone of these statements was run. ${advice}`, open);
   }
 
   /** An earlier mistake has probably put the quotes out of step. A script gets here after each line, so only one quote is checked. */
@@ -376,6 +399,12 @@ class Scanner {
     }
     return { kind: "json", text: this.#text.slice(start, end), bare: true, start, end };
   }
+}
+
+/** Whether the quote at this position stands between two letters. */
+function isApostrophe(text: string, position: number): boolean {
+  APOSTROPHE.lastIndex = position;
+  return APOSTROPHE.test(text);
 }
 
 function invalidEscape(next: string, position: number): Problem {

@@ -42,12 +42,20 @@ t.test("a quote inside a word that would swallow a statement is named, and none 
     "tx put x O'Brien,\n  put y O'Neil,\n  put z 1": "O'Brien",
     "put(x, O'Brien)\nput(y, O'Neil)": "O'Brien",
     "begin\nput x O'Brien\nput y O'Neil\nput z 1\ncommit": "O'Brien",
+    "put x O'Brien; put y Smith; put z O'Neil": "O'Brien",
+    "put x José's;del a;put y Zoë's": "José's",
+    'put x 5"; put y 7"': '5"',
+    "put(x, O'Brien); put(y, O'Neil)": "O'Brien",
+    "put x O'Brien; tx put y 1, put z O'Neil": "O'Brien",
+    "tx put x O'Brien, put y Smith, put z O'Neil": "O'Brien",
+    "tx put(x, O'Brien), put(y, O'Neil)": "O'Brien",
+    "race put x O'Brien, put x O'Neil": "O'Brien",
   };
   for (const [text, word] of Object.entries(refused))
     t.match(await run(text), { code: 2, said: contains(`the quote in ${word} would`), keys: ["-p", "a", "b"] }, text);
   t.throws(() => parseWords(["tx", "put x O'Brien,\nput y O'Neil"]), /the quote in O'Brien/);
   const around = await run("del a\nput x O'Brien\nput y O'Neil\ndel b");
-  t.match(around, { said: /: put y O'Neil\nNone of these lines was run.*write \\'/, keys: ["-p"] });
+  t.match(around, { said: /: put y O'Neil\nNone of these statements was run.*write \\'/, keys: ["-p"] });
 });
 
 t.test("every other quote keeps its meaning", async (t) => {
@@ -55,6 +63,10 @@ t.test("every other quote keeps its meaning", async (t) => {
     "'one\nget a\n'": "one\nget a\n",
     '"one\nget a"': "one\nget a",
     "it's'": "its",
+    "'one; get a'": "one; get a",
+    "sql='begin; commit'": "sql=begin; commit",
+    "x'one; two'": "xone; two",
+    "x'one, get a'": "xone, get a",
     "x'one\n\n# two\nthree'": "xone\n\n# two\nthree",
     "'it'\\''s\nget a'": "it's\nget a",
     "'it'\"'\"'s\nget a'": "it's\nget a",
@@ -85,7 +97,7 @@ t.test("a script deletes a word that looks like an option or a comment, and warn
   for (const line of ["del -p a", "del a -dry-run", "del a —prefix", "ayes> del a -?", "rm -rf drafts"])
     t.match(parse(line), [{ ambiguity: /looks like an option/ }], line);
   t.match(parseWords(["del", "a", "-p"]), { ambiguity: /write -- before it: -- -p$/ });
-  t.match(parseWords(["rm", "a", "#b"]), { ambiguity: /If it is a file, write -- before it: -- '#b'$/ });
+  t.match(parseWords(["rm", "a", "-b"]), { ambiguity: /If it is a file, write -- before it: -- -b$/ });
 });
 
 t.test("a terminal asks before any statement of the line runs", async (t) => {
@@ -102,8 +114,35 @@ t.test("a terminal asks before any statement of the line runs", async (t) => {
   t.same(asked, Array(2).fill('"-p" looks like an option. Run this as a deletion of 2 keys?'));
 });
 
+t.test("a quote between two letters keeps its meaning, but a terminal asks and a script warns", async (t) => {
+  const asked: string[] = [];
+  const answering = (answer: boolean) => ({
+    isInteractive: true,
+    confirm: async (question: string) => asked.push(question) > 0 && answer,
+  });
+  const [line, keys] = ["put rock'n'roll 1", ["-p", "a", "b"]];
+  const untouched = { code: 2, said: /nothing was run, because/, keys };
+  t.match(await run(line, answering(false)), untouched);
+  t.match(await run(`tx ${line}; del a`, answering(true)), untouched, "a yes excuses no other mistake");
+  t.match(await run("del o'b o'n -p", answering(false)), untouched);
+  t.match(await run(line, answering(true)), { code: 0, keys: [...keys, "rocknroll"] });
+  t.match(asked, [
+    `rock'n'roll means "rocknroll", without its quotes. Run the statement?`,
+    /^o'b o'n means "ob on", .* "-p" looks like an option/,
+    /^rock'n'roll means/,
+  ]);
+  t.match(await run("del rock'n'roll"), { code: 0, said: /warning: .*rock'n'roll means "rocknroll"/, keys });
+  for (const word of ["'tis; put y O'Neil", "Jr.'s; put y O'Neil", 'say"hi"there', "l'été'"])
+    t.match(parse(`put x ${word}`), [{ question: /without its quotes/ }], word);
+  for (const word of [`"O'Brien"`, "O\\'Brien", "'it'\\''s'", "v='a b'", "O’Brien", `{"a":"b'c'd"}`])
+    t.match(parse(`put x ${word}`), [{ ambiguity: undefined }], word);
+  t.match(parseWords(["put", "x", "rock'n'roll"]), { ambiguity: undefined }, "a shell has removed its own quotes");
+});
+
 t.test("other deletions get no question and no warning", async (t) => {
   const lines = ["del -p", "del #a", 'del a "-p"', "del a \\#b", "del a -5 - b-c d#e", "del a b # c", "del a b --yes"];
   for (const line of [...lines, "get a -p", "tx del a, del -p"]) t.match(parse(line), [{ ambiguity: undefined }], line);
   t.match(parseWords(["del", "a", "--", "-p", "#b"]), { kind: "steps", ambiguity: undefined });
+  for (const line of ["del #a # //b /*", "rm #a #b"])
+    t.match(parseWords(line.split(" ")), { kind: "steps", ambiguity: undefined }, line);
 });

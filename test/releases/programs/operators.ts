@@ -1,8 +1,9 @@
 /** The scripts of an operator: statements, mirrors, a health check and backups. */
 
+import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { takesAll } from "../../sample.js";
-import { command, factsIn, runAyes, SMALL, withServer } from "../commands.js";
+import { AYES, command, factsIn, runAyes, SMALL, withServer } from "../commands.js";
 import { type Program, QUIET, type Scene, type Untyped } from "../program.js";
 
 const SCRIPT = `# Marks that are no comments.
@@ -76,6 +77,19 @@ export const OPERATOR_PROGRAMS = {
     async run({ see }) {
       const script = `put -p 1; put #keep 1; put a 'one\nget a\n'\nput b it's'; put c x'one\ntwo'\ndel old -p #keep\nscan\n`;
       see("the script, without its warning", command("--data data --replicas 1 --port 0", script).slice(0, 2));
+    },
+  },
+
+  "a shell script at a terminal deletes keys that begin with a hash sign": {
+    run({ see }) {
+      return withServer(async (url) => {
+        for (const key of ["#general", "#random", "kept"]) runAyes(`put ${key} 1 --url ${url}`);
+        writeFileSync("reset.sh", `"${process.execPath}" ${AYES} del "#general" "#random" --url ${url}\n`);
+        // `script` provides the terminal. A question would get a no.
+        const { status, error } = spawnSync("script", ["-qec", "sh reset.sh", "/dev/null"], { input: "n\n" });
+        if (error) throw error;
+        see("the exit code and the keys", [status, command(`keys --url ${url}`)]);
+      });
     },
   },
 
