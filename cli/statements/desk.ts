@@ -1,6 +1,6 @@
 /** Runs statements over HTTP, for the input line of the dashboard. No files of the server can be named in them. */
 
-import { Writable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
@@ -12,6 +12,7 @@ import type { View } from "../terminal/view.js";
 import type { Body } from "./families/files.js";
 import { embedded } from "./link.js";
 import { parse } from "./parsing/parse.js";
+import { pieces } from "./parsing/pieces.js";
 import { Printer } from "./printer.js";
 import { Runner } from "./runner.js";
 import { Session } from "./session.js";
@@ -22,38 +23,46 @@ const VIEW: View = { json: false, quiet: false, terminal: true, colour: false, p
 const TEXT_MOST = 64 * 1024;
 const ANSWER_MOST = 1024 * 1024;
 
-/** Answers `{ text }` with what a terminal would show, and the exit code of a script. */
+/**
+ * Answers `{ text }` with what a terminal would show, and the exit code of a script. The text is parsed as a whole, and its first failure
+ * ends it. With `byLine`, it runs like lines that are pasted at the prompt.
+ */
 export function statementDesk(cluster: Cluster): Extra {
   return {
     name: "runStatements",
     path: "/v1/statements",
     summary: "Run statements of the prompt",
     word: "statement",
-    fields: ["text", "interactive"],
-    answer: ({ text, interactive = false }) => {
+    fields: ["text", "interactive", "byLine"],
+    answer: ({ text, interactive = false, byLine = false }) => {
       if (typeof interactive !== "boolean") throw new AyesError("invalid", '"interactive" must be true or false');
+      if (typeof byLine !== "boolean") throw new AyesError("invalid", '"byLine" must be true or false');
       if (typeof text !== "string")
         throw new AyesError("invalid", '"text" must be a string that contains the statements');
       if (text.length > TEXT_MOST)
         throw new AyesError("too-large", `"text" is longer than the limit of ${TEXT_MOST} characters`);
-      return run(cluster, text, interactive);
+      return run(cluster, text, interactive, byLine);
     },
   };
 }
 
-async function run(cluster: Cluster, text: string, isInteractive: boolean): Promise<{ text: string; code: number }> {
+async function run(
+  cluster: Cluster,
+  text: string,
+  isInteractive: boolean,
+  byLine: boolean,
+): Promise<{ text: string; code: number }> {
   const sheet = new Sheet();
   const printer = new Printer(VIEW, sheet, sheet);
   const refuse = () => Promise.reject(new Problem(NO_FILES));
   const session = new Session(embedded(cluster), refuse, new TextBodies());
   let code: number;
   try {
-    const statements = parse(text);
-    for (const statement of statements) requireBrief(statement);
-    code = (await new Runner(session, printer, { isInteractive }).runAll(statements, false)).code;
+    const runner = new Runner(session, printer, { isInteractive });
+    code = byLine ? await runEachLine(runner, text) : (await runner.runAll(briefStatements(text), false)).code;
     if (session.pending !== undefined)
       throw new Problem(
-        "the line ended inside an open transaction, which was rolled back. Put `commit` on the same line",
+        "the text ended inside an open transaction, which was rolled back. Send `commit` in the same text",
       );
   } catch (error) {
     printer.fail(failureOf(error), { text });
@@ -62,14 +71,32 @@ async function run(cluster: Cluster, text: string, isInteractive: boolean): Prom
   return { text: sheet.text, code };
 }
 
+/** A failure ends only its own line. Returns the worst exit code. */
+async function runEachLine(runner: Runner, text: string): Promise<number> {
+  let worst: number = EXIT.done;
+  for await (const piece of pieces(Readable.from([text]))) {
+    const { statements = [], problem = refusalOf(statements) } = piece;
+    const { code, quit } = problem ? runner.refuse(problem, piece) : await runner.runAll(statements, false);
+    worst = Math.max(worst, code);
+    if (quit) break;
+  }
+  return worst;
+}
+
+function briefStatements(text: string): Statement[] {
+  const statements = parse(text);
+  const refusal = refusalOf(statements);
+  if (refusal) throw refusal;
+  return statements;
+}
+
 const NO_FILES = "local files cannot be used here. Use `ayes repl` or a shell";
 
 /** Refuses statements that never end, or that write files on this computer. */
-function requireBrief(statement: Statement): void {
-  const { kind } = statement;
-  if (kind === "readFile" && statement.target !== undefined) throw new Problem(NO_FILES);
-  if (kind === "watch" || kind === "follow")
-    throw new Problem("`watch` is not available here. Use `ayes repl` or a shell");
+function refusalOf(statements: readonly Statement[]): Problem | undefined {
+  if (statements.some((one) => one.kind === "readFile" && one.target !== undefined)) return new Problem(NO_FILES);
+  const isEndless = statements.some(({ kind }) => kind === "watch" || kind === "follow");
+  return isEndless ? new Problem("`watch` is not available here. Use `ayes repl` or a shell") : undefined;
 }
 
 export class TextBodies extends Bodies {

@@ -52,6 +52,8 @@ if (browser) {
   see("hostile text is text", (t) => data.hostileTextIsText(t, visit, stage));
   see("a key leads to its transaction, and a file is read", (t) => data.writersAreNamed(t, visit, stage));
   see("statements run", (t) => data.statementsRun(t, visit));
+  see("an edit loses no newer write and no expiry", (t) => data.editsLoseNothing(t, visit, stage));
+  see("pasted lines keep their line breaks", (t) => data.pastedLinesAreKept(t, visit, stage));
   see("jobs are told apart, found and changed", (t) => jobsAreLookedAfter(t, visit));
   see("load is plotted", (t) => data.loadIsPlotted(t, visit, stage));
   see("a doubt under a dead coordinator is explained", (t) => data.doubtIsExplained(t, visit, stage));

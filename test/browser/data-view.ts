@@ -99,13 +99,61 @@ export async function statementsRun(t: Test, visit: Visit): Promise<void> {
   await visit.see(".under", /^.*1 key, the same on n1, n2, n3/);
 }
 
+export async function editsLoseNothing(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  // This text is a string key, although it looks like a composite key.
+  const [key, expiresAt] = ['["account",7]', Date.now() + 3_600_000];
+  const put = (value: object) => stage.tell("v1/transactions", { operations: [{ op: "put", key, value, expiresAt }] });
+  const stored = () => stage.tell("v1/snapshot", { keys: [key], expiries: true });
+  const save = async (meanwhile?: () => Promise<unknown>): Promise<void> => {
+    await visit.press(`Edit ${key}`);
+    const field = visit.page.getByRole("textbox", { name: "Value" });
+    await field.fill((await field.inputValue()).replace("free", "team"));
+    await meanwhile?.();
+    await visit.press("Save");
+  };
+  await put({ plan: "free", credit: 10 });
+  await visit.open("data?prefix=[");
+  await save(() => put({ plan: "free", credit: 60 }));
+  await visit.see("dialog [role=alert]");
+  t.match(await stored(), { entries: [{ value: { plan: "free", credit: 60 } }] });
+  await visit.press("Cancel");
+  await visit.see(".compared td", '"credit":60');
+  await save();
+  await visit.see(".compared td", "team");
+  t.match(await stored(), { entries: [{ value: { plan: "team", credit: 60 } }], expiries: [expiresAt] });
+}
+
+export async function pastedLinesAreKept(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  const { page } = visit;
+  const paste = async (name: string, text: string): Promise<void> => {
+    await page.getByRole("textbox", { name }).clear();
+    await page.keyboard.insertText(text);
+    await page.keyboard.press("Enter");
+  };
+  await visit.open("data");
+  const lines = "put pasted/a 'one\ntwo'\nputt pasted/b 1\n# A comment.\nput pasted/c 3";
+  await paste("Statements", lines);
+  await visit.see(".answer pre.bad", "Did you mean put");
+  const field = page.getByRole("textbox", { name: "Statements" });
+  for (const key of ["ArrowUp", "ArrowUp"]) await field.press(key);
+  t.equal(await field.inputValue(), lines, "the second arrow moves within the recalled lines");
+  await field.clear();
+  await visit.open("cluster");
+  await page.getByRole("textbox", { name: "Key" }).fill("pasted/d");
+  await paste("Value", "three\nfour");
+  await visit.see("[role=status]", "Committed at all replicas");
+  t.match(await stage.ask("v1/scan?prefix=pasted/"), {
+    entries: [{ value: "one\ntwo" }, { key: "pasted/c" }, { value: "three\nfour" }],
+  });
+}
+
 /** From a key to the transaction that wrote it, and from a file to its text. */
 export async function writersAreNamed(t: Test, visit: Visit, stage: Stage): Promise<void> {
   const { page } = visit;
   await stage.run('put authored/key "by somebody"; write authored/note.txt "read me"');
   await visit.open("data?prefix=authored/");
-  await visit.press("Edit authored/key");
-  t.equal(await page.getByRole("textbox", { name: "Statements" }).inputValue(), 'put "authored/key" "by somebody"');
+  await visit.see(".compared td", "by somebody");
+  t.equal(await page.locator(".writer a").count(), 1);
   await page.locator(".writer a").click();
   await visit.see(".chip", "authored/key");
   await visit.see("[data-outcome=committed]");

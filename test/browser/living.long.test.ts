@@ -132,11 +132,15 @@ async function failureEndsWithRestart(_t: Test, visit: Visit, stage: Stage): Pro
   await visit.miss(".living [role=alert]");
 }
 
-async function cutLinkIsReported(_t: Test, visit: Visit, stage: Stage): Promise<void> {
+async function cutLinkIsReported(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await stage.run("cut c1 n1");
   await visit.see(".state.is-outage", "The link between c1 and n1 is cut.");
   await visit.press("Mend the link", ".state");
+  await stage.run("delay c1 n1 7ms");
   await visit.press("Mend", "dialog");
+  await visit.miss("dialog");
+  t.match(await stage.ask("v1/status"), { links: [{ cut: false, delayMs: 7 }] }, "a newer delay is kept");
+  await stage.run("mend c1 n1");
   await visit.see("[data-tone=good] h1", "All is well");
 }
 

@@ -131,7 +131,9 @@ if (browser) {
       await meanwhile?.();
       await visit.press("Save");
     };
-    await edit(() => app.put("orders/7", { total: 71 }));
+    await edit(() => app.put("orders/7", { total: 71 }, { ttlMs: 3_600_000 }));
+    const expiry = async () => (await app.snapshot({ keys: ["orders/7"], expiries: true })).expiries;
+    const before = await expiry();
     await visit.see("dialog [role=alert]");
     await visit.press("Cancel");
     await visit.see(".key-table", '{"total":71}');
@@ -139,6 +141,7 @@ if (browser) {
     await edit();
     await visit.see(".key-table", '{"total":75}');
     t.same((await app.get("orders/7")).value, { total: 75 });
+    t.match([before, await expiry()], [[Number], before], "the key keeps its expiry");
   });
 
   t.test("a change after the end of the login does not look like a success", async (t) => {

@@ -9,6 +9,7 @@ import { spanText } from "../../diagram/spans.js";
 import { ask, type Refusal, tell } from "../live/ask.js";
 import { refresh, textbook } from "../live/cluster.js";
 import { may, mayWithChaos, session } from "../live/session.js";
+import { LinesField } from "../parts/fields.js";
 import { hrefOf } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { typedKey, typedValue } from "../parts/typed.js";
@@ -54,7 +55,7 @@ function Put() {
     <form onSubmit={put}>
       <p class="line">
         <input aria-label="Key" required value={key} onInput={({ currentTarget }) => setKey(currentTarget.value)} />
-        <input aria-label="Value" value={value} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
+        <LinesField aria-label="Value" value={value} change={setValue} />
         <button type="submit" class="strong" disabled={busy}>
           Put
         </button>

@@ -8,15 +8,17 @@ import { usePolled } from "../live/polled.js";
 import { isAdmin, may } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { countText, many } from "../parts/amounts.js";
+import { PrefixField } from "../parts/fields.js";
 import { keyText } from "../parts/key.js";
 import { hrefOf, refine, route } from "../parts/route.js";
 import { Scroller } from "../parts/scroller.js";
-import { Text, visible } from "../parts/text.js";
+import { Alert, Text, visible } from "../parts/text.js";
 import { typedKey } from "../parts/typed.js";
 import { FileText } from "./file-text.js";
+import { EditButton, Value } from "./keys.js";
 import { Transaction } from "./past.js";
 import { type Compared, type ComparedRow, type Held, type PageStart, readFiles, readKeys } from "./replicas.js";
-import { offerStatement, StatementLine } from "./statements.js";
+import { StatementLine } from "./statements.js";
 
 const EVERY_MS = 2000;
 
@@ -24,25 +26,18 @@ export function ReplicasView() {
   const { query } = route.value;
   const prefix = query.get("prefix") ?? "";
   const files = query.get("of") === "files";
-  const change = (changed: Record<string, string>) => refine({ prefix, of: files ? "files" : "", ...changed });
   return (
     <section>
       <div class="head">
         <h1>Data</h1>
         <p class="filters">
-          <button type="button" aria-pressed={!files} onClick={() => change({ of: "" })}>
+          <button type="button" aria-pressed={!files} onClick={() => refine({ prefix })}>
             Keys
           </button>
-          <button type="button" aria-pressed={files} onClick={() => change({ of: "files" })}>
+          <button type="button" aria-pressed={files} onClick={() => refine({ prefix, of: "files" })}>
             Files
           </button>
-          <input
-            type="search"
-            placeholder="begins with"
-            aria-label="Only what begins with"
-            value={prefix}
-            onInput={({ currentTarget }) => change({ prefix: currentTarget.value })}
-          />
+          <PrefixField hint="begins with" of={files ? "files" : ""} />
         </p>
       </div>
       {isAdmin() && may("transact") && <StatementLine />}
@@ -71,17 +66,13 @@ function Pages({ files, prefix }: { files: boolean; prefix: Key | undefined }) {
   const replicas = (cluster.value?.nodes ?? []).filter(({ role }) => role !== "coordinator");
   const up = replicas.filter(({ state }) => state === "up").map(({ id }) => id);
   const read = () => (files ? readFiles : readKeys)(up, place);
-  const { answer, problem } = usePolled<Compared>(read, JSON.stringify([up, place]), EVERY_MS);
+  const { answer, problem, again } = usePolled<Compared>(read, JSON.stringify([up, place]), EVERY_MS);
   const next = answer?.next && { place: answer.next, before: before + answer.rows.length };
   const stored = files || prefix !== undefined ? undefined : replicas.find(({ id }) => id === up[0])?.details?.keys;
   return (
     <>
-      {problem && (
-        <p class="notice bad">
-          <Text>{problem.text}</Text>
-        </p>
-      )}
-      {answer && <Comparison rows={answer.rows} replicas={replicas} up={up} files={files} />}
+      <Alert>{problem?.text}</Alert>
+      {answer && <Comparison rows={answer.rows} replicas={replicas} up={up} files={files} again={again} />}
       {answer && (
         <p class="filters under">
           <button type="button" disabled={from === ""} onClick={() => turn(undefined)}>
@@ -143,9 +134,10 @@ type ComparisonProps = {
   replicas: readonly NodeStatus[];
   up: readonly string[];
   files: boolean;
+  again(): void;
 };
 
-function Comparison({ rows, replicas, up, files }: ComparisonProps) {
+function Comparison({ rows, replicas, up, files, again }: ComparisonProps) {
   const doubts = cluster.value?.inDoubt ?? [];
   const locked = new Set(doubts.flatMap((doubt) => (files ? (doubt.files ?? []) : doubt.keys.map(keyText))));
   return (
@@ -167,7 +159,8 @@ function Comparison({ rows, replicas, up, files }: ComparisonProps) {
             {rows.map(({ name, held, differs }) => (
               <tr key={name} class={differs ? "differs" : "same"}>
                 <th scope="row">
-                  {files ? <FileText path={name} /> : <KeyName name={name} value={held[up[0] ?? ""]} />}
+                  {files ? <FileText path={name} /> : <Text most={200}>{name}</Text>}
+                  <EditButton entry={held[up[0] ?? ""]?.entry} again={again} />
                   {locked.has(name) && <span class="locked warn"> locked</span>}
                 </th>
                 {replicas.map(({ id }) => (
@@ -176,7 +169,7 @@ function Comparison({ rows, replicas, up, files }: ComparisonProps) {
                   </td>
                 ))}
                 <td class="writer">
-                  <Writer held={up.flatMap((id) => held[id] ?? [])} />
+                  <Writer first={up.map((id) => held[id]).find(Boolean)} />
                 </td>
               </tr>
             ))}
@@ -194,41 +187,14 @@ function Comparison({ rows, replicas, up, files }: ComparisonProps) {
 
 function Content({ of }: { of: Held | undefined }) {
   if (!of) return <span class="warn">not there</span>;
-  const short = (
-    <span title={`version ${of.version}`}>
-      <Text most={SHORT}>{of.text}</Text>
-    </span>
-  );
-  if (of.text.length <= SHORT) return short;
   return (
-    <details>
-      <summary>{short}</summary>
-      <Text most={WHOLE_MOST}>{of.text}</Text>
-    </details>
+    <div title={`version ${of.version}`}>
+      <Value text={of.text} most={80} />
+    </div>
   );
 }
-
-const SHORT = 80;
-const WHOLE_MOST = 100_000;
 
 /** The transaction that wrote it last. */
-function Writer({ held }: { held: readonly Held[] }) {
-  const [first] = held;
+function Writer({ first }: { first: Held | undefined }) {
   return first ? <Transaction id={first.version} /> : null;
-}
-
-/** With a button that puts the statement which changes it into the line above. */
-function KeyName({ name, value }: { name: string; value: Held | undefined }) {
-  const key = typedKey(name);
-  const edit = () => offerStatement(`put ${typeof key === "string" ? JSON.stringify(key) : name} ${value?.text ?? ""}`);
-  return (
-    <>
-      <Text most={200}>{name}</Text>
-      {isAdmin() && may("transact") && value?.isTyped && (
-        <button type="button" class="quiet edit" onClick={edit} aria-label={`Edit ${visible(name)}`}>
-          Edit
-        </button>
-      )}
-    </>
-  );
 }

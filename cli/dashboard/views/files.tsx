@@ -4,7 +4,8 @@ import type { FilePage, FileStat } from "../../../runtime/api/files.js";
 import { ask } from "../live/ask.js";
 import { usePolled } from "../live/polled.js";
 import { agoText, bytesText } from "../parts/amounts.js";
-import { hrefOf, refine, route } from "../parts/route.js";
+import { PageLink, PrefixField } from "../parts/fields.js";
+import { route } from "../parts/route.js";
 import { Alert } from "../parts/text.js";
 import { FileText } from "./file-text.js";
 
@@ -17,23 +18,12 @@ export function FilesView() {
   const list = (): Promise<FilePage> => ask("v1/files", { prefix, after, limit: ROWS });
   const { answer, problem } = usePolled(list, JSON.stringify([prefix, after]), EVERY_MS);
   const isEmpty = problem ? problem.code === "not-found" : answer?.files.length === 0;
-  const link = (text: string, more: Record<string, string>) => (
-    <a class="button" href={hrefOf("files", undefined, { ...(prefix && { prefix }), ...more })}>
-      {text}
-    </a>
-  );
   return (
     <section>
       <div class="head">
         <h1>Files</h1>
         <p class="filters">
-          <input
-            type="search"
-            placeholder="path prefix"
-            aria-label="Prefix"
-            value={prefix}
-            onInput={({ currentTarget }) => refine({ prefix: currentTarget.value })}
-          />
+          <PrefixField hint="path prefix" />
         </p>
       </div>
       {isEmpty ? (
@@ -43,8 +33,8 @@ export function FilesView() {
       )}
       {answer?.files.length ? <Listing files={answer.files} /> : null}
       <p class="filters under">
-        {after && link("First", {})}
-        {answer?.next?.after && link("Next", { after: answer.next.after })}
+        {after && <PageLink text="First" />}
+        {answer?.next?.after && <PageLink text="Next" after={answer.next.after} />}
       </p>
     </section>
   );

@@ -1,43 +1,35 @@
 /** Lists keys with their values, and puts or deletes one. A cluster's own server compares its replicas instead. */
 
-import type { Key } from "../../../runtime/api/operations.js";
+import type { Key, Operation } from "../../../runtime/api/operations.js";
+import type { Snapshot } from "../../../runtime/api/reads.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
-import { ask, tell } from "../live/ask.js";
+import { tell } from "../live/ask.js";
 import { textbook } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { may } from "../live/session.js";
 import { many } from "../parts/amounts.js";
 import { confirm } from "../parts/confirm.js";
-import { keyText, type Shown, valueText } from "../parts/key.js";
-import { hrefOf, refine, route } from "../parts/route.js";
+import { PageLink, PrefixField } from "../parts/fields.js";
+import { keyText, valueText } from "../parts/key.js";
+import { route } from "../parts/route.js";
 import { Alert, Text, visible } from "../parts/text.js";
 import { typedKey, typedValue } from "../parts/typed.js";
-
-type Entry = Shown & { key: Key; version: string };
-type Range = { prefix?: Key; start?: Key; end?: Key };
-type Page = { entries: Entry[]; next?: Range };
+import { type Entry, type Page, type PageStart, scan } from "./replicas.js";
 
 const EVERY_MS = 3000;
-const ROWS = 50;
 const SHORT = 120;
 const WHOLE_MOST = 100_000;
 
 export function KeysView() {
   const { query } = route.value;
   const [prefix, from] = [query.get("prefix") ?? "", query.get("from") ?? ""];
-  const { answer, problem, again } = usePolled(() => scan(prefix, from), JSON.stringify([prefix, from]), EVERY_MS);
+  const { answer, problem, again } = usePolled(() => read(prefix, from), JSON.stringify([prefix, from]), EVERY_MS);
   return (
     <section>
       <div class="head">
         <h1>Keys</h1>
         <p class="filters">
-          <input
-            type="search"
-            placeholder="key prefix"
-            aria-label="Prefix"
-            value={prefix}
-            onInput={({ currentTarget }) => refine({ prefix: currentTarget.value })}
-          />
+          <PrefixField hint="key prefix" />
           {may("transact") && (
             <button type="button" onClick={() => askToPut(undefined, again)}>
               New key
@@ -48,34 +40,22 @@ export function KeysView() {
       {problem?.code === "not-found" ? <p class="empty">There are no keys.</p> : <Alert>{problem?.text}</Alert>}
       {answer?.entries.length === 0 && <p class="empty">There are no keys{prefix !== "" && " with this prefix"}.</p>}
       {answer?.entries.length ? <Entries entries={answer.entries} again={again} /> : null}
-      {answer && <Paging page={answer} prefix={prefix} isFirst={from === ""} />}
+      {answer && <Paging page={answer} isFirst={from === ""} />}
     </section>
   );
 }
 
 /** `from` is the range of a later page as JSON. A damaged link leads to the first page. */
-function scan(prefix: string, from: string): Promise<Page> {
-  const first: Range = prefix === "" ? {} : { prefix: typedKey(prefix) };
-  const range = tryOr(undefined, () => JSON.parse(from) as Range | null) ?? first;
-  const [prefixJson, startJson, endJson] = [range.prefix, range.start, range.end].map((key) => JSON.stringify(key));
-  return ask<Page>("v1/scan", { prefixJson, startJson, endJson, limit: String(ROWS) });
+function read(prefix: string, from: string): Promise<Page> {
+  const first = prefix === "" ? {} : { prefix: typedKey(prefix) };
+  return scan(undefined, tryOr(undefined, () => JSON.parse(from) as PageStart | null) ?? first);
 }
 
-function Paging({ page: { entries, next }, prefix, isFirst }: { page: Page; prefix: string; isFirst: boolean }) {
-  const href = (more: Record<string, string>): string =>
-    hrefOf("data", undefined, { ...(prefix && { prefix }), ...more });
+function Paging({ page: { entries, next }, isFirst }: { page: Page; isFirst: boolean }) {
   return (
     <p class="filters under">
-      {!isFirst && (
-        <a class="button" href={href({})}>
-          First
-        </a>
-      )}
-      {next && (
-        <a class="button" href={href({ from: JSON.stringify(next) })}>
-          Next
-        </a>
-      )}
+      {!isFirst && <PageLink text="First" />}
+      {next && <PageLink text="Next" from={JSON.stringify(next)} />}
       {entries.length > 0 && <span class="faint">{many(entries.length, "key")} on this page</span>}
     </p>
   );
@@ -110,12 +90,12 @@ function Entries({ entries, again }: { entries: readonly Entry[]; again(): void 
   );
 }
 
-function Value({ text }: { text: string }) {
-  if (text.length <= SHORT) return <Text>{text}</Text>;
+export function Value({ text, most = SHORT }: { text: string; most?: number }) {
+  if (text.length <= most) return <Text>{text}</Text>;
   return (
     <details>
       <summary>
-        <Text most={SHORT}>{text}</Text>
+        <Text most={most}>{text}</Text>
       </summary>
       <Text most={WHOLE_MOST}>{text}</Text>
     </details>
@@ -126,11 +106,7 @@ function Changes({ entry, again }: { entry: Entry; again(): void }) {
   const name = visible(keyText(entry.key));
   return (
     <td class="changes">
-      {entry.bytes === undefined && (
-        <button type="button" class="quiet" aria-label={`Edit ${name}`} onClick={() => askToPut(entry, again)}>
-          Edit
-        </button>
-      )}
+      <EditButton entry={entry} again={again} />
       <button type="button" class="quiet" aria-label={`Delete ${name}`} onClick={() => askToDelete(entry, again)}>
         Delete
       </button>
@@ -138,14 +114,27 @@ function Changes({ entry, again }: { entry: Entry; again(): void }) {
   );
 }
 
+/** A field for JSON cannot hold bytes. */
+export function EditButton({ entry, again }: { entry: Entry | undefined; again(): void }) {
+  if (!entry || entry.bytes !== undefined || !may("transact")) return null;
+  const label = `Edit ${visible(keyText(entry.key))}`;
+  return (
+    <button type="button" class="quiet edit" aria-label={label} onClick={() => askToPut(entry, again)}>
+      Edit
+    </button>
+  );
+}
+
 /** The check keeps a change from overwriting what the application has written since the page read the key. */
-function change(operation: { op: string; key: Key; value?: unknown }, seen: Entry | undefined): Promise<unknown> {
-  const check = seen ? { is: "version", version: seen.version } : { is: "absent" };
-  return tell("v1/transactions", "keys", {
-    ...textbook(),
-    operations: [operation],
-    checks: [{ key: operation.key, ...check }],
-  });
+function change(operation: Operation<unknown> & { key: Key }, seen: Entry | undefined): Promise<unknown> {
+  const check = { key: operation.key, is: seen ? "version" : "absent", version: seen?.version };
+  return tell("v1/transactions", "keys", { ...textbook(), operations: [operation], checks: [check] });
+}
+
+/** Only a write changes an expiry, so the check of the version covers the expiry too. */
+async function put(key: Key, value: unknown, seen: Entry | undefined): Promise<unknown> {
+  const [expiresAt] = (await tell<Snapshot>("v1/snapshot", "keys", { keys: [key], expiries: true })).expiries ?? [];
+  return change({ op: "put", key, value, ...(expiresAt && { expiresAt }) }, seen);
 }
 
 function askToPut(seen: Entry | undefined, again: () => void): void {
@@ -167,12 +156,10 @@ function askToPut(seen: Entry | undefined, again: () => void): void {
           defaultValue={typed.value}
           onInput={keep("value")}
         />
-        {seen && <p class="faint">If the key has a time to live, saving removes it.</p>}
       </div>
     ),
     yes: "Save",
-    act: () =>
-      change({ op: "put", key: seen?.key ?? typedKey(typed.key), value: typedValue(typed.value) }, seen).finally(again),
+    act: () => put(seen?.key ?? typedKey(typed.key), typedValue(typed.value), seen).finally(again),
   });
 }
 

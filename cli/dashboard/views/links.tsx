@@ -63,7 +63,7 @@ export function MendButton({ cuts }: { cuts: readonly LinkStatus[] }) {
   const label = cuts.length === 1 ? "Mend the link" : "Mend all links";
   const body = <p>New messages arrive again, and the nodes resolve their in-doubt transactions.</p>;
   const act = (): Promise<unknown> =>
-    Promise.all(cuts.map((link) => tell("v1/links", "chaos", { ...link, cut: false }))).finally(hurry);
+    Promise.all(cuts.map(({ between }) => tell("v1/links", "chaos", { between, cut: false }))).finally(hurry);
   return (
     <button type="button" onClick={() => confirm({ title: `${label}?`, body, yes: "Mend", act })}>
       {label}

@@ -6,15 +6,15 @@ import { ask } from "../live/ask.js";
 import { bytesText } from "../parts/amounts.js";
 import { keyText, type Shown, valueText } from "../parts/key.js";
 
-/** The value or file of one replica under a name. `isTyped`: its text is what a person would type. */
-export type Held = { text: string; version: string; isTyped?: boolean };
+/** The value or file of one replica under a name. Only a key has an `entry`. */
+export type Held = { text: string; version: string; entry?: Entry };
 export type ComparedRow = { name: string; held: Record<string, Held>; differs: boolean };
 /** The keys that a page shows, or the file that comes before it. */
 export type PageStart = { prefix?: Key; start?: Key; end?: Key; after?: string };
 export type Compared = { rows: ComparedRow[]; next: PageStart | undefined };
 
-type KeyEntry = Shown & { key: Key; version: string };
-type Page = { entries: KeyEntry[]; range: PageStart; next?: PageStart };
+export type Entry = Shown & { key: Key; version: string };
+export type Page = { entries: Entry[]; range: PageStart; next?: PageStart };
 type FileEntry = { path: string; size: number; digest: string; version: string };
 type FilePage = { files: FileEntry[]; next?: { after: string } };
 /** The entries of a replica, in its order. */
@@ -26,7 +26,7 @@ const ROWS = 50;
 export async function readKeys(replicas: readonly string[], place: PageStart): Promise<Compared> {
   const [first, ...others] = replicas;
   if (first === undefined) return { rows: [], next: undefined };
-  const page = await scan(first, place, ROWS);
+  const page = await scan(first, place);
   const rest = others.map(async (replica) => listed(replica, await scanAll(replica, page.range)));
   return { rows: sideBySide([listed(first, page.entries), ...(await Promise.all(rest))]), next: page.next };
 }
@@ -85,13 +85,10 @@ function sideBySide(lists: readonly Listed[]): ComparedRow[] {
   });
 }
 
-function listed(replica: string, entries: readonly KeyEntry[]): Listed {
+function listed(replica: string, entries: readonly Entry[]): Listed {
   return {
     replica,
-    entries: entries.map((entry) => {
-      const held = { text: valueText(entry), version: entry.version, isTyped: entry.bytes === undefined };
-      return [keyText(entry.key), held];
-    }),
+    entries: entries.map((entry) => [keyText(entry.key), { text: valueText(entry), version: entry.version, entry }]),
   };
 }
 
@@ -100,14 +97,14 @@ function heldFile({ size, digest, version }: FileEntry): Held {
 }
 
 /** A page may end early when it has some megabytes. */
-async function scanAll(replica: string, place: PageStart): Promise<KeyEntry[]> {
+async function scanAll(replica: string, place: PageStart): Promise<Entry[]> {
   const { entries, next } = await scan(replica, place, LIMITS.pageEntries);
   return next ? [...entries, ...(await scanAll(replica, next))] : entries;
 }
 
-function scan(replica: string, { prefix, start, end }: PageStart, limit: number): Promise<Page> {
+export function scan(replica: string | undefined, { prefix, start, end }: PageStart, limit = ROWS): Promise<Page> {
   const bounds = { prefixJson: json(prefix), startJson: json(start), endJson: json(end) };
-  return ask("v1/scan", { ...bounds, limit: String(limit), read: "committed", replica });
+  return ask("v1/scan", { ...bounds, limit: String(limit), read: replica && "committed", replica });
 }
 
 function json(key: Key | undefined): string | undefined {

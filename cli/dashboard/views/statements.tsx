@@ -1,9 +1,10 @@
 /** A line for statements of the prompt, and what they answered. */
 
 import { signal } from "@preact/signals";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { type Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
+import { LinesField } from "../parts/fields.js";
 import { Lines } from "../parts/text.js";
 
 type Ran = { number: number; text: string; answer: string; good: boolean };
@@ -15,16 +16,9 @@ const ran = signal<readonly Ran[]>([]);
 
 const text = signal("");
 
-/** Puts a statement into the line, for a person to change and send. */
-export function offerStatement(statement: string): void {
-  text.value = statement;
-  document.querySelector<HTMLInputElement>(".line input")?.focus();
-}
-
 export function StatementLine() {
   const [busy, setBusy] = useState(false);
   const [back, setBack] = useState(0);
-  const field = useRef<HTMLInputElement>(null);
   const run = async (event: Event) => {
     event.preventDefault();
     if (text.value.trim() === "") return;
@@ -34,12 +28,14 @@ export function StatementLine() {
     text.value = "";
     setBack(0);
     hurry();
-    field.current?.focus();
+    document.querySelector<HTMLElement>(".line textarea")?.focus();
   };
-  const recall = (event: KeyboardEvent) => {
+  const recall = (event: KeyboardEvent & { currentTarget: HTMLTextAreaElement }) => {
     const step = event.key === "ArrowUp" ? 1 : event.key === "ArrowDown" ? -1 : 0;
     const place = Math.max(0, Math.min(ran.value.length, back + step));
-    if (step === 0) return;
+    const caret = event.currentTarget.selectionStart;
+    // The arrows move through the lines of the text before they move through the history.
+    if (step === 0 || (step > 0 ? text.value.slice(0, caret) : text.value.slice(caret)).includes("\n")) return;
     event.preventDefault();
     setBack(place);
     text.value = place === 0 ? "" : (ran.value.at(-place)?.text ?? "");
@@ -47,16 +43,15 @@ export function StatementLine() {
   return (
     <>
       <form class="line" onSubmit={run}>
-        <input
-          ref={field}
+        <LinesField
           class="mono"
           aria-label="Statements"
           placeholder="put a 1; get a — help shows all"
           autocomplete="off"
           spellcheck={false}
           value={text.value}
-          onInput={({ currentTarget }) => {
-            text.value = currentTarget.value;
+          change={(typed) => {
+            text.value = typed;
           }}
           onKeyDown={recall}
         />
@@ -89,10 +84,8 @@ function remember(text: string, { answer, good }: Omit<Ran, "number" | "text">):
 
 async function answerTo(text: string): Promise<Omit<Ran, "number" | "text">> {
   try {
-    const { text: answer, code } = await tell<{ text: string; code: number }>("v1/statements", "statement", {
-      text,
-      interactive: true,
-    });
+    const body = { text, interactive: true, byLine: true };
+    const { text: answer, code } = await tell<{ text: string; code: number }>("v1/statements", "statement", body);
     return { answer: answer.trimEnd(), good: code === 0 };
   } catch (error) {
     return { answer: (error as Refusal).text, good: false };

@@ -13,11 +13,11 @@ t.teardown(async () => {
   await cluster.close();
 });
 
-async function run(text: unknown, headers: Record<string, string> = { "x-ayes": "statement" }) {
+async function run(text: unknown, headers: Record<string, string> = { "x-ayes": "statement" }, more = {}) {
   const answer = await fetch(`${serving.url}/v1/statements`, {
     method: "POST",
     headers: { "content-type": "application/json", ...headers },
-    body: JSON.stringify(text === undefined ? {} : { text }),
+    body: JSON.stringify(text === undefined ? {} : { text, ...more }),
   });
   return { status: answer.status, body: (await answer.json()) as { text: string; code: number } };
 }
@@ -36,6 +36,24 @@ t.test("nothing stays open, and nothing goes on for ever", async (t) => {
   });
   t.match(await run("get c"), { body: { code: 1 } });
   t.match(await run("watch a"), { body: { text: /`watch` is not available here\. Use `ayes repl`/, code: 2 } });
+});
+
+t.test("pasted lines run one by one, as at the prompt", async (t) => {
+  const paste = (...lines: string[]) => run(lines.join("\n"), undefined, { interactive: true, byLine: true });
+  const stored = async () => (await cluster.scan({ prefix: "p/" })).entries.map(({ key, value }) => [key, value]);
+  const failing = ["get nothing; put p/skipped 1", "watch a", "del p/x put p/refused 1", "put p/refused rock'n'roll"];
+  const transactions = ["begin", "put p/lost 1", "putt", "commit", "begin", "put p/b 2", "commit"];
+  t.match(await paste("put p/a 'one", "", "two'", ...failing, ...transactions, "quit", "put p/late 1"), {
+    body: { text: /not found.*not available here.*semicolon may be missing.*rocknroll/s, code: 2 },
+  });
+  const expected = [
+    ["p/a", "one\n\ntwo"],
+    ["p/b", 2],
+  ];
+  t.same(await stored(), expected);
+  t.match(await paste("put p/open 'one", "del p/a"), { body: { text: /never closed/, code: 2 } });
+  t.match(await run("get nothing\nput p/c 1", undefined, { interactive: true }), { body: { code: 1 } });
+  t.same(await stored(), expected, "without byLine, the first failure ends the text");
 });
 
 t.test("no file of this computer is read or written", async (t) => {

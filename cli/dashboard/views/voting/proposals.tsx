@@ -6,6 +6,7 @@ import { textbook } from "../../live/cluster.js";
 import { usePolled } from "../../live/polled.js";
 import { operationsFor, TEXTS } from "../../live/questions.js";
 import { session } from "../../live/session.js";
+import { LinesField, type LinesProps } from "../../parts/fields.js";
 import { type Shown, valueText } from "../../parts/key.js";
 import { recall, remember } from "../../parts/remembered.js";
 import { Alert, Text } from "../../parts/text.js";
@@ -33,9 +34,9 @@ export function ProposalForm({ asked }: { asked(): void }) {
   return (
     <form class="card" onSubmit={submit}>
       <div class="proposal-fields">
-        <Field label="Proposal" hint="Paint the roof blue" value={text} change={setText} required />
-        <Field label="Proposer" hint="optional" value={by} change={setBy} />
-        <Field label="Key" hint="optional" value={name} change={setName} />
+        <Field label="Proposal" placeholder="Paint the roof blue" value={text} change={setText} required />
+        <Field label="Proposer" placeholder="optional" value={by} change={setBy} />
+        <Field label="Key" placeholder="optional" value={name} change={setName} />
         <label>
           Timeout
           <select value={deadlineMs} onChange={({ currentTarget }) => setDeadline(Number(currentTarget.value))}>
@@ -55,18 +56,11 @@ export function ProposalForm({ asked }: { asked(): void }) {
   );
 }
 
-type FieldProps = { label: string; hint: string; value: string; change(value: string): void; required?: boolean };
-
-function Field({ label, hint, value, change, required = false }: FieldProps) {
+function Field({ label, ...field }: LinesProps & { label: string }) {
   return (
-    <label>
+    <label htmlFor={label}>
       {label}
-      <input
-        placeholder={hint}
-        required={required}
-        value={value}
-        onInput={({ currentTarget }) => change(currentTarget.value)}
-      />
+      <LinesField id={label} {...field} />
     </label>
   );
 }
