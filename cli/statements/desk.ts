@@ -59,7 +59,7 @@ async function run(
   let code: number;
   try {
     const runner = new Runner(session, printer, { isInteractive });
-    code = byLine ? await runEachLine(runner, text) : (await runner.runAll(briefStatements(text), false)).code;
+    code = byLine ? await runEachLine(runner, printer, text) : (await runner.runAll(briefStatements(text), false)).code;
     if (session.pending !== undefined)
       throw new Problem(
         "the text ended inside an open transaction, which was rolled back. Send `commit` in the same text",
@@ -72,11 +72,12 @@ async function run(
 }
 
 /** A failure ends only its own line. Returns the worst exit code. */
-async function runEachLine(runner: Runner, text: string): Promise<number> {
+async function runEachLine(runner: Runner, printer: Printer, text: string): Promise<number> {
   let worst: number = EXIT.done;
   for await (const piece of pieces(Readable.from([text]))) {
     const { statements = [], problem = refusalOf(statements) } = piece;
     const { code, quit } = problem ? runner.refuse(problem, piece) : await runner.runAll(statements, false);
+    if (code !== EXIT.done && text.trim().includes("\n")) printer.say(`(that failure was on line ${piece.line})`);
     worst = Math.max(worst, code);
     if (quit) break;
   }

@@ -44,7 +44,7 @@ t.test("pasted lines run one by one, as at the prompt", async (t) => {
   const failing = ["get nothing; put p/skipped 1", "watch a", "del p/x put p/refused 1", "put p/refused rock'n'roll"];
   const transactions = ["begin", "put p/lost 1", "putt", "commit", "begin", "put p/b 2", "commit"];
   t.match(await paste("put p/a 'one", "", "two'", ...failing, ...transactions, "quit", "put p/late 1"), {
-    body: { text: /not found.*not available here.*semicolon may be missing.*rocknroll/s, code: 2 },
+    body: { text: /not found.*on line 4\).*not available here.*semicolon may be missing.*rocknroll/s, code: 2 },
   });
   const expected = [
     ["p/a", "one\n\ntwo"],
