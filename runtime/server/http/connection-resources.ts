@@ -13,7 +13,8 @@ import { newId } from "../../encoding/ids.js";
 export class ConnectionResources implements FileTraffic {
   readonly #traffic: FileTraffic;
   readonly #uploads = new Set<string>();
-  readonly #files = new Set<string>();
+  /** The sizes of the open files, by their ids. */
+  readonly #files = new Map<string, number>();
   readonly backups: Backups;
   readonly decisions: Decisions;
   readonly #foreseen = new Set<string>();
@@ -32,7 +33,11 @@ export class ConnectionResources implements FileTraffic {
     this.#left = true;
     for (const txn of this.#foreseen) void this.decisions.withdraw(txn).catch(() => undefined);
     const uploads = [...this.#uploads].map((id) => this.dropUpload(id));
-    await Promise.allSettled([this.backups.leave(), ...uploads, ...[...this.#files].map((id) => this.closeFile(id))]);
+    await Promise.allSettled([
+      this.backups.leave(),
+      ...uploads,
+      ...[...this.#files.keys()].map((id) => this.closeFile(id)),
+    ]);
   }
 
   /** Nobody else would let it commit. */
@@ -64,13 +69,18 @@ export class ConnectionResources implements FileTraffic {
 
   async openFile(path: string, options?: ReadOptions): Promise<OpenFile> {
     const file = await this.#traffic.openFile(path, options);
-    this.#files.add(file.id);
+    this.#files.set(file.id, file.size);
     if (this.#left) await this.closeFile(file.id);
     return file;
   }
 
   readFile(id: string, position: number): Promise<Uint8Array> {
     return this.#traffic.readFile(id, position);
+  }
+
+  /** Whether a read is at the end of its file. A reader sends such reads to keep the file open. */
+  isHeartbeat([id, position]: readonly unknown[]): boolean {
+    return typeof id === "string" && this.#files.has(id) && position === this.#files.get(id);
   }
 
   async closeFile(id: string): Promise<void> {

@@ -164,7 +164,8 @@ export class ServedLink {
     this.#watches += watches;
     this.#held += weight;
     this.#cost += cost;
-    const piece = PIECES.has(method) ? new Share(this.#socket) : undefined;
+    // A heartbeat that waited for room would let the file of a waiting download be closed.
+    const piece = PIECES.has(method) && !this.#resources.isHeartbeat(args) ? new Share(this.#socket) : undefined;
     const room = piece?.add(CHUNK_BYTES, () => this.#socket.destroyed);
     // Backups that wait for their turn must not keep the room that the running backups need.
     if (method === "readBackup") room?.then(() => piece?.end()).catch(() => undefined);

@@ -84,6 +84,8 @@ t.test("streams that have taken all their room wait, and single responses are se
   t.match(await link.get("a"), { value });
   t.match(await (await get("scan?prefix=a", lines)).json(), { value }, "a scan of one page is a single response");
   await t.rejects(link.changes({ since }), { code: "overloaded" }, "a watch asks again later");
+  const { id, size } = await link.traffic.openFile("film");
+  t.equal((await link.traffic.readFile(id, size)).length, 0, "a heartbeat keeps a waiting download open");
   t.equal(await Promise.race([firstLine, ...downloads, sleep(300, "waiting")]), "waiting");
 
   for (const share of streams) share.end();
