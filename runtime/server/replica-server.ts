@@ -37,6 +37,8 @@ export type ParticipantOptions = {
   data: string;
   /** The folder with `ca.pem`, `cert.pem` and `key.pem`. Without it only this computer reaches the participant. */
   cert?: string | undefined;
+  /** Whether outcomes may be forced here, for when the coordinator is lost for good. */
+  chaos?: boolean | undefined;
   log?: Log | undefined;
 };
 
@@ -70,7 +72,7 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
 type Checked = ParticipantOptions & { folder: string; tls: Renewal<Certificates> | undefined };
 
 async function serve(options: Checked): Promise<RunningParticipant> {
-  const { id, listen, folder, tls, log } = options;
+  const { id, listen, folder, tls, chaos = false, log } = options;
   let view: Cluster | undefined;
   let spec: Enrolment["spec"] | undefined;
   // Lines that are lost have events of their own.
@@ -87,7 +89,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
     serveContents: (line) => contents.accept(line),
     enrolled: (enrolment) => {
       spec = enrolment.spec;
-      view = new ClusterStore(viewOf(post, enrolment, { folder, lives, traces, log }));
+      view = new ClusterStore(viewOf(post, enrolment, { folder, lives, traces, chaos, log }));
       void entrance.open(view);
       operator?.begin();
     },
@@ -99,7 +101,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
     },
   });
   const reason = () => `participant ${id} is waiting for its coordinator to connect`;
-  const place = { ...endpointOf(listen), tls, chaos: false, ...(log && { log }) };
+  const place = { ...endpointOf(listen), tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
   const obstacle = async (): Promise<string | undefined> => {
     const [own] = post.supervisor.children();

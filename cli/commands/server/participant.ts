@@ -21,6 +21,7 @@ type ParticipantFlags = LogFlags &
     data?: string;
     wal?: string;
     cert?: string;
+    chaos?: boolean;
   };
 
 export function addParticipant(program: Command): void {
@@ -43,7 +44,7 @@ export function addParticipant(program: Command): void {
     .option("--data <folder>", "folder for the participant's data and write-ahead log")
     .addOption(new Option("--wal <folder>", "another name for --data").conflicts("data"))
     .option("--cert <folder>", "certificate folder from `ayes cert`, required if other nodes are on other computers")
-    .addOption(new Option("--chaos", "has no effect, and is accepted for existing service files").hideHelp())
+    .option("--chaos", "allow heuristic decisions with `ayes doubt`, in case the coordinator is permanently lost")
     .option("--json", "print the ready line as JSON")
     .examples(
       "ayes participant --id B --port 8001 --data b",
@@ -53,7 +54,7 @@ export function addParticipant(program: Command): void {
 }
 
 async function participate(flags: ParticipantFlags): Promise<number> {
-  const { id, data = flags.wal, cert, json } = flags;
+  const { id, data = flags.wal, cert, chaos, json } = flags;
   const listen = await addressOf(flags);
   if (data === undefined)
     throw new Problem(
@@ -67,7 +68,7 @@ async function participate(flags: ParticipantFlags): Promise<number> {
     logger(output.isTTY && entry.event === "participant-step" ? { ...entry, level: "info" } : entry);
   output.listen(log);
   const { startParticipant } = await import("../../../runtime/server/replica-server.js");
-  const { url, close } = await startParticipant({ id, listen, data, cert, log });
+  const { url, close } = await startParticipant({ id, listen, data, cert, chaos, log });
   process.stdout.write(json ? `${jsonLine({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;
   await close();

@@ -133,7 +133,8 @@ function change(operation: Operation<unknown> & { key: Key }, seen: Entry | unde
 
 /** Only a write changes an expiry, so the check of the version covers the expiry too. */
 async function put(key: Key, value: unknown, seen: Entry | undefined): Promise<unknown> {
-  const [expiresAt] = (await tell<Snapshot>("v1/snapshot", "keys", { keys: [key], expiries: true })).expiries ?? [];
+  const read = seen && (await tell<Snapshot>("v1/snapshot", "keys", { keys: [key], expiries: true }));
+  const expiresAt = read?.expiries?.[0];
   return change({ op: "put", key, value, ...(expiresAt && { expiresAt }) }, seen);
 }
 

@@ -68,7 +68,7 @@ export type OpenOptions = {
   registerCa?: string | undefined;
   /**
    * Ends and restarts a thread or process that has not responded for this many milliseconds: 2,000 to 86,400,000. A flush to disk
-   * gets at least five seconds. Default: none, so a node that hangs stays until `restart()`.
+   * gets at least five seconds, and a node that is reading rows gets 100 times as long. Default: none, so a node that hangs stays until `restart()`.
    */
   watchdogMs?: Millis | undefined;
   /** Allows fault injection: `crash()`, `pause()`, `cut()`, `delay()` and `step()`. Default: false. */

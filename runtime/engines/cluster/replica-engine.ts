@@ -35,7 +35,7 @@ import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
 import type { TraceBook } from "./tracing/trace-book.js";
 
-export type About = { folder: string; lives: Life[]; traces: TraceBook; log: Log | undefined };
+export type About = { folder: string; lives: Life[]; traces: TraceBook; chaos: boolean; log: Log | undefined };
 
 /** The cluster for clients of a participant. */
 export function viewOf(post: Post, enrolment: Enrolment, about: About): ClusterEngine {
@@ -85,8 +85,8 @@ class View {
       ...reads?.calls,
       ...this.#files,
       listDoubt: () => doubt.list(),
-      resolveDoubt: (txn, order, options) => doubt.resolve(txn, order, options),
-      forgetDoubt: (txn) => doubt.forget(txn),
+      resolveDoubt: async (txn, order, options) => this.#ifAllowed(doubt).resolve(txn, order, options),
+      forgetDoubt: async (txn) => this.#ifAllowed(doubt).forget(txn),
       compact: () => keeping.compact(),
       verify: () => {
         const how = { contentStatus: this.#contentStatus, examiner: () => examiners.start() };
@@ -103,6 +103,16 @@ class View {
       log: (node: string, limit?: number) => inspection.log(node, limit),
     };
     return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
+  }
+
+  /** A participant does not know the cluster's tokens, so it cannot tell an admin from any other client. */
+  #ifAllowed(doubt: DoubtService): DoubtService {
+    if (this.#about.chaos) return doubt;
+    const next =
+      "run the command against the coordinator. If that is lost for good, restart this participant with --chaos";
+    throw new AyesError("no-chaos", "a participant makes no heuristic decision by default. Nothing was changed", {
+      next,
+    });
   }
 
   /** A retry under an idempotency key may have committed with another id. A participant that is cut off answers from its own data. */
@@ -157,7 +167,7 @@ class View {
       hosts: "threads",
       protocol: "2pc",
       membership: "all",
-      chaos: false,
+      chaos: this.#about.chaos,
       nodes: [...own, ...others.map((node) => this.#otherStatus(node, coordinators.includes(node)))],
       ...seen,
       traffic: new Tally().traffic,

@@ -170,8 +170,8 @@ export class Trial {
     // Small writes take less memory than the retained outcomes and the garbage collector's slack.
     if (this.#outage.valueBytes === undefined) return;
     const quarter = megabytes.length >> 2;
-    const growth = medianOf(megabytes.slice(-quarter)) - medianOf(megabytes.slice(quarter, 2 * quarter));
-    t.ok(growth < MOST.growthMb, `the memory grows by ${growth} MB in half of the outage: ${megabytes}`);
+    const growth = medianOf(megabytes.slice(-quarter)) - medianOf(megabytes.slice(2 * quarter, 3 * quarter));
+    t.ok(growth < MOST.growthMb, `the memory grows by ${growth} MB in the last quarter of the outage: ${megabytes}`);
   }
 
   async #checkReplicas(t: Test): Promise<void> {

@@ -99,7 +99,8 @@ function drawOutage(random: Random, setup: Setup): Outage {
 function testOutage(name: string, setup: Setup): void {
   const outage = drawOutage(new Random(seed, name), setup);
   const skip = skipOnWindows("SIGSTOP") || (setup.order && NO_POSTGRES) || (setup.hasRegister && NO_ETCD) || false;
-  t.test(`${name}: ${outage.fault} of ${outage.victims}, killed ${outage.killed}`, { skip }, async (t) => {
+  const fault = outage.victims.length > 0 ? `${outage.fault} of ${outage.victims}` : "no node fails";
+  t.test(`${name}: ${fault}, killed ${outage.killed}`, { skip }, async (t) => {
     const { retained = 1000 } = setup;
     const flags = ["--chaos", ...(setup.flags ?? [])];
     if (retained !== SETTINGS.retainedOutcomes)

@@ -118,6 +118,10 @@ t.test("for a node on another machine, the reply says what to do there", async (
   const participant = await startAyes(folder, ["participant", "--id", "A", "--listen", at, "--data", "a"]);
   t.teardown(participant.kill);
   const { cluster, ayes } = await deploy(t, folder, ["coordinator", "--participants", `A=${at}`]);
+  await using direct = await connect(`http://${at}`);
+  const refusal = { code: "no-chaos", message: /against the coordinator/ };
+  await t.rejects(direct.doubt.resolve("t1", "abort", { reason: "lost" }), refusal, "a participant knows no admin");
+  await t.rejects(direct.doubt.forget("t1"), refusal);
   const reply = { err: new RegExp(`A runs at ${at} and was not restarted.*restart .ayes participant. on that`, "s") };
   process.kill(participant.pid, "SIGSTOP");
   await t.rejects(cluster.restart("A"), { code: "unavailable", message: reply.err });

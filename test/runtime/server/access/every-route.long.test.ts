@@ -238,7 +238,7 @@ t.test("a participant, whose authority signs through an intermediate", async (t)
   const by = await issue("team", { by: root, isAuthority: true });
   const [listen, chain] = [`127.0.0.1:${await freePorts(1)}`, await issue("A", { by })];
   const cert = install(join(folder, "B"), await issue("B", { by }));
-  const participant = await startParticipant({ id: "B", listen, data: join(folder, "b"), cert });
+  const participant = await startParticipant({ id: "B", listen, data: join(folder, "b"), cert, chaos: true });
   const options = { data: join(folder, "a"), participants: { B: listen }, cert: install(join(folder, "A"), chain) };
   const coordinator = await open(options);
   t.teardown(() => coordinator.close().then(() => participant.close()));
