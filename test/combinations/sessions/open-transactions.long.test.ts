@@ -4,8 +4,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import { pglite, postgres } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
+import { OpenTransactions } from "../../../runtime/participants/database/open-transactions.js";
+import { UnpinnedTransactions } from "../../../runtime/participants/postgres/drivers/unpinned-transactions.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
+import { load } from "../../releases/program.js";
 import { skipUnlessChosen } from "../../requirements.js";
 import { sample } from "../../sample.js";
 import { newPglite } from "../../servers/pglite-folder.js";
@@ -93,7 +96,8 @@ for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
         const meetAll = () => Promise.all(Array.from({ length: 2 * POOL_SIZE }, () => scene.app.transaction(hold)));
         // With postgres.js 3, a claim that has met the transaction keeps its job until a transaction of Ayes has rolled it back.
         const mayWait = isTheirs && row.fate === "rolled back" && row.library.endsWith("postgres.js");
-        await Promise.all([runWorker(t, scene, "others", 1), mayWait && sleep(2000).then(meetAll)]);
+        const deletions = ["a", "b", "c"].map((key) => scene.app.del(key));
+        await Promise.all([runWorker(t, scene, "others", 1), ...deletions, mayWait && sleep(2000).then(meetAll)]);
         await useAyes(t, scene);
         await runWorker(t, scene, "mails", 3);
         await meetAll();
@@ -115,6 +119,15 @@ for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
 const leaveOpen = ({ pool }: Pick<Scene, "pool">, id: string) =>
   pool.borrow((query) => query("begin").then(() => query(insert(id))));
 
+/** On a shared connection, the checks of these calls interleave. */
+const severalCalls = (app: Untyped): Promise<unknown>[] => [
+  app.put("a", 2),
+  app.put("b", 2),
+  app.get("other"),
+  app.send("mails", "refused"),
+  app.transaction((tx: Untyped) => tx.join("db").then(ignore)),
+];
+
 t.test(
   "a pool without another connection is refused until the transaction has ended",
   { skip, jobs: 12 },
@@ -128,13 +141,16 @@ t.test(
         await (direct ? direct("begin").then(() => direct(insert("theirs"))) : leaveOpen(scene, "theirs"));
         if (row.library === "Kysely" || row.library.startsWith("mariadb")) {
           // These pools hide their size, so Ayes waits for another connection.
-          await t.rejects(app.get("other", { deadlineMs: 2000 }), { code: /^(store-away|unavailable)$/ });
+          const calls = [app.get("other", { deadlineMs: 2000 }), app.put("other", 1, { deadlineMs: 2000 })];
+          await Promise.all(calls.map((call) => t.rejects(call, { code: /^(store-away|unavailable)$/ })));
           await until("the warning is logged", () => warnings.length > 0);
         } else {
           const refusal = { code: "invalid", message: /open transaction that Ayes did not begin.*Nothing was written/ };
           await t.rejects(app.get("other"), refusal);
           await t.rejects(app.send("mails", "refused"), refusal);
+          await Promise.all(severalCalls(app).map((call) => t.rejects(call, refusal)));
         }
+        t.same(await scene.orders(), [], "the transaction is still open");
         await (direct ? direct("commit") : pool.borrow((query) => query("commit")));
         await app.send("mails", "sent");
         t.same([await scene.orders(), (await app.queue("mails").list()).length], [["theirs"], 1]);
@@ -368,6 +384,7 @@ t.test(
       const refusal = { code: "invalid", message: /open transaction that Ayes did not begin/ };
       for (const call of [() => app.get("a"), () => app.put("a", 2), () => app.send("mails", 2)])
         await t.rejects(call() as Promise<unknown>, refusal);
+      await Promise.all(severalCalls(app).map((call) => t.rejects(call, refusal)));
       await db.exec("rollback");
     }
     await app.send("mails", 3);
@@ -387,9 +404,47 @@ t.test(
     const endings = new Set<string>();
     for (let round = 0; round < 200; round += 1) {
       await db.exec("begin");
-      endings.add(await app.get("a").then(String, ({ code }) => code));
+      const calls = round % 2 === 0 ? [app.get("a")] : [app.get("a"), app.put("a", 2), app.put("b", 2)];
+      for (const ending of await Promise.allSettled(calls)) endings.add(Object(ending).reason?.code);
       await db.exec("rollback");
     }
     t.same([[...endings], (await app.get("a")).value], [["invalid"], 1]);
+  },
+);
+
+t.test(
+  "other libraries over PGlite keep out of its open transaction too",
+  { skip: NO_LIBRARIES || skipUnlessChosen("pglite") },
+  async (t) => {
+    const db = await newPglite();
+    t.teardown(() => db.close());
+    await db.exec("create table orders (id text, item text)");
+    await using app = await join(
+      { db: postgres(load("drizzle-orm/pglite").drizzle(db)) },
+      { aborts: "throw", log: ignore },
+    );
+    await Promise.all([app.put("a", 1), app.send("mails", 1)]);
+    await db.exec(`begin; ${insert("lost")}`);
+    await Promise.all(severalCalls(app).map((call) => t.rejects(call, { code: "invalid" })));
+    await db.exec("rollback");
+    t.same((await db.query("select * from orders")).rows, []);
+    await app.close();
+
+    // A larger pool of postgres.js 3 reaches PGlite through a socket, and returns a list of rows for each statement.
+    const unpinned = new UnpinnedTransactions({ describesFirst: true, openTransactions: new OpenTransactions() });
+    const ask = (opening: string) => {
+      const run = async (text: unknown): Promise<Untyped> => {
+        await db.exec(opening);
+        return { rows: (await db.exec(String(text))).map(({ rows }) => rows) };
+      };
+      return unpinned.run("select 1 as one", run, () => Promise.reject(new Error("no BEGIN is sent")), true);
+    };
+    t.same(await ask("select 1"), { rows: [{ one: 1 }] });
+    const endings = new Set<string>();
+    for (let round = 0; round < 200; round += 1) {
+      endings.add(await ask(`begin; ${insert("lost")}`).then(String, ({ code }) => code));
+      await db.exec("rollback");
+    }
+    t.same([...endings], ["unavailable"]);
   },
 );

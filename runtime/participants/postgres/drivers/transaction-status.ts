@@ -1,6 +1,5 @@
 /** Finds out whether a connection has an open transaction, and ends one of Ayes that the library has failed to end. */
 
-import { randomUUID } from "node:crypto";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { FAILED_BEFORE, messageOf, stateOf } from "../errors.js";
 import { isPgPool } from "./pg-pool-errors.js";
@@ -54,16 +53,17 @@ export function countOpenLoans(pool: unknown): number {
  * Asks the server, for a library that does not show the status. A simple query that begins its own transaction has that transaction's
  * time. Otherwise a second query decides, because only within a transaction does it see the first query's setting.
  * The clock of PGlite has whole milliseconds, so equal times prove nothing there.
+ * Concurrent probes can share one connection, so the setting of any probe counts. It is local, and ends with its transaction.
  */
 export async function probeTransaction(run: Run): Promise<boolean> {
   const isFineClock = "to_char(now(), 'US') not like '%000' or to_char(clock_timestamp(), 'US') not like '%000'";
   const mark = `select (now() = statement_timestamp() and (${isFineClock}) and txid_current_if_assigned() is null)::text as alone,
-    set_config('ayes.open', '${randomUUID()}', true) as mark`;
+    set_config('ayes.open', 'on', true) as mark`;
   try {
     const [marked] = await run(mark);
     if (propertyAt(marked, "alone") === "true") return false;
     const [seen] = await run("select current_setting('ayes.open', true) as mark");
-    return propertyAt(seen, "mark") === propertyAt(marked, "mark");
+    return Boolean(propertyAt(seen, "mark"));
   } catch (error) {
     if (stateOf(error) === FAILED_BEFORE) return true;
     throw error;

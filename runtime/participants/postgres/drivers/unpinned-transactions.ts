@@ -14,7 +14,8 @@ import type { Library } from "./callback-session.js";
 
 /** Fails after any query of the transaction, and takes no snapshot itself. */
 const REQUIRE_NEW = "set transaction not deferrable";
-const IS_ALONE = "select (now() = statement_timestamp())::text as alone";
+/** The clock of PGlite has whole milliseconds, so equal times alone would miss a transaction that has just written. */
+const IS_ALONE = "select (now() = statement_timestamp() and txid_current_if_assigned() is null)::text as alone";
 /**
  * A transaction without a write and without a snapshot reads what a single statement would read. An older transaction must still be found,
  * because each read restarts the server's timer for it. With parameters, even a single statement is younger than its transaction.
