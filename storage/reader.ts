@@ -5,7 +5,6 @@
  * the journal, each of which is read once.
  */
 
-import { isDeepStrictEqual } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import { Broken } from "../actors/protocol.js";
 import type { Entry, Key, KeyRange, Stored } from "../actors/transaction.js";
@@ -14,9 +13,15 @@ import { JournalReader } from "./journal-reader.js";
 import { overlaid, SortedKeys, type Waiting } from "./lmdb/overlay.js";
 import { PageReader } from "./lmdb/page-reader.js";
 import { NativeReader, type TableReader } from "./lmdb/table-reader.js";
+import { Packing } from "./packing.js";
 
 /** How much of the rows of changes is read at once, so that the first answer does not take long. */
 const CAUGHT_UP_AT_ONCE_BYTES = 256 * 1024;
+/** The garbage collector may take the value of a larger row. A weak reference would slow the read of a small row by a quarter. */
+const SMALL_ROW_BYTES = 512;
+
+/** A waiting row stays sealed, because bytes lie outside of the application's heap. Its first read adds the value. */
+type WaitingRow = { sealed: Buffer; opened: Stored | WeakRef<Stored> | undefined };
 
 export class StoreReader {
   readonly #folder: string;
@@ -24,6 +29,7 @@ export class StoreReader {
   readonly #waiting = new Trail();
   readonly #journal: JournalReader;
   readonly #peers: Set<StoreReader>;
+  readonly #copies = new Packing();
 
   /**
    * The readers of one cluster's replicas join the same `peers`, and then hold one copy of each waiting write. Only the main
@@ -75,21 +81,33 @@ export class StoreReader {
   }
 
   /** Only an equal write is shared, so a read still shows what this replica has stored. */
-  #shared(key: Key, row: Uint8Array): Stored {
-    const own = openedRow(this.#folder, key, row);
+  #shared(key: Key, row: Uint8Array): WaitingRow {
     for (const peer of this.#peers) {
       const other = peer.#waiting.get(key);
-      if (other?.version === own.version && isDeepStrictEqual(other, own)) return other;
+      if (other?.sealed.equals(row)) return other;
     }
-    return own;
+    // Without a copy, the row would keep its whole frame in memory.
+    this.#copies.start();
+    this.#copies.packed(row);
+    return { sealed: this.#copies.row, opened: undefined };
   }
 
+  readonly #open = (key: Key, row: WaitingRow): Stored => {
+    const known = row.opened instanceof WeakRef ? row.opened.deref() : row.opened;
+    if (known) return known;
+    const stored = openedRow(this.#folder, key, row.sealed);
+    row.opened = row.sealed.length > SMALL_ROW_BYTES ? new WeakRef(stored) : stored;
+    return stored;
+  };
+
   get(key: Key): Stored | undefined {
-    return this.#waiting.has(key) ? this.#waiting.get(key) : this.#tables.get(key);
+    if (!this.#waiting.has(key)) return this.#tables.get(key);
+    const row = this.#waiting.get(key);
+    return row && this.#open(key, row);
   }
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
-    return overlaid(this.#tables.range(range, reverse), this.#waiting, { range, limit, reverse }, (_, row) => row);
+    return overlaid(this.#tables.range(range, reverse), this.#waiting, { range, limit, reverse }, this.#open);
   }
 
   /** Frees the moment, so that the owner can use its pages again. `renew` has to come before the next read. */
@@ -105,10 +123,10 @@ export class StoreReader {
 }
 
 /** Rows that may not be in their place yet, each with the row of changes that holds its latest version. */
-class Trail implements Waiting<Stored> {
+class Trail implements Waiting<WaitingRow> {
   /** The next row of changes to read. */
   next = 0;
-  readonly #rows = new Map<Key, { number: number; row: Stored | undefined }>();
+  readonly #rows = new Map<Key, { number: number; row: WaitingRow | undefined }>();
   #keys = new SortedKeys();
   #dropped = 0;
 
@@ -116,7 +134,7 @@ class Trail implements Waiting<Stored> {
     return this.#rows.has(key);
   }
 
-  get(key: Key): Stored | undefined {
+  get(key: Key): WaitingRow | undefined {
     return this.#rows.get(key)?.row;
   }
 
@@ -124,7 +142,7 @@ class Trail implements Waiting<Stored> {
     return this.#keys.within(range, reverse);
   }
 
-  add(number: number, key: Key, row: Stored | undefined): void {
+  add(number: number, key: Key, row: WaitingRow | undefined): void {
     if (!this.#rows.has(key)) this.#keys.add(key);
     this.#rows.set(key, { number, row });
   }

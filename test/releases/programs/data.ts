@@ -69,6 +69,25 @@ async function follow({ see }: Scene, app: Untyped): Promise<void> {
 }
 
 export const DATA_PROGRAMS = {
+  "an application with little free heap stores long texts": {
+    command: [process.execPath, "--max-old-space-size=128"],
+    isCostly: true,
+    async run({ ayes, see }) {
+      const app = await ayes.open({ ...QUIET, data: "data", replicas: 1 });
+      const own = Array.from({ length: 76 }, (_, index) => new Array(131_072).fill(index / 3 + 0.1));
+      // One character outside of Latin-1 doubles the size of a string in the heap.
+      const page = "€".padEnd(250_000, "price list ");
+      for (const reads of ["another key", "each text"]) {
+        for (let index = 0; index < 90; index += 1) {
+          await app.put(["pages", index], page, SLOW);
+          await app.get(reads === "each text" ? ["pages", index] : "menu", SLOW);
+        }
+        see(`it reads ${reads}`, [own.length, await app.count(["pages"], SLOW)]);
+      }
+      await app.close();
+    },
+  },
+
   "a log is pruned, restarted, exported and restored": {
     isCostly: true,
     async run(scene) {
