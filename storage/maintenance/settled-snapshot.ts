@@ -7,6 +7,7 @@ import {
   type LogRecord,
   type Prepared,
   partsIn,
+  wayOf,
 } from "../../actors/record.js";
 import { type Key, type Millis, storedBy, type TxnId, type Write } from "../../actors/transaction.js";
 import { decodeStored, encodeStored, hasExpiry } from "../codec.js";
@@ -48,10 +49,8 @@ export class SettledSnapshot {
     const late = committed.flatMap((txn): Concluded[] => {
       const promise = this.#promises.get(txn);
       if (!promise) return [];
-      const { attempt, membership } = promise;
-      const known = membership && { membership: { fingerprint: membership.fingerprint } };
-      const about = { kind: "concluded", attempt, outcome: "committed", ...known } as const;
-      return [...partsIn(promise), txn].map((ended) => ({ ...about, txn: ended }));
+      const about = { kind: "concluded", attempt: promise.attempt, outcome: "committed" } as const;
+      return [...partsIn(promise).map((part) => ({ ...about, txn: part })), { ...about, ...requestOf(promise), txn }];
     });
     return { ends: [...this.#ends.values(), ...late], horizon: this.#horizon };
   }
@@ -66,8 +65,9 @@ export class SettledSnapshot {
   #note(record: LogRecord): void {
     if (record.kind === "prepared") this.#promises.set(record.txn, record);
     else if (record.kind === "concluded" || record.kind === "forced") {
+      const prepared = record.kind === "forced" && this.#promises.get(record.txn);
       this.#promises.delete(record.txn);
-      this.#ends.set(record.txn, record);
+      this.#ends.set(record.txn, prepared ? { ...requestOf(prepared), ...record } : record);
     } else if (record.kind === "forgotten" && record.role === "participant") {
       for (const txn of record.txns) this.#ends.delete(txn);
       this.#horizon = record.horizon;
@@ -89,6 +89,13 @@ export class SettledSnapshot {
       if (stored) yield withExpiryApart({ key: Buffer.from(key), value: encodeStored(key, stored) });
     }
   }
+}
+
+/** The fields by which a node tells a repeated request from another one under the same id. */
+function requestOf(prepared: Prepared): Pick<Concluded, "fingerprint" | "way" | "membership"> {
+  const { fingerprint, membership } = prepared;
+  if (membership) return { membership: { fingerprint: membership.fingerprint } };
+  return fingerprint === undefined ? {} : { fingerprint, way: wayOf(prepared) };
 }
 
 function withExpiryApart(row: SealedRow): RowPage[number] {

@@ -45,6 +45,9 @@ for (const version of versions) {
     await restore(join(FORMATS, version, "backup.ayes"), restored, {}, { what: "restore", done: 0, of: 0 });
     const again = await open({ data: restored });
     await expectAll(t, again, false);
+    // The replicas of older releases did not log which request an id stands for.
+    if (!/^0\.[1-6]\./.test(version))
+      t.match(await again.put("plain", "another", { id: "mine" }), { why: { code: "id-reused" } });
     await again.close();
 
     const home = temporaryFolder(t);

@@ -5,7 +5,7 @@
 
 import { createHash, type Hash } from "node:crypto";
 import type { Validator } from "../../../../../actors/data/validator.js";
-import type { Concluded, Forced, Horizon } from "../../../../../actors/record.js";
+import type { Concluded, EndRecord, Forced, Horizon } from "../../../../../actors/record.js";
 import type { Position } from "../../../../../actors/transaction.js";
 import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
@@ -37,6 +37,8 @@ export type Beginning = {
 export type BackupEntry =
   | Beginning
   | { kind: "rows"; rows: RowPage }
+  /** Ends from other logs, which complete the entry `ends` and precede it. Releases up to 0.10.0 skip them. */
+  | { kind: "further-ends"; ends: EndRecord[] }
   /** Ends of transactions. Up to the horizon the cluster had forgotten them. */
   | { kind: "ends"; ends: (Concluded | Forced)[]; horizon: Horizon | null }
   /** The bytes of a file follow. */

@@ -17,6 +17,7 @@ import { VerifiedContent } from "../../files/verified.js";
 import { readRules } from "../../validators/validators.js";
 import { BACKUP_FORMAT, type BackupEntry, type Beginning } from "./backup-format.js";
 import { type Moment, type MomentParts, takeMoment } from "./cluster-snapshot.js";
+import { furtherEnds } from "./further-ends.js";
 
 export type BackupParts = MomentParts & { folder: string; task: Task; expiryClock: ExpiryClock };
 
@@ -34,7 +35,10 @@ export async function* backupOf(parts: BackupParts): AsyncGenerator<BackupEntry>
       const child = children.find(({ spec }) => spec.self === node);
       return child ? [new FolderKeeper(node, child.spec.folder)] : [];
     });
-    yield* entriesAfter(moment, keepers, task);
+    for await (const entry of entriesAfter(moment, keepers, task)) {
+      if (entry.kind === "ends") yield* furtherEnds(entry.ends, moment, parts);
+      yield entry;
+    }
   } finally {
     await moment.close();
   }

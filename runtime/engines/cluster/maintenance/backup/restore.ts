@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto";
 import { constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { copyFile, type FileHandle, mkdir, open } from "node:fs/promises";
 import { join, resolve as resolvePath } from "node:path";
-import type { Concluded, Forced } from "../../../../../actors/record.js";
-import type { NodeId } from "../../../../../actors/transaction.js";
+import type { Concluded, EndRecord, Forced } from "../../../../../actors/record.js";
+import type { NodeId, TxnId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { writeDurably } from "../../../../../storage/guard.js";
 import { prepareStart, StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
@@ -17,6 +17,7 @@ import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.j
 import type { Task } from "../../../../api/cluster/repair.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
+import { compact } from "../../../../support/defined-properties.js";
 import { VERSION } from "../../../../support/version.js";
 import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { lockFolder } from "../../data-folder/lock-file.js";
@@ -134,22 +135,35 @@ async function fill(
 ): Promise<Beginning> {
   const replicas = drafts.filter(({ node }) => shape.replicas.includes(node));
   let beginning: Beginning | undefined;
+  const further: EndRecord[][] = [];
   for await (const entry of entries) {
     if (entry.kind === "begin") beginning = entry;
     else if (entry.kind === "rows") for (const { draft } of replicas) draft.putData(entry.rows);
+    else if (entry.kind === "further-ends") further.push(entry.ends);
     else if (entry.kind === "ends") {
-      const remembered = { ends: entry.ends.map(concluded), horizon: entry.horizon };
-      for (const { node, draft } of drafts) draft.put("log", logOf(node, shape, remembered));
+      // The further ends come first, so the new cluster forgets the coordinator's aborts before any commit.
+      const ends = merged([...further.flat(), ...entry.ends]).map((end) => concluded(end, shape));
+      for (const { node, draft } of drafts) draft.put("log", logOf(node, shape, { ends, horizon: entry.horizon }));
     } else await contents.take(entry);
   }
   if (beginning) return beginning;
   throw new AyesError("damaged-backup", "the backup has no header");
 }
 
-/** A forced outcome counts, since the data follow it. */
-function concluded({ txn, attempt, outcome, ...rest }: Concluded | Forced): Concluded {
-  const { why, membership } = rest as Partial<Concluded>;
-  return { kind: "concluded", txn, attempt, outcome, ...(why && { why }), ...(membership && { membership }) };
+/** Returns one record for each id. A later record of an id overrides only the fields that it has. */
+function merged(ends: readonly (EndRecord | Forced)[]): (EndRecord | Forced)[] {
+  const byId = new Map<TxnId, EndRecord | Forced>();
+  for (const end of ends) byId.set(end.txn, { ...byId.get(end.txn), ...end });
+  return [...byId.values()];
+}
+
+/** A forced outcome counts, since the data follow it. The fingerprint tells a repeated request from another one under the same id. */
+function concluded(end: EndRecord | Forced, shape: Shape): Concluded {
+  const { txn, attempt, outcome, position } = end;
+  const { why, way, fingerprint, membership: own } = end as Partial<Concluded>;
+  // An up-set answers for every id by three-phase commit, which has the fingerprint in another field.
+  const membership = own ?? (shape.membership === "up-set" && fingerprint !== undefined ? { fingerprint } : undefined);
+  return { kind: "concluded", txn, attempt, outcome, ...compact({ position, why, way, fingerprint, membership }) };
 }
 
 /** Writes the bytes of files to every replica, each file durably before the next begins. */

@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
+import type { Operation } from "../../../../../runtime/client.js";
 import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { verifyBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
@@ -13,11 +14,13 @@ import { t } from "../../../../tap.js";
 const TASK = { what: "restore", done: 0, of: 0 };
 const HOUR_MS = 3_600_000;
 const LARGE = Buffer.alloc(1_500_000, "large");
+const MINE: Operation[] = [{ op: "put", key: "plain", value: { deep: [1, "ä", null] } }];
+const REUSED = { why: { code: "id-reused" } };
 
 const folder = temporaryFolder(t);
 const cluster = await defaultDeadlines.open({ data: join(folder, "data"), replicas: 2, chaos: true });
 t.teardown(() => cluster.close());
-await cluster.transact([{ op: "put", key: "plain", value: { deep: [1, "ä", null] } }], { id: "mine" });
+await cluster.transact(MINE, { id: "mine" });
 await cluster.put(["parts", 5], Buffer.from("bytes"));
 await cluster.put("passing", 1, { ttlMs: HOUR_MS });
 await cluster.constrain("stock/", { min: 0 });
@@ -43,7 +46,8 @@ t.test("all of it is there again, in another cluster that goes on by itself", as
   }
   t.match(await restored.verify(), { whole: true });
 
-  const again = await restored.transact([{ op: "put", key: "plain", value: "twice" }], { id: "mine" });
+  t.match(await restored.put("plain", "twice", { id: "mine" }), REUSED);
+  const again = await restored.transact(MINE, { id: "mine" });
   t.match(again, { outcome: "committed" }, "an id of before is answered as it was");
   t.match(await restored.get("plain"), { version: "mine", value: { deep: [1, "ä", null] } }, "and not executed again");
   t.match(await restored.transact([{ op: "add", key: "stock/1", delta: -1 }]), { why: { code: "constraint" } });
@@ -54,7 +58,6 @@ t.test("all of it is there again, in another cluster that goes on by itself", as
 });
 
 t.test("from one membership to the other and back", async (t) => {
-  const asked = [{ op: "put", key: "plain", value: "twice" }] as const;
   const upSet = join(folder, "up-set");
   await restore(file, upSet, { membership: "up-set", replicas: 3 }, TASK);
   await t.rejects(defaultDeadlines.open({ data: upSet, membership: "all" }), {
@@ -65,7 +68,7 @@ t.test("from one membership to the other and back", async (t) => {
   const first = await defaultDeadlines.open({ data: upSet, chaos: true, membership: "up-set" });
   t.match(await first.status(), { membership: "up-set", protocol: "3pc" });
   t.match(
-    await first.transact(asked, { id: "mine" }),
+    await first.transact(MINE, { id: "mine" }),
     { outcome: "committed" },
     "an id of before is answered as it was",
   );
@@ -86,7 +89,8 @@ t.test("from one membership to the other and back", async (t) => {
     protocol: "2pc",
     nodes: [{ id: "c1" }, Object, Object, { id: "n3" }],
   });
-  t.match(await second.transact(asked, { id: "mine" }), { outcome: "committed" });
+  t.match(await second.transact(MINE, { id: "mine" }), { outcome: "committed" });
+  t.match(await second.put("plain", "twice", { id: "mine" }), REUSED);
   t.match(await second.put("written", "without n1", { id: "next" }), { outcome: "committed" });
   t.match(await second.get("written"), { value: "without n1" });
   t.match(await second.get("plain"), { version: "mine" });
@@ -127,6 +131,11 @@ t.test("what was acknowledged is in it, also when the copied replica has merely 
   const restored = await defaultDeadlines.open({ data: target });
   t.match(await restored.get("late"), { value: "but in time", version: "acknowledged" });
   t.match(await restored.outcome("acknowledged"), { outcome: "committed" });
+  t.match(await restored.put("late", "another", { id: "acknowledged" }), REUSED);
+  t.match(await restored.put("late", "but in time", { id: "acknowledged" }), {
+    outcome: "committed",
+    position: String,
+  });
   await restored.close();
 });
 
