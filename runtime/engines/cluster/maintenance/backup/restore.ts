@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { copyFile, type FileHandle, mkdir, open } from "node:fs/promises";
 import { join, resolve as resolvePath } from "node:path";
+import type { Remembered } from "../../../../../actors/changes/steps.js";
 import type { Concluded, EndRecord, Forced } from "../../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
@@ -28,6 +29,8 @@ import { writeRules } from "../../validators/validators.js";
 import { logOf } from "../coordinator-log.js";
 import type { BackupEntry, Beginning } from "./backup-format.js";
 import { entriesOf, verifyBackup } from "./verified-backup.js";
+
+type Drafts = readonly { node: NodeId; draft: StoreDraft }[];
 
 /** Names that an empty folder may have. */
 const NOTHING = new Set(["lock", `lock${NOTE_COPY}`, "lost+found"]);
@@ -130,7 +133,7 @@ async function build(file: string, folder: string, shape: Shape, task: Task): Pr
 async function fill(
   entries: AsyncIterable<BackupEntry>,
   shape: Shape,
-  drafts: readonly { node: NodeId; draft: StoreDraft }[],
+  drafts: Drafts,
   contents: ContentWriter,
 ): Promise<Beginning> {
   const replicas = drafts.filter(({ node }) => shape.replicas.includes(node));
@@ -143,11 +146,15 @@ async function fill(
     else if (entry.kind === "ends") {
       // The further ends come first, so the new cluster forgets the coordinator's aborts before any commit.
       const ends = merged([...further.flat(), ...entry.ends]).map((end) => concluded(end, shape));
-      for (const { node, draft } of drafts) draft.put("log", logOf(node, shape, { ends, horizon: entry.horizon }));
+      putLogs(drafts, shape, { ends, horizon: entry.horizon });
     } else await contents.take(entry);
   }
   if (beginning) return beginning;
   throw new AyesError("damaged-backup", "the backup has no header");
+}
+
+function putLogs(drafts: Drafts, shape: Shape, remembered: Remembered): void {
+  for (const { node, draft } of drafts) draft.put("log", logOf(node, shape, remembered));
 }
 
 /** Returns one record for each id. A later record of an id overrides only the fields that it has. */
