@@ -265,7 +265,14 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 
 /** Causes that Ayes treats differently from others with the same code. They are internal, and never leave the process. */
 export type Reason =
-  "standby" | "open-transaction" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads" | "statement-timeout";
+  | "standby"
+  | "open-transaction"
+  | "read-only"
+  | "ended-early"
+  | "lease-lost"
+  | "too-many-reads"
+  | "statement-timeout"
+  | "not-serializable";
 
 /**
  * How long a transient failure usually lasts. Each caller retries up to the duration that it can wait for.
@@ -306,6 +313,7 @@ export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorC
   "ended-early": { mayHaveWritten: true },
   // This is our own limit. When the limit was the application's, its error is thrown as it is.
   "statement-timeout": { lasts: "moment" },
+  "not-serializable": { lasts: "seconds" },
   "lease-lost": {},
   "too-many-reads": {},
 };

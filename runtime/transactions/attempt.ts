@@ -328,6 +328,12 @@ export class Attempt implements Transaction {
     return { ...(seen ?? OWN), key: shownKey(key), value: this.#draft.see(key, seen?.value), version: undefined };
   }
 
+  /** Fetches the reads of the attempt before. Ahead of `join`, they run outside of the transaction, and take no predicate locks. */
+  async readAhead(): Promise<void> {
+    const expected = this.#expected;
+    if (expected.keys.length + expected.scans.length > 0) await this.#wish(NOTHING);
+  }
+
   /**
    * Asks for reads of the same moment together, and otherwise one after the other: each has to include the earlier
    * ones.

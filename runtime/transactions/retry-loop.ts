@@ -152,6 +152,7 @@ class Run {
     this.#attempt.jobDraft.end(ended);
     const ending = this.#enlisted.branches?.end();
     if (ending) await ending;
+    this.#shared.turns.commit?.end();
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
     // A cancellation does not depend on what the function has read, and leaves no time to check it.
     const isCancelled = "why" in ended && ended.why.code === CANCELLED.code;
@@ -208,8 +209,11 @@ class Run {
     try {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
+          if (this.#shared.turns.commit?.isAlone) await attempt.readAhead();
           const worked = await work(attempt);
           await attempt.settle();
+          const waiting = this.#takeCommitTurn();
+          if (waiting) await waiting;
           const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches);
           if (writing) await writing;
           const settling = attempt.settle(false);
@@ -231,6 +235,17 @@ class Run {
     if (value === TIMED_OUT) return { why: lateAfter(this.#shared.settings, this.#enlisted.branches?.shortage) };
     const why = attempt.flaw ?? unstored;
     return why ? { why } : { value };
+  }
+
+  /** Without keys and jobs, Ayes reads nothing in the function's database. */
+  #takeCommitTurn(): Promise<unknown> | undefined {
+    const { turns, patienceMs } = this.#shared;
+    const { branches } = this.#enlisted;
+    if (!turns.commit || !branches?.isOpen || !branches.isUsed) return undefined;
+    const { size, jobDraft } = this.#attempt;
+    return size.reads + size.checks + size.writes > 0 || !jobDraft.isEmpty
+      ? turns.commit.take(patienceMs())
+      : undefined;
   }
 
   /** Why what it has read is not true any more. A commit asks the same with its checks. */

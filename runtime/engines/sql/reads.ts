@@ -69,8 +69,10 @@ export class KeyReader {
     const place = await this.#tables.make();
     const { dialect } = this.#tables;
     const columns = `${dialect.asText("number")} as name, ${dialect.storedText("txn")} as version, null as value, null as bytes`;
+    // Every commit appends to the change feed, so a predicate lock on its end would conflict with all of them.
+    const unlocked = branch && dialect.snapshots ? ` where not ${dialect.snapshots.locksReads}` : "";
     const { answer, moment } = await this.#order.locate(async (queries) => {
-      const tails = queries.map((query) => `select ${TAKEN} as part, ${columns} from (${query}) c`);
+      const tails = queries.map((query) => `select ${TAKEN} as part, ${columns} from (${query}) c${unlocked}`);
       const rows = await ask(dialect.onPrimary([...this.#parts(question, place), ...tails].join(" union all ")));
       return { answer: rows, changes: rowsOf(rows, TAKEN).map((row) => row.slice(1)) };
     }, branch);
@@ -108,7 +110,12 @@ export class KeyReader {
       return foundIn(question, await this.#elsewhere(dialect.onPrimary(asked)), dialect);
     }
     const { valued, versioned } = keysIn(question.keys, question.checks);
-    await ask(snapshots.requireUnchanged(table, [...valued, ...versioned]));
+    const present = new Set([...rowsOf(rows, VALUE), ...rowsOf(rows, VERSION)].map(([, key]) => keyIn(key)));
+    const absent = [...valued, ...versioned].filter((key) => !present.has(key));
+    await ask([
+      ...(present.size > 0 ? [snapshots.requireUnchanged(table, [...present])] : []),
+      ...(absent.length > 0 ? snapshots.requireStillAbsent(table, absent) : []),
+    ]);
     return foundIn(question, rows, dialect);
   }
 

@@ -149,12 +149,16 @@ export type Dialect = {
 export type Snapshots = {
   /** The condition that the transaction reads from a snapshot. */
   isUsed: string;
-  /** A text that is "true" if the transaction may write to the table, as `requireUnchanged` does. */
+  /** The condition that a read takes predicate locks, by which concurrent writes can fail the transaction. */
+  locksReads: string;
+  /** A text that is "true" if the transaction may write to the table, as `requireUnchanged` and `requireStillAbsent` need. */
   mayWrite(table: string): string;
   /** Fails if one of these keys was written since the snapshot. Each key that the snapshot lacks gets a row, which must be deleted. */
   reserve(table: string, keys: readonly Key[]): string;
-  /** Fails if one of these keys was written or deleted since the snapshot. */
-  requireUnchanged(table: string, keys: readonly Key[]): readonly string[];
+  /** Fails if one of these keys, which the snapshot has, was written or deleted since. */
+  requireUnchanged(table: string, keys: readonly Key[]): string;
+  /** Fails if one of these keys, which the snapshot lacks or shows as expired, was written since. */
+  requireStillAbsent(table: string, keys: readonly Key[]): readonly string[];
 };
 
 /** The values of a row, in the order of its columns. */

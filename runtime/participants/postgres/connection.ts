@@ -81,6 +81,7 @@ export type Begun<Handle> = {
   settings: Settings;
   /** Whether the session is known to have that role and exactly these settings. */
   isPristine: boolean;
+  isSerializable: boolean;
 };
 
 /** A connection with a transaction, until one of `commit`, `rollback`, `release` and `drop` gives it back. */

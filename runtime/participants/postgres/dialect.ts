@@ -19,6 +19,7 @@ export const TOKENS: RegExp = new RegExp(
 
 export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
 export const USES_SNAPSHOT = "current_setting('transaction_isolation') in ('repeatable read', 'serializable')";
+export const IS_SERIALIZABLE = "current_setting('transaction_isolation') = 'serializable'";
 
 /** What the SQL depends on. It is read from the database before the first key is used. */
 export type Facts = {
@@ -60,6 +61,7 @@ export function reserving(table: string, encoded: string): string {
 
 const SNAPSHOTS: Snapshots = {
   isUsed: USES_SNAPSHOT,
+  locksReads: IS_SERIALIZABLE,
   mayWrite: (table) => {
     const privileges = ["insert", "update", "delete"].map(
       (name) => `has_table_privilege(${literalOf(table)}, '${name}')`,
@@ -68,10 +70,13 @@ const SNAPSHOTS: Snapshots = {
   },
   reserve: (table, keys) =>
     `${reserving(table, `unnest(${arrayOf(keys)}) encoded`)} where ${USES_SNAPSHOT} order by encoded on conflict do nothing`,
-  requireUnchanged: (table, keys) => [
-    `select 1 as one from ${table} where encoded = any(${arrayOf(keys)}) for share`,
+  requireUnchanged: (table, keys) => `select 1 as one from ${table} where encoded = any(${arrayOf(keys)}) for share`,
+  // A deleted row would count as a write, and transactions that have only read the same absent key would conflict.
+  requireStillAbsent: (table, keys) => [
+    "savepoint ayes_absent",
     SNAPSHOTS.reserve(table, keys),
-    `delete from ${table} where encoded = any(${arrayOf(keys)}) and version = '' and expires = 0`,
+    "rollback to savepoint ayes_absent",
+    "release savepoint ayes_absent",
   ],
 };
 

@@ -1,9 +1,9 @@
 /** Classifies the errors of PostgreSQL, however a library wraps them: which are retried, and which prove that nothing has committed. */
 
 import { because, type Why } from "../../api/errors.js";
-import { isInstance, messageOf as textOf } from "../../support/thrown-values.js";
+import { isInstance, propertyOf, messageOf as textOf } from "../../support/thrown-values.js";
 import type { Gate } from "../database/statement-gate.js";
-import { failuresIn } from "../error-causes.js";
+import { causesOf, failuresIn } from "../error-causes.js";
 import { readOnly, STANDBY } from "../read-only.js";
 import type { Answer } from "./connection.js";
 
@@ -34,6 +34,7 @@ const LOST_MESSAGE =
   /\b(?:connect ENOENT|connection terminated|connection ended|timeout exceeded when trying to connect|not queryable|acquiring a connection|query runner (?:was )?already released)\b/i;
 /** What pg and PGlite say after the application has closed them. */
 export const POOL_CLOSED = /calling end on the pool|PGlite is closed/i;
+const DEPENDENCIES = /^Reason code: Canceled on|read\/write dependencies/;
 const STATE = /^[0-9A-Z]{5}$/;
 /** Classes of PostgreSQL's own states: Prisma leaves out the severity, and has codes such as P1001, and Node has EPERM. */
 const OWN_STATE = /^(?:\d\d|F0|HV|P0|XX)[0-9A-Z]{3}$/;
@@ -78,10 +79,17 @@ function explainState(error: unknown, state: string): Why | undefined {
   if (state === NO_STATEMENT && message.includes(STATEMENT_PREFIX)) return { code: "conflict", detail: message };
   if (message.includes("ayes retries for SET TRANSACTION"))
     return { code: "conflict", detail: "the first SET TRANSACTION with this library needs a second attempt" };
+  if (isNotSerializable(error)) return { code: "conflict", detail: message, ...because("not-serializable") };
   const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
   const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
   if (state !== TOO_LONG) return code && { code, detail: message };
   return code && { code, detail: `${message}. ${LIMIT}`, ...because("statement-timeout") };
+}
+
+/** A concurrent update has the same SQLSTATE. PostgreSQL translates the message but not the detail, which some libraries drop. */
+function isNotSerializable(error: unknown): boolean {
+  const texts = causesOf(error).flatMap((cause) => [propertyOf(cause, "detail"), textOf(cause)]);
+  return stateOf(error) === "40001" && texts.some((text) => typeof text === "string" && DEPENDENCIES.test(text));
 }
 
 /** The SQLSTATE of an error; undefined when the server has not said one. */

@@ -20,6 +20,7 @@ import { HotKeys } from "../../engines/hot-keys.js";
 import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
+import { CommitTurn } from "./commit-turn.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
@@ -38,6 +39,8 @@ const TURN_REQUESTS = 3072;
 const turnRequests = new WeakMap<Turns, Admission>();
 
 export class TurnTaking {
+  /** Only for an engine whose keys and jobs commit in the database transaction of the function. */
+  readonly commit: CommitTurn | undefined;
   readonly #turns: (Turns & Partial<OwnTurns>) | undefined;
   /** Whether other processes write the keys without these turns. */
   readonly #areLocal: boolean;
@@ -58,7 +61,8 @@ export class TurnTaking {
   #failure: Failure;
   #hasLeft = false;
 
-  constructor(turns: Turns | undefined, areLocal = false, lockTurn?: Capabilities["lockTurn"]) {
+  constructor(turns: Turns | undefined, areLocal = false, lockTurn?: Capabilities["lockTurn"], commit?: CommitTurn) {
+    this.commit = commit;
     this.#lockTurn = lockTurn;
     this.#turns = turns;
     this.#areLocal = areLocal;
@@ -69,7 +73,8 @@ export class TurnTaking {
   static forFunction(engine: Engine): TurnTaking {
     if (engine.capabilities.turns) return new TurnTaking(engine.capabilities.turns);
     if (!localTurns.has(engine)) localTurns.set(engine, withoutValues(new TurnService()));
-    return new TurnTaking(localTurns.get(engine), true, engine.capabilities.lockTurn);
+    const { lockTurn, commitInBranch } = engine.capabilities;
+    return new TurnTaking(localTurns.get(engine), true, lockTurn, commitInBranch && new CommitTurn(engine));
   }
 
   /** How long a turn takes at present. */
@@ -139,6 +144,7 @@ export class TurnTaking {
    * that it has read: its commit checks them.
    */
   async wait(why: Why, read: readonly string[], pause: number, patienceMs: number): Promise<void> {
+    this.commit?.note(why);
     const [key] = keysIn(why);
     if (key === undefined) return void (await sleep(pause));
     if (this.#areLocal && !this.#lock) await sleep(pause);

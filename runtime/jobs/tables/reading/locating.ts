@@ -35,7 +35,10 @@ export function* locating(sql: Sql, queue: string, ids: readonly string[]): Scri
 
 /** Whether another job has the id, and this job is not running either. It locks nothing. */
 export function* isReplaced(sql: Sql, job: { queue: string; id: string; sentAt: number }): Script<boolean> {
-  const rows = yield [q`select ${columns("sent_at", "state")} ${withIds(sql, job.queue, [job.id])} and ${HAS_ID}`];
+  // With a plain condition on the queue, PostgreSQL could search the index of stages, and a serializable child would read its siblings' events.
+  const inQueue = q`${flag(q`queue = ${sql.value(job.queue)}`)} = 1`;
+  const named = q`from ${sql.jobs} ${sql.using("id")} where id ${sql.among([job.id])}`;
+  const rows = yield [q`select ${columns("sent_at", "state")} ${named} and ${inQueue} and ${HAS_ID}`];
   return rows.length > 0 && !rows.some(([sentAt, state]) => Number(sentAt) === job.sentAt && state !== "cancelled");
 }
 

@@ -22,7 +22,13 @@ import {
 } from "../connection.js";
 import { argumentsOf, asOneText, USES_SNAPSHOT } from "../dialect.js";
 import { explain, FAILED_BEFORE, stateOf, TOO_LATE } from "../errors.js";
-import { openingExpression, openingStatements, PoolFacts, type SessionFacts } from "../session/opening.js";
+import {
+  isSerializable,
+  openingExpression,
+  openingStatements,
+  PoolFacts,
+  type SessionFacts,
+} from "../session/opening.js";
 import { retryAsRole } from "../session/role.js";
 import { CallbackSession, type Library, type Run, type TransactionOptions } from "./callback-session.js";
 import { UnpinnedTransactions } from "./unpinned-transactions.js";
@@ -73,7 +79,14 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
       isolation === "read committed" && !facts.usesSnapshot && !this.#needsLevel && !this.#avoidsSnapshot;
     const begin = (): Promise<Session<Tx>> => this.#beginSession(omitsLevel ? others : options);
     const session = await (this.#library.canPin(true) ? begin() : this.#unpinned.begin(begin));
-    const begun = { session, settings, role: facts.role, hasStandby: facts.hasStandby, isPristine: false };
+    const begun = {
+      session,
+      settings,
+      role: facts.role,
+      hasStandby: facts.hasStandby,
+      isPristine: false,
+      isSerializable: isSerializable(isolation, facts),
+    };
     const usesSnapshot = isolation === undefined ? facts.usesSnapshot : !isolation.startsWith("read ");
     try {
       if (!isOwn && !omitsLevel && (usesSnapshot || this.#avoidsSnapshot)) {

@@ -25,6 +25,7 @@ import { TOKENS } from "../dialect.js";
 import { NOT_ALLOWED, READ_ONLY, stateOf } from "../errors.js";
 import {
   factsIn,
+  isSerializable,
   openingQuery,
   openingStatements,
   PoolFacts,
@@ -87,7 +88,16 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       ];
       if (isLazy) session.beginWith(begin);
       else await session.ask(begin(isOwn));
-      return { session, connection: facts.connection, hasStandby: facts.hasStandby, role, settings, isPristine: false };
+      const { connection, hasStandby } = facts;
+      return {
+        session,
+        connection,
+        hasStandby,
+        role,
+        settings,
+        isPristine: false,
+        isSerializable: isSerializable(isolation, facts),
+      };
     } catch (error) {
       session.drop();
       throw error;

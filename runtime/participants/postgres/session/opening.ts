@@ -3,16 +3,18 @@
  * not happen before LOCK TABLE or SET TRANSACTION of the application, so the settings also exist as SET statements.
  */
 
+import type { Isolation } from "../../../api/participants.js";
 import { Lazy } from "../../../async/lazy.js";
 import { type Fragment, listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
 import { type Answer, CONNECTION, HAS_STANDBY, millisecondsOf, type Settings, TIMEOUTS } from "../connection.js";
-import { USES_SNAPSHOT } from "../dialect.js";
+import { IS_SERIALIZABLE, USES_SNAPSHOT } from "../dialect.js";
 
 /** What a session has outside of a transaction. `timeouts` are in the order of `TIMEOUTS`, and 0 is no timeout. */
 export type SessionFacts = {
   login: string;
   role: string;
   usesSnapshot: boolean;
+  isSerializable: boolean;
   hasStandby: boolean;
   timeouts: readonly number[];
   connection: number;
@@ -20,6 +22,7 @@ export type SessionFacts = {
 };
 
 export const SESSION_FACTS = `select current_setting('role') as role, session_user::text as login, (${USES_SNAPSHOT})::text as snapshot, (${HAS_STANDBY})::text as standby,
+  (${IS_SERIALIZABLE})::text as serializable,
   concat_ws(' ', ${TIMEOUTS.map(millisecondsOf).join(", ")}) as timeouts, ${CONNECTION} as connection, pg_backend_pid()::text as backend`;
 
 export function factsIn({ rows: [row = {}] }: Answer): SessionFacts {
@@ -27,11 +30,16 @@ export function factsIn({ rows: [row = {}] }: Answer): SessionFacts {
     login: String(row.login),
     role: String(row.role),
     usesSnapshot: row.snapshot === "true",
+    isSerializable: row.serializable === "true",
     hasStandby: row.standby === "true",
     timeouts: String(row.timeouts).split(" ").map(Number),
     connection: Number(row.connection),
     backend: row.backend,
   };
+}
+
+export function isSerializable(isolation: Isolation | undefined, facts: SessionFacts): boolean {
+  return isolation === undefined ? facts.isSerializable : isolation === "serializable";
 }
 
 /** The facts of the first session that a pool has provided. Its role is the pool's role. */

@@ -22,11 +22,22 @@ import { askAsRole, borrowing, borrows, GIVE_BACK, hasOtherRole, IS_BORROWED, RU
 /** `hasSwitched` says that the session has another role than the pool. `connection` is the number of the connection. */
 export type Examination = { hasWritten: boolean; hasSwitched: boolean; hasStandby: boolean; connection: number };
 
+/**
+ * A serializable scan of a small table locks the whole table, and conflicts with every row that others have written since the snapshot.
+ * So our statements use the indexes, and the application gets its setting back. Both statements select no row.
+ */
+const AVOID_SCANS = `select where case when current_setting('enable_seqscan') = 'on'
+  then set_config('ayes.seqscan', 'on', true) || set_config('enable_seqscan', 'off', true) end = ''`;
+const ALLOW_SCANS = `select where case when current_setting('ayes.seqscan', true) = 'on'
+  then set_config('enable_seqscan', 'on', true) || set_config('ayes.seqscan', '', true) end = ''`;
+
 export class OwnStatements {
   readonly #begun: Begun<unknown>;
   /** Whether the last statements have their settings, and whether those make the commit wait for the standby. */
   #taken: "no" | "alone" | "shared" = "no";
   #hasSwitched = false;
+  /** Whether the last statements have begun with `AVOID_SCANS`. */
+  #avoidsScans = false;
   /** Whether the server had a synchronous standby when it was last asked. */
   hasStandby: boolean;
   /** The number of statements that the function had sent when the session was last seen with the pool's role. */
@@ -39,8 +50,9 @@ export class OwnStatements {
   }
 
   /** `isShared` says that other participants depend on the commit. */
-  async ask(statements: readonly Statement[], isShared = false): Promise<Answer> {
+  async ask(given: readonly Statement[], isShared = false): Promise<Answer> {
     const { session, role } = this.#begun;
+    const statements = this.#withoutScans(given);
     if (session.gate.isClosed) {
       if (this.#mustExamine(isShared)) await this.examine(isShared);
       return session.ask([...this.#takeOver(isShared), ...statements]);
@@ -58,7 +70,12 @@ export class OwnStatements {
   async commit(last: readonly Statement[], isShared: boolean): Promise<Answer> {
     const { session } = this.#begun;
     if (this.#mustExamine(isShared)) await this.examine(isShared);
-    return session.commit([...this.#takeOver(isShared), ...last, ...this.#ifSwitched(GIVE_BACK)]);
+    return session.commit([
+      ...this.#takeOver(isShared),
+      ...last,
+      ...this.#allowScans(),
+      ...this.#ifSwitched(GIVE_BACK),
+    ]);
   }
 
   /** Commits after an examination that has found no write. The commit runs the queries of cursors WITH HOLD. */
@@ -78,13 +95,24 @@ export class OwnStatements {
   async prepare(statement: Statement, earlier: Examination | undefined): Promise<Examination> {
     const { session } = this.#begun;
     const first = earlier ? [] : [this.#examination(true)];
-    const answering = session.ask([...first, ...this.#ifSwitched(RUN_DEFERRED), statement]);
+    const answering = session.ask([...first, ...this.#allowScans(), ...this.#ifSwitched(RUN_DEFERRED), statement]);
     // Only the tag counts here, because a refusal for what the examination has found would leave the transaction prepared.
     await requireIntact(
       answering.then(({ command }) => ({ rows: [], command })),
       session,
     );
     return earlier ?? this.#examinationIn(await answering);
+  }
+
+  #withoutScans(statements: readonly Statement[]): readonly Statement[] {
+    const { isSerializable, session } = this.#begun;
+    if (!isSerializable || this.#avoidsScans) return statements;
+    this.#avoidsScans = session.gate.isClosed;
+    return [AVOID_SCANS, ...statements, ...(this.#avoidsScans ? [] : [ALLOW_SCANS])];
+  }
+
+  #allowScans(): Statement[] {
+    return this.#avoidsScans ? [ALLOW_SCANS] : [];
   }
 
   /** In a pipeline, the statement costs less than the question whether it is needed. */
