@@ -46,6 +46,8 @@ export class Trial {
   readonly #site: Site;
   readonly #outage: Outage;
   readonly #books: Book[] = Array.from({ length: CLIENTS }, () => ({ committed: 0, aborted: 0, unknown: 0 }));
+  /** Why the writes during the outage have failed. */
+  readonly #reasons = new Set<string>();
   #app!: Cluster;
   #nodes: string[] = [];
   #isOver = false;
@@ -148,7 +150,8 @@ export class Trial {
       const how = { deadlineMs: 300, retry: false };
       while (sent < writes) {
         if (sent % 100 === 0) megabytes.push(megabytesOf(this.#site));
-        await this.#app.put(`visit/${sent++}`, value, how).then(({ outcome }) => outcome, String);
+        const result = await this.#app.put(`visit/${sent++}`, value, how).catch(() => undefined);
+        if (result && result.outcome !== "committed") this.#reasons.add(String(result.why.detail).replace(/\d+ /, ""));
       }
     };
     await Promise.all(Array.from({ length: 400 }, write));
@@ -168,7 +171,12 @@ export class Trial {
       t.ok(Math.max(...seen) <= MOST[name], `the ${name} stay bounded: ${seen}`);
     }
     // Small writes take less memory than the retained outcomes and the garbage collector's slack.
-    if (this.#outage.valueBytes === undefined) return;
+    const { valueBytes, fault, victims, register } = this.#outage;
+    if (valueBytes === undefined) return;
+    const refusals = victims.map((node) => `${node} (has not read|is not responding)`);
+    const refusal = [...refusals, ...(register ? ["in etcd has not answered"] : [])].join("|");
+    if (fault === "freeze")
+      t.match([...this.#reasons].join("\n"), new RegExp(refusal), "a refusal names what is missing");
     const quarter = megabytes.length >> 2;
     const growth = medianOf(megabytes.slice(-quarter)) - medianOf(megabytes.slice(2 * quarter, 3 * quarter));
     t.ok(growth < MOST.growthMb, `the memory grows by ${growth} MB in the last quarter of the outage: ${megabytes}`);
