@@ -1,5 +1,6 @@
 /** Checks BACK1: the questions that a node repeats to a target which sends nothing back do not pile up there. */
 
+import type { Message } from "../../../../actors/message.js";
 import type { Address, Millis, NodeId } from "../../../../actors/transaction.js";
 import { BACKOFF_ROUNDS, UNANSWERED_ROUNDS } from "../../../../actors/waits/backoff.js";
 import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
@@ -29,7 +30,7 @@ export class Repetitions {
       if (event.kind !== "alarm") targets.delete("source" in event ? event.source : event.node);
     if (records.length > 0 || inputs.length !== 1 || inputs[0]?.kind !== "alarm") return undefined;
     const early = messages.find(
-      ({ target, body }) => "txn" in body && this.#isEarly(targets, target, `${body.kind} ${body.txn}`, at),
+      ({ target, body }) => "txn" in body && this.#isEarly(targets, target, questionOf(body), at),
     );
     return (
       early && `${node} repeats "${early.body.kind}" to ${early.target} without a backoff, although it gets no answer`
@@ -44,4 +45,9 @@ export class Repetitions {
     targets.set(target, { counts: counts.set(question, count), surplusAt: isSurplus ? at : surplusAt });
     return isSurplus && at < surplusAt + this.#backoffMs;
   }
+}
+
+/** A node that is both a coordinator and a participant is asked in each role. */
+function questionOf(body: Message & { txn: string }): string {
+  return `${body.kind} ${body.txn} ${"role" in body ? body.role : ""}`;
 }
