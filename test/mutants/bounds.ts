@@ -2,7 +2,7 @@
 
 import type { Mutant, Patch } from "./mutants.js";
 
-const SIMULATED = "test/cli/prove/simulation/bounds.test.js";
+const SIMULATED = "test/cli/prove/simulation/bounds.long.test.js";
 const BACKLOGS = "test/runtime/engines/cluster/routing/backlogs.long.test.js";
 const HANGS = "test/crash/replicas/hangs.long.test.js";
 const GOLDEN = "test/golden/golden.test.js";
