@@ -9,6 +9,7 @@
 import { AyesError, because, sentences } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { warnOnce } from "../../diagnostics/warnings.js";
+import { PoolRequests } from "./pool-requests.js";
 
 /** A connection that a pool has lent. */
 export type Lent = {
@@ -34,6 +35,8 @@ export const END_IT = "end that transaction before you release its connection, o
 export class OpenTransactions {
   /** Receives each warning. The instance of Ayes that attaches the database replaces it with its log. */
   warn: (says: string) => void = (says) => warnOnce("AYES_CLIENT", says);
+  /** The requests for a connection of the same pool. */
+  readonly requests: PoolRequests = new PoolRequests();
   readonly #reported = new WeakSet<object>();
   /** The connections with an open transaction, and since when each has sent nothing. */
   readonly #found = new WeakMap<object, { bytes: number; since: number }>();

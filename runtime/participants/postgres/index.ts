@@ -5,7 +5,7 @@ import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/parti
 import { warnOfOptions } from "../../validation/options.js";
 import { clientNameOf, describeClient, lookalikeOf } from "../database/application-transaction.js";
 import { hasAll, propertyAt } from "../database/library-objects.js";
-import type { Database } from "./connection.js";
+import { ANSWER_MS, type Database, noConnection } from "./connection.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
 import { libraryOf } from "./drivers/libraries.js";
 import { type Pool, PoolDatabase } from "./drivers/pg-pool.js";
@@ -70,6 +70,27 @@ function isPool(given: unknown): given is Pool {
   return "totalCount" in Object(given) && hasAll(Object(given), ["connect", "query"]);
 }
 
+/** Makes transactions and statements wait in front of a full pool. Some libraries show only when a transaction has begun, so that counts too. */
+function bounded(database: Database<object>): Database<object> {
+  // A statement may have to share the connection of the transaction for which all requests wait.
+  if (database.isSingle) return database;
+  const { requests } = database.openTransactions;
+  const [begin, run] = [database.begin.bind(database), database.run.bind(database)];
+  const later = async <Answer>(withinMs: number, send: () => Promise<Answer>): Promise<Answer> => {
+    if (await requests.awaitRoom(withinMs)) return send();
+    throw noConnection(database, withinMs);
+  };
+  database.begin = (settings, options) => {
+    const send = () => requests.track(begin(settings, options));
+    return requests.isFull ? later(options.deadlineMs, send) : send();
+  };
+  database.run = (statement, withinMs) => {
+    const send = () => run(statement, withinMs);
+    return requests.isFull ? later(Math.max(ANSWER_MS, withinMs ?? 0), send) : send();
+  };
+  return database;
+}
+
 function databaseOf(db: unknown, pool: unknown): Database<object> {
   if (pool !== undefined && !isPool(pool) && !hasAll(Object(pool), ["unsafe", "listen", "reserve"])) {
     throw new AyesError("invalid", "the option pool of postgres() is not a pg Pool or a postgres.js instance", {
@@ -81,8 +102,8 @@ function databaseOf(db: unknown, pool: unknown): Database<object> {
   const isBun = lookalike === "Bun's SQL" && (propertyAt(db, "options", "adapter") ?? "postgres") === "postgres";
   if (Object(db) === db && (!lookalike || isBun)) {
     const library = libraryOf(db as object, pool as object | undefined);
-    if (library) return new CallbackDatabase(library);
-    if (isPool(db)) return new PoolDatabase(db);
+    if (library) return bounded(new CallbackDatabase(library));
+    if (isPool(db)) return bounded(new PoolDatabase(db));
   }
   const next = INSTEAD[String(clientNameOf(db))];
   throw new AyesError("invalid", `${WANTED}, not ${describeClient(db)}`, next ? { next } : {});

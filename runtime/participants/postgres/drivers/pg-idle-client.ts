@@ -41,7 +41,7 @@ export async function takeIdle<Taken extends Borrowed>(
   pool: unknown,
 ): Promise<Taken> {
   const take = async () => {
-    const taken = await settled(borrow);
+    const taken = await open.requests.track(settled(borrow));
     const isOpen = (): Promise<boolean> =>
       isInTransaction(taken.client).catch((error: unknown) => {
         taken.release(true);

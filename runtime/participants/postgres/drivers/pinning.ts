@@ -128,7 +128,7 @@ export function pinKysely(request: PinRequest): Pin | undefined {
       (call(call(db, "connection") as object, "execute", hold) as Promise<void>).catch(reject);
     });
   return async (use) => {
-    const { connection, releaseSkipped } = await open.skip(take, settingOf(pool, "max"));
+    const { connection, releaseSkipped } = await open.skip(() => open.requests.track(take()), settingOf(pool, "max"));
     const release = (): void => {
       connection.release();
       releaseSkipped();
