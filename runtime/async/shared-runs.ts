@@ -3,6 +3,8 @@
  * end, and then share the next run. So no caller gets a result from before its call.
  */
 
+import { AyesError } from "../api/errors.js";
+
 /** This many runs can be in progress, so that one slow run does not delay all later callers. */
 const CONCURRENCY = 4;
 
@@ -46,6 +48,7 @@ export class SharedRuns<T> {
   }
 
   async #answer(callers: readonly Waiting<T>[]): Promise<void> {
+    const lastLeftOut = this.#waiting.at(-1);
     try {
       const result = await this.#read(callers.flatMap(({ keys }) => keys));
       let start = 0;
@@ -54,7 +57,10 @@ export class SharedRuns<T> {
         start += keys.length;
       }
     } catch (error) {
-      for (const { reject } of callers) reject(error);
+      // During an outage, each run takes a few keys and a whole timeout. So the callers that have waited as long fail with it.
+      const isOutage = lastLeftOut && error instanceof AyesError && error.code === "unavailable";
+      const leftOut = isOutage ? this.#waiting.splice(0, this.#waiting.indexOf(lastLeftOut) + 1) : [];
+      for (const { reject } of [...callers, ...leftOut]) reject(error);
     }
   }
 }

@@ -1,5 +1,6 @@
 /** Reads of keys that share statements: each gets its own values, seen after it was asked for. */
 
+import { AyesError } from "../../../runtime/api/errors.js";
 import { SharedRuns } from "../../../runtime/async/shared-runs.js";
 import { t } from "../../tap.js";
 
@@ -80,4 +81,20 @@ t.test("an error is that of all who share the statement, and of no others", asyn
   await heard();
   statements[5]?.end();
   t.same((await next).values, ["g!"]);
+});
+
+t.test("a run that times out takes along only the callers that have waited since its start", async (t) => {
+  const { reads, statements } = held(1);
+  const failed: string[] = [];
+  const read = (key: string) => void reads.run([key]).catch(() => failed.push(key));
+  for (const key of "abcdefg") read(key);
+  await heard();
+  statements[0]?.end(new AyesError("too-large"));
+  await heard();
+  t.same(failed, ["a"], "another error concerns only its own callers");
+  read("h");
+  statements[1]?.end(new AyesError("unavailable"));
+  await heard();
+  t.same(failed, ["a", "b", "f", "g"]);
+  t.equal(statements.map(({ keys }) => keys).join(""), "abcdeh");
 });
