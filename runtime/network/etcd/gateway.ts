@@ -9,7 +9,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError, withoutAdvice } from "../../api/errors.js";
 import { SLOWEST_BYTES_PER_MS } from "../../api/limits.js";
+import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import { Deadline, within } from "../../async/deadline.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { adviceOnCa, tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
@@ -30,10 +33,20 @@ export type AskOptions = {
   onLost?: () => void;
 };
 
+const RANGE = "/v3/kv/range";
 const WITHIN_MS = 5000;
 /** How long a member may be silent before the next member is asked. It grows with each round, because all members may be slow. */
 const SILENCE_MS = 2000;
 const PROBE_MS = 500;
+/**
+ * When no member has responded for this long, requests wait in this process. The kernel accepts connections for a frozen member, which
+ * would have to work through all their requests when it is back.
+ */
+const OUTAGE_MS = 5000;
+/** How long the members may take to show that an outage is over. A slower etcd could not renew a lease either. */
+const PING_MS = 4000;
+/** The concurrency of the requests that have waited. As one burst they would time out, and delay the renewal of the lease. */
+const RESUMING = 16;
 /** After each round in which all members have failed. */
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 500 };
 /** The least time for another try: an answer that comes too late would turn a refusal into a doubt. */
@@ -50,6 +63,12 @@ export class EtcdGateway {
   /** The Raft term of the latest answer. */
   #term: string | undefined;
   #isClosed = false;
+  #heardAt = 0;
+  /** When the first try was sent that has timed out since the last response. */
+  #silentSince: number | undefined;
+  #isDown = false;
+  readonly #pinging = new SingleFlight();
+  readonly #resuming = new Admission(RESUMING, { maxRequests: Number.POSITIVE_INFINITY });
   /** Counts lost connections and answers: after each, etcd may have been restored. */
   breaks = 0;
 
@@ -86,6 +105,7 @@ export class EtcdGateway {
   /** Ends all connections. Requests under way reject. */
   close(): void {
     this.#isClosed = true;
+    this.#resuming.close();
     this.#agent.destroy();
   }
 
@@ -103,8 +123,8 @@ export class EtcdGateway {
     const failures: Failure[] = [];
     for (;;) {
       const round = 1 + Math.floor(failures.length / this.#address.members.length);
-      const timer = new SilenceTimer(round * SILENCE_MS, tryDeadline(how, until));
-      const tried = await this.#tryPreferred(request, timer);
+      const send = () => this.#tryPreferred(request, new SilenceTimer(round * SILENCE_MS, tryDeadline(how, until)));
+      const tried = await this.#whenUp(request.path, until, send);
       if ("answer" in tried) return tried.answer;
       failures.push(tried);
       until = laterDeadline(how, until, failures.length);
@@ -120,7 +140,46 @@ export class EtcdGateway {
     }
   }
 
+  /** Calls `send` at once, or after the outage if there is still time then. */
+  async #whenUp<Answer>(path: string, until: number, send: () => Promise<Tried<Answer>>): Promise<Tried<Answer>> {
+    if (!this.#isDown) return send();
+    const deadline = new Deadline(until - performance.now());
+    const ping = () => this.#ping();
+    while (this.#isDown && !this.#isClosed && deadline.leftMs > 0)
+      await within(deadline.leftMs, this.#pinging.run(ping));
+    const hosts = this.#address.members.map(({ host }) => host).join(", ");
+    const refuse = async () => ({ ...lostAt(hosts, { name: "TimeoutError" }, false), isFinal: true });
+    if (this.#isClosed || deadline.leftMs < LEAST_MS) return refuse();
+    if (path.startsWith("/v3/lease/")) return send();
+    return this.#resuming.run(deadline, { send, refuse, isServed: (tried) => "answer" in tried });
+  }
+
+  /** Sends a small read to all members. Any response ends the outage, and so do failures without a timeout, which leave nothing queued. */
+  async #ping(): Promise<void> {
+    const timer = new SilenceTimer(PING_MS, Number.POSITIVE_INFINITY);
+    const ask = async (member: URL, place: number): Promise<void> => {
+      const { answer } = this.#send(new URL(RANGE, member), this.#smallRead, timer.signal);
+      (await answer).on("error", () => undefined).resume();
+      if (this.#isDown) this.#place = place;
+      this.#endSilence();
+    };
+    const asked = this.#address.members.map(ask);
+    void Promise.allSettled(asked).then(() => timer.end());
+    await Promise.any(asked).catch(() => timer.signal.aborted || this.#endSilence());
+  }
+
+  #endSilence(): void {
+    this.#heardAt = performance.now();
+    this.#silentSince = undefined;
+    this.#isDown = false;
+  }
+
+  get #smallRead(): string {
+    return JSON.stringify({ key: Buffer.from(this.#address.prefix).toString("base64") });
+  }
+
   async #try<Answer>(member: URL, { path, body, read }: Request<Answer>, timer: SilenceTimer): Promise<Tried<Answer>> {
+    const sentAt = performance.now();
     let sent: Sent | undefined;
     try {
       const asked = this.#login(member, timer);
@@ -130,13 +189,19 @@ export class EtcdGateway {
       const sendingMs = body.length / SLOWEST_BYTES_PER_MS;
       const probe = (): void => void this.#probe(member, timer, performance.now() + sendingMs);
       sent = this.#send(new URL(path, member), body, timer.signal, login.token, sendingMs > PROBE_MS && probe);
-      const tried = await read(await sent.answer, timer);
+      const response = await sent.answer;
+      this.#endSilence();
+      const tried = await read(response, timer);
       if ("answer" in tried) this.#term = (tried.answer as Headed).header?.raft_term ?? this.#term;
       if ("answer" in tried || !tried.isStale || !this.#address.user) return tried;
       if (this.#token === asked) this.#token = undefined;
       return { ...tried, error: new AyesError("unavailable", withoutAdvice(tried.error)), isFinal: false };
     } catch (error) {
-      if (timer.signal.aborted) this.#closeIdle();
+      if (timer.signal.aborted) {
+        this.#closeIdle();
+        this.#silentSince ??= Math.max(sentAt, this.#heardAt);
+        this.#isDown = performance.now() - this.#silentSince >= OUTAGE_MS;
+      }
       return lostAt(
         member.host,
         timer.signal.aborted ? timer.signal.reason : error,
@@ -154,8 +219,7 @@ export class EtcdGateway {
    */
   async #probe(member: URL, timer: SilenceTimer, until: number): Promise<void> {
     timer.reset();
-    const body = JSON.stringify({ key: Buffer.from(this.#address.prefix).toString("base64") });
-    const request: Request<Headed> = { path: "/v3/kv/range", body, read: readAnswer };
+    const request: Request<Headed> = { path: RANGE, body: this.#smallRead, read: readAnswer };
     for (let term = this.#term; performance.now() < until; term ??= this.#term) {
       await sleep(PROBE_MS, undefined, { ref: false });
       if (!timer.isRunning) return;

@@ -1,6 +1,9 @@
 /** Connections to etcd that go silent without a reset, while new connections work. */
 
-import { connect } from "../../../fixture.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../cli/terminal/polling.js";
+import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
+import { connect, GENEROUS } from "../../../fixture.js";
 import { EtcdProxy } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { t } from "../../../tap.js";
@@ -35,5 +38,36 @@ t.test("silent connections", { skip: NO_ETCD }, async (t) => {
     const changes = app.changes({ since: position, deadlineMs: 30_000 });
     await other.put("tea", 1);
     t.match(await changes, { events: [{ changes: [{ key: "tea", value: 1 }] }] });
+  });
+
+  await t.test("during an outage, requests wait in the process until a member responds", async (t) => {
+    const etcd = new EtcdClient(url);
+    t.teardown(() => etcd.close());
+    const sent: string[] = [];
+    proxy.fault = ({ steps }) => {
+      sent.push(...steps);
+      return { trouble: "silence", isLate: false };
+    };
+    const put = (key: string) => app.put(key, 1, { deadlineMs: 300 });
+    await until("both clients have noticed the outage", async () => {
+      const claim = etcd.claim("early", "1", { withinMs: 300 }).catch(({ code }) => code);
+      return (await put(`early/${sent.length}`)).outcome === "aborted" && (await claim) === "unavailable";
+    });
+    const refused = await Promise.all(Array.from({ length: 50 }, (_, index) => put(`refused/${index}`)));
+    const why = { code: "unavailable", detail: /etcd at 127\.0\.0\.1:\d+: the request timed out/ };
+    t.match(refused, Array(50).fill({ outcome: "aborted", why }));
+    t.notMatch(sent.join(), /refused/);
+
+    proxy.fault = () => sleep(2500, undefined);
+    t.equal(await etcd.claim("slow", "1", { withinMs: GENEROUS.deadlineMs }), "1", "a slow etcd counts as available");
+
+    proxy.fault = () => undefined;
+    const burst = await Promise.all(Array.from({ length: 50 }, (_, index) => app.get(`refused/${index}`)));
+    t.same(
+      burst.map(({ value }) => value),
+      Array(50).fill(undefined),
+      "the calls that wait continue",
+    );
+    t.match(await app.put("later", 1), { outcome: "committed" });
   });
 });
