@@ -43,6 +43,8 @@ const PROBE_MS = 500;
  * would have to work through all their requests when it is back.
  */
 const OUTAGE_MS = 5000;
+/** They wait sooner if requests of this size together have timed out since the last response. */
+const OUTAGE_BYTES = 4 * 1024 * 1024;
 /** How long the members may take to show that an outage is over. A slower etcd could not renew a lease either. */
 const PING_MS = 4000;
 /** The concurrency of the requests that have waited. As one burst they would time out, and delay the renewal of the lease. */
@@ -66,6 +68,7 @@ export class EtcdGateway {
   #heardAt = 0;
   /** When the first try was sent that has timed out since the last response. */
   #silentSince: number | undefined;
+  #lostBytes = 0;
   #isDown = false;
   readonly #pinging = new SingleFlight();
   readonly #resuming = new Admission(RESUMING, { maxRequests: Number.POSITIVE_INFINITY });
@@ -171,6 +174,7 @@ export class EtcdGateway {
   #endSilence(): void {
     this.#heardAt = performance.now();
     this.#silentSince = undefined;
+    this.#lostBytes = 0;
     this.#isDown = false;
   }
 
@@ -200,7 +204,8 @@ export class EtcdGateway {
       if (timer.signal.aborted) {
         this.#closeIdle();
         this.#silentSince ??= Math.max(sentAt, this.#heardAt);
-        this.#isDown = performance.now() - this.#silentSince >= OUTAGE_MS;
+        this.#lostBytes += body.length;
+        this.#isDown = performance.now() - this.#silentSince >= OUTAGE_MS || this.#lostBytes >= OUTAGE_BYTES;
       }
       return lostAt(
         member.host,

@@ -40,6 +40,18 @@ t.test("silent connections", { skip: NO_ETCD }, async (t) => {
     t.match(await changes, { events: [{ changes: [{ key: "tea", value: 1 }] }] });
   });
 
+  await t.test("large requests that time out start the outage sooner, and a single one does not", async (t) => {
+    const etcd = new EtcdClient(url);
+    t.teardown(() => etcd.close());
+    proxy.fault = () => ({ trouble: "silence", isLate: false });
+    const claim = (value: string) => etcd.claim("large", value, { withinMs: 300 }).catch(({ code }) => code);
+    const large = "x".repeat(50_000);
+    t.equal(await claim(large), "gateway-lost");
+    const codes = await Promise.all(Array.from({ length: 70 }, () => claim(large)));
+    t.ok(codes.includes("gateway-lost"), "they were sent");
+    t.equal(await claim("small"), "unavailable");
+  });
+
   await t.test("during an outage, requests wait in the process until a member responds", async (t) => {
     const etcd = new EtcdClient(url);
     t.teardown(() => etcd.close());
