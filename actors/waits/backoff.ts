@@ -11,8 +11,8 @@ export const UNANSWERED_ROUNDS = 6;
 /** The backoff as a multiple of `resendAfterMs`. It stays short, because nothing else shows that etcd or a link is back. */
 export const BACKOFF_ROUNDS = 3;
 
-/** `asked` has the transactions that have had their turn during the backoff. */
-type Unanswered = { rounds: number; nextAt: Millis; asked: readonly TxnId[] };
+/** `roundAt` is when the last round began. `asked` has the transactions that have had their turn during the backoff. */
+type Unanswered = { rounds: number; roundAt: Millis; nextAt: Millis; asked: readonly TxnId[] };
 
 export type BackoffSnapshot = [Address, Unanswered][];
 
@@ -30,10 +30,16 @@ export class Backoff {
 
   /** Counts a repetition. Returns false if the target is unresponsive. */
   mayRepeat(target: Address, { now, settings }: Env): boolean {
-    const { rounds = 0, nextAt = now } = this.#unanswered.get(target) ?? {};
+    const { rounds = 0, roundAt = now, nextAt = now } = this.#unanswered.get(target) ?? {};
     if (rounds >= UNANSWERED_ROUNDS) return false;
-    if (now >= nextAt)
-      this.#unanswered.set(target, { rounds: rounds + 1, nextAt: now + settings.resendAfterMs, asked: [] });
+    // A clock that was set back must not prolong a round.
+    if (now >= nextAt || now < roundAt)
+      this.#unanswered.set(target, {
+        rounds: rounds + 1,
+        roundAt: now,
+        nextAt: now + settings.resendAfterMs,
+        asked: [],
+      });
     return true;
   }
 
@@ -48,13 +54,18 @@ export class Backoff {
 
   /** A healthy node may have no answer to some question, so the transactions take turns. */
   #takesTurn({ target, body }: Outgoing, { now, settings }: Env): boolean {
-    const { rounds, nextAt, asked } = this.#unanswered.get(target) as Unanswered;
+    const unanswered = this.#unanswered.get(target) as Unanswered;
+    const { nextAt, asked } = unanswered;
     const { resendAfterMs, inquireAfterMs } = settings;
     const txn = "txn" in body ? body.txn : "";
     // Every open transaction has had an alarm by then, so none is left that has not had its turn.
     const earlier = now >= nextAt + Math.max(resendAfterMs, inquireAfterMs) ? [] : asked;
     if (now < nextAt || earlier.includes(txn)) return false;
-    this.#unanswered.set(target, { rounds, nextAt: now + BACKOFF_ROUNDS * resendAfterMs, asked: [...earlier, txn] });
+    this.#unanswered.set(target, {
+      ...unanswered,
+      nextAt: now + BACKOFF_ROUNDS * resendAfterMs,
+      asked: [...earlier, txn],
+    });
     return true;
   }
 
