@@ -18,6 +18,7 @@ const CLOSE_MS = 2000;
 const PAGE = 1000;
 /** The uploads in one transaction. Each needs up to three of etcd's 128 operations. */
 const BATCH = 32;
+const DISCARDED_MOST = 10_000;
 
 export class Collector {
   readonly #backend: FileBackend;
@@ -37,7 +38,8 @@ export class Collector {
 
   /** Ends the grace period of an upload that no transaction has taken. This also finds chunks that arrived after their collection. */
   discard(upload: string): void {
-    this.#discarded.push(upload);
+    // During an outage the list must not grow for ever. An upload that it lacks is collected after its grace period.
+    if (this.#discarded.length < DISCARDED_MOST) this.#discarded.push(upload);
     this.wake(0);
   }
 

@@ -60,6 +60,10 @@ const isAnswer = record<Answer>({
 
 /** Calls under way at once, each with a piece at most: the others wait here, and the line does not fill up. */
 const AT_ONCE = 16;
+/** A machine whose disk hangs still keeps its line alive. So the line ends if calls are open and none is answered for this long. */
+const STALLED_MS = 60_000;
+/** These calls read or flush a whole file, which can take longer. */
+const LONG_CALLS: readonly string[] = ["seal", "flawIn"];
 
 type Waiting = Omit<Ask, "ask"> & { resolve(value: unknown): void; reject(error: unknown): void };
 
@@ -72,14 +76,20 @@ export class ContentLine {
   readonly #line: Line;
   readonly #queue: Waiting[] = [];
   readonly #asked = new Map<number, Waiting>();
+  readonly #stall: NodeJS.Timeout;
   #count = 0;
   #lost: AyesError | undefined;
 
-  constructor(line: Line, onEnd: (reason: string) => AyesError) {
+  constructor(line: Line, onEnd: (reason: string) => AyesError, stalledMs = STALLED_MS) {
     this.#line = line;
+    this.#stall = setTimeout(() => {
+      const calls = [...this.#asked.values()].map(({ call }) => call);
+      if (calls.some((call) => !LONG_CALLS.includes(call))) line.end(`its disk has not responded for ${stalledMs} ms`);
+    }, stalledMs).unref();
     line.open({
       hear: (frame) => this.#hear(frame),
       end: (reason) => {
+        clearTimeout(this.#stall);
         this.#lost = onEnd(reason);
         for (const { reject } of [...this.#asked.values(), ...this.#queue.splice(0)]) reject(this.#lost);
       },
@@ -102,6 +112,7 @@ export class ContentLine {
     while (this.#asked.size < AT_ONCE) {
       const next = this.#queue.shift();
       if (!next) return;
+      if ([...this.#asked.values()].every(({ call }) => LONG_CALLS.includes(call))) this.#stall.refresh();
       this.#count += 1;
       this.#asked.set(this.#count, next);
       const frame: Ask = { ask: this.#count, call: next.call, given: next.given };
@@ -113,6 +124,7 @@ export class ContentLine {
     if (!isAnswer(frame)) return;
     const { answer, value, failed } = frame;
     const waiting = this.#asked.get(answer);
+    this.#stall.refresh();
     this.#asked.delete(answer);
     if (failed) waiting?.reject(errorOf(failed));
     else waiting?.resolve(value);
