@@ -4,7 +4,7 @@ import type { Mutant, Patch } from "./mutants.js";
 
 const SIMULATED = "test/cli/prove/simulation/bounds.long.test.js";
 const BACKLOGS = "test/runtime/engines/cluster/routing/backlogs.long.test.js";
-const HANGS = "test/crash/replicas/hangs.long.test.js";
+const LONG_TURNS = "test/runtime/nodes/supervisor/long-turns.long.test.js";
 const GOLDEN = "test/golden/golden.test.js";
 const ROUTER = "runtime/engines/cluster/routing/router.js";
 const PROGRESS = "runtime/nodes/state/progress.js";
@@ -45,12 +45,12 @@ export const BOUND_MUTANTS: readonly Mutant[] = [
     find: "this.backlogs.onAnswer(body, source);",
     put: "{}",
   }),
-  bound("a congested socket drops envelopes", "test/contract/transport.test.js", "sockets: a peer that reads late", {
-    file: "runtime/network/congestion.js",
-    find: "!hasData(body)",
-    put: `body.txn === "last"`,
-  }),
-  bound("the watchdog sees no work", HANGS, "the watchdog spares a replica during a long vote", {
+  {
+    name: "bounds: a congested socket drops envelopes",
+    test: "test/contract/transport.test.js",
+    patches: [{ file: "runtime/network/congestion.js", find: "!hasData(body)", put: `body.txn === "last"` }],
+  },
+  bound("the watchdog sees no work", LONG_TURNS, "the watchdog spares a replica during a long vote", {
     file: PROGRESS,
     find: "this.#rows < ROWS_A_MARK",
     put: "true",
