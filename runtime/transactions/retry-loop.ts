@@ -209,7 +209,7 @@ class Run {
     try {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
-          if (this.#shared.turns.commit?.isAlone) await attempt.readAhead();
+          if (this.#shared.turns.commit?.readsAhead) await attempt.readAhead();
           const worked = await work(attempt);
           await attempt.settle();
           const waiting = this.#takeCommitTurn();

@@ -17,21 +17,27 @@ const queues = new WeakMap<Engine, KeyedQueue>();
 
 export class CommitTurn {
   readonly #engine: Engine;
+  /** Whether the function has had a serialization failure. The commits of all other functions share their turns. */
   #isAlone = false;
+  #readsAhead = false;
   #leave: (() => void) | undefined;
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
-  /** Whether the function has had a serialization failure. The commits of all other functions share their turns. */
-  get isAlone(): boolean {
-    return this.#isAlone;
+  /**
+   * Whether the next attempt fetches its keys before the function runs. It does so only directly after a serialization failure, because a
+   * function that first waits for a lock would otherwise read outdated values in every attempt.
+   */
+  get readsAhead(): boolean {
+    return this.#readsAhead;
   }
 
   /** Takes the reason for a retry. */
   note(why: Why): void {
-    if (reasonOf(why) !== "not-serializable") return;
+    this.#readsAhead = reasonOf(why) === "not-serializable";
+    if (!this.#readsAhead) return;
     this.#isAlone = true;
     if (!queues.has(this.#engine)) queues.set(this.#engine, new KeyedQueue());
   }

@@ -133,3 +133,21 @@ t.test("a write skew between a row and a key is still found", { skip }, async (t
   await writingKey;
   t.same([(await owner.query("select from orders")).length, (await app.get("closed")).value], [1, undefined]);
 });
+
+t.test("a retry sees a key that others write while it waits for a lock", { skip }, async (t) => {
+  const { app, pool } = await start(t, "pg");
+  await using other: Untyped = await join({ db: pool.adapter }, { aborts: "throw", log: ignore });
+  const fail = "do $$ begin raise 'read/write dependencies' using errcode = '40001'; end $$";
+  let runs = 0;
+  const work = async (tx: Untyped): Promise<void> => {
+    runs += 1;
+    // This write stands for the previous holder of the lock.
+    await other.put("counter", 10 * runs);
+    const db = await tx.join("db", SERIALIZABLE);
+    await db.query("lock table orders");
+    tx.put("counter", (await tx.get("counter")).value + 1);
+    if (runs === 1) await db.query(fail);
+  };
+  await app.transaction(work, { maxAttempts: 5 });
+  t.equal((await app.get("counter")).value, 31, "only the second run has fetched the key ahead of the lock");
+});
