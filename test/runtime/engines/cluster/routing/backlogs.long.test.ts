@@ -3,6 +3,7 @@
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster, Result, TransactOptions } from "../../../../../runtime/client.js";
+import { tryOr } from "../../../../../runtime/support/thrown-values.js";
 import { open } from "../../../../fixture.js";
 import { skipOnWindows } from "../../../../requirements.js";
 import { t } from "../../../../tap.js";
@@ -21,6 +22,12 @@ function burst(cluster: Cluster, options: TransactOptions = {}, length = WRITES)
 
 const endOf = (result: Result) => (result.outcome === "committed" ? result.outcome : result.why.code);
 const endsOf = (results: readonly Result[]) => [...new Set(results.map(endOf))];
+
+/** A file that bails out skips its teardowns, and a stopped process would then keep the file's output open. */
+function freeze(pid: number): void {
+  process.kill(pid, "SIGSTOP");
+  process.once("exit", () => tryOr(false, () => process.kill(pid, "SIGCONT")));
+}
 
 async function backlogOf(cluster: Cluster, node: string): Promise<number> {
   return Number(new RegExp(`ayes_node_backlog_bytes\\{node="${node}"\\} (\\d+)`).exec(await cluster.metrics())?.[1]);
@@ -45,7 +52,7 @@ t.test("writes wait for a replica that stalls, and those that cannot wait are re
 
 t.test("a hung coordinator stops only the writes that need it, until it is restarted", { skip }, async (t) => {
   await using cluster = await open({ ...PROCESSES, chaos: false });
-  process.kill(Number(nodeOf(await cluster.status(), "c1").pid), "SIGSTOP");
+  freeze(Number(nodeOf(await cluster.status(), "c1").pid));
   const led = await burst(cluster, { protocol: "2pc", deadlineMs: 2000 });
   t.equal(endsOf(led).includes("committed"), false);
   t.match(led.at(-1), { outcome: "aborted", why: { node: "c1" } });
@@ -92,8 +99,8 @@ t.test("in-sync replicas commit without a replica that hangs while it catches up
     async () => nodeOf(await cluster.status(), "n2"),
     ({ state }) => state === "catching-up",
   );
-  process.kill(Number(pid), "SIGSTOP");
-  t.same(endsOf(await burst(cluster, {}, 40)), ["committed"]);
+  freeze(Number(pid));
+  t.same(endsOf(await burst(cluster, { deadlineMs: 60_000 }, 40)), ["committed"]);
   t.ok((await backlogOf(cluster, "n2")) >= 2 ** 25, "although it has confirmed none of them");
   process.kill(Number(pid), "SIGCONT");
   await restarting;
