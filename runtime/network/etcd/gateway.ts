@@ -13,6 +13,7 @@ import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { Deadline, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
+import { Waiters } from "../../async/wake-up.js";
 import { adviceOnCa, tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
@@ -45,8 +46,10 @@ const PROBE_MS = 500;
 const OUTAGE_MS = 5000;
 /** They wait sooner if requests of this size together have timed out since the last response. */
 const OUTAGE_BYTES = 4 * 1024 * 1024;
-/** How long the members may take to show that an outage is over. A slower etcd could not renew a lease either. */
+/** The interval of the small reads that show when an outage is over. */
 const PING_MS = 4000;
+/** A small read stays open after the next one is sent, because a slow etcd would otherwise count as down for ever. */
+const PING_TIMEOUT_MS = 20_000;
 /** The concurrency of the requests that have waited. As one burst they would time out, and delay the renewal of the lease. */
 const RESUMING = 16;
 /** After each round in which all members have failed. */
@@ -71,6 +74,7 @@ export class EtcdGateway {
   #lostBytes = 0;
   #isDown = false;
   readonly #pinging = new SingleFlight();
+  readonly #recovery = new Waiters();
   readonly #resuming = new Admission(RESUMING, { maxRequests: Number.POSITIVE_INFINITY });
   /** Counts lost connections and answers: after each, etcd may have been restored. */
   breaks = 0;
@@ -109,6 +113,7 @@ export class EtcdGateway {
   close(): void {
     this.#isClosed = true;
     this.#resuming.close();
+    this.#recovery.wakeAll();
     this.#agent.destroy();
   }
 
@@ -158,8 +163,8 @@ export class EtcdGateway {
   }
 
   /** Sends a small read to all members. Any response ends the outage, and so do failures without a timeout, which leave nothing queued. */
-  async #ping(): Promise<void> {
-    const timer = new SilenceTimer(PING_MS, Number.POSITIVE_INFINITY);
+  #ping(): Promise<void> {
+    const timer = new SilenceTimer(PING_TIMEOUT_MS, Number.POSITIVE_INFINITY);
     const ask = async (member: URL, place: number): Promise<void> => {
       const { answer } = this.#send(new URL(RANGE, member), this.#smallRead, timer.signal);
       (await answer).on("error", () => undefined).resume();
@@ -168,7 +173,8 @@ export class EtcdGateway {
     };
     const asked = this.#address.members.map(ask);
     void Promise.allSettled(asked).then(() => timer.end());
-    await Promise.any(asked).catch(() => timer.signal.aborted || this.#endSilence());
+    Promise.any(asked).catch(() => timer.signal.aborted || this.#endSilence());
+    return this.#recovery.wait(PING_MS);
   }
 
   #endSilence(): void {
@@ -176,6 +182,7 @@ export class EtcdGateway {
     this.#silentSince = undefined;
     this.#lostBytes = 0;
     this.#isDown = false;
+    this.#recovery.wakeAll();
   }
 
   get #smallRead(): string {

@@ -70,7 +70,8 @@ t.test("silent connections", { skip: NO_ETCD }, async (t) => {
     t.match(refused, Array(50).fill({ outcome: "aborted", why }));
     t.notMatch(sent.join(), /refused/);
 
-    proxy.fault = () => sleep(2500, undefined);
+    // The response to each small read arrives after the next small read has been sent.
+    proxy.fault = ({ path }) => sleep(path === "/v3/kv/range" ? 4500 : 2500, undefined);
     t.equal(await etcd.claim("slow", "1", { withinMs: GENEROUS.deadlineMs }), "1", "a slow etcd counts as available");
 
     proxy.fault = () => undefined;
