@@ -40,7 +40,10 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
     log: (...args) => inspection.log(...args),
     crash: (...args) => faults.crash(...args),
     pause: (node) => faults.pause(node),
-    resume: (node) => faults.resume(node),
+    async resume(node) {
+      await faults.resume(node);
+      assembly.router.resumed(node);
+    },
     cut: (...args) => faults.cut(...args),
     delay: (...args) => faults.delay(...args),
     validate: async (...args) => opened().validators.set(...args),

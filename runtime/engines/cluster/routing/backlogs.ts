@@ -61,6 +61,11 @@ export class Backlogs {
     this.#confirm(node, this.#backlogOf(node).sent);
   }
 
+  /** Starts `waitedMs` again from zero. */
+  restartWait(node: NodeId): void {
+    this.#confirm(node, 0);
+  }
+
   bytes(node: NodeId): number {
     const { sent = 0, read = 0 } = this.#backlogs.get(node) ?? {};
     return sent - read;

@@ -153,6 +153,12 @@ export class Router {
     if (why?.code === "unavailable" && why.node !== undefined && this.#up.has(why.node)) this.#missed.add(why.node);
   }
 
+  /** A node that was paused needs a moment for its first answer. Requests wait for it instead of being refused at once. */
+  resumed(node: NodeId): void {
+    this.#outbox.heard(node);
+    this.backlogs.restartWait(node);
+  }
+
   /** Takes a report of the failure detector. */
   peer(node: NodeId, isUp: boolean, epoch = 0): void {
     this.#heard(node);

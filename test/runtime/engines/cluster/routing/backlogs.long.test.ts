@@ -39,6 +39,7 @@ t.test("writes wait for a replica that stalls, and those that cannot wait are re
   t.ok(bytes >= 2 ** 25 && bytes < 2 ** 25 + 2 ** 20, `${bytes} bytes wait`);
   t.match(await cluster.get("hasty"), { value: undefined }, "the other replica serves reads");
   await cluster.resume("n2");
+  t.not(endOf(await hasty()), "overloaded", "a write waits again as soon as the replica is resumed");
   t.same(endsOf(await patient), ["committed"]);
   t.match(await cluster.put("keyed", 1, { id: "keyed" }), { outcome: "committed" }, "a refused id is still unused");
 });
