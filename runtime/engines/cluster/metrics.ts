@@ -87,7 +87,7 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
   },
   {
     name: "ayes_node_backlog_bytes",
-    help: "Bytes of writes that a node has not confirmed yet. A healthy node confirms every 8 MiB. At 32 MiB, new writes wait.",
+    help: "Bytes of writes that a node has not confirmed yet. A healthy node confirms every 8 MiB.",
     type: "gauge",
     samples: (seen) => seen.map(({ node, backlogBytes: value = 0 }) => ({ labels: { node: node.id }, value })),
   },

@@ -189,6 +189,11 @@ export class DiskLag {
     else if (this.#heard.size > 0) this.#heard.delete(source);
   }
 
+  /** What a node has last reported about its flushes. It is 0 for a fast disk. */
+  flushMsOf(node: Address): Millis {
+    return this.#heard.get(node) ?? 0;
+  }
+
   /** To be called when a node is down: its disk does not count any more. */
   forget(node: Address): void {
     this.#heard.delete(node);

@@ -38,7 +38,7 @@ export type Outage = {
 type Book = Record<"committed" | "aborted" | "unknown", number>;
 
 const CLIENTS = 8;
-/** The documented limits: 2,048 writes in a backlog, and 32 MiB. One more write can be on its way. */
+/** The documented limits: 2,048 writes in a backlog, and 32 MiB. One more write can be on its way, and a slow disk gets up to 8 backlogs. */
 const MOST = { locks: 2048 + 3 * CLIENTS, bytes: 33 * 2 ** 20, growthMb: 60 };
 const QUIET = { log: () => undefined };
 
@@ -69,10 +69,12 @@ export class Trial {
     const load = Promise.all(this.#books.map((book, client) => this.#transfer(book, client)));
     await until("every client has committed", () => this.#books.every(({ committed }) => committed >= 3));
     if (killed === "before" || fault === "no disk") await this.#reboot((disk) => renameSync(disk, `${disk}.away`));
+    const { nodes } = await this.#app.status();
+    const hasSlowDisk = nodes.some(({ details }) => Number(details?.slowestFlushMs) >= 400);
     if (register?.fault === "crash") await register.etcd.kill();
     else register?.etcd.pause();
     await this.#fail();
-    await this.#checkBounds(t);
+    await this.#checkBounds(t, hasSlowDisk ? 8 : 1);
     this.#isOver = true;
     await load;
     if (killed === "after" || fault === "no disk") await this.#reboot(mount);
@@ -158,7 +160,7 @@ export class Trial {
     return megabytes;
   }
 
-  async #checkBounds(t: Test): Promise<void> {
+  async #checkBounds(t: Test, backlogs: number): Promise<void> {
     const writing = this.#keepWriting();
     const samples: { locks: number; bytes: number }[] = [];
     let megabytes: number[] | undefined;
@@ -168,7 +170,7 @@ export class Trial {
     } while (!megabytes);
     for (const name of ["locks", "bytes"] as const) {
       const seen = samples.map((sample) => sample[name]);
-      t.ok(Math.max(...seen) <= MOST[name], `the ${name} stay bounded: ${seen}`);
+      t.ok(Math.max(...seen) <= backlogs * MOST[name], `the ${name} stay bounded: ${seen}`);
     }
     // Small writes take less memory than the retained outcomes and the garbage collector's slack.
     const { valueBytes, fault, victims, register } = this.#outage;

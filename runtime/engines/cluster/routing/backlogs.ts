@@ -10,9 +10,11 @@ import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import { Waiters } from "../../../async/wake-up.js";
 import { bytesOfEntries } from "../../../validation/transaction-size.js";
 
-export const BACKLOG_BYTES = 32 * 1024 * 1024;
-/** Each write counts this much more, so that a backlog has at most 2,048 writes, which may all stay open at some node. */
-export const WRITE_OVERHEAD = 16 * 1024;
+const BACKLOG_BYTES = 32 * 1024 * 1024;
+/** A node reads about one backlog for each flush. So a slow disk gets another backlog for every 250 ms that a flush takes. */
+const SLOW_DISK = { stepMs: 250, mostBacklogs: 8 };
+/** Each write counts this much more, so that 32 MiB are at most 2,048 writes, which may all stay open at some node. */
+const WRITE_OVERHEAD = 16 * 1024;
 /** A healthy node confirms this much long before its backlog is full. */
 const PROBE_EVERY_BYTES = BACKLOG_BYTES / 4;
 /** A probe is lost only if a connection fails, so it is repeated seldom. */
@@ -30,9 +32,11 @@ export class Backlogs {
   readonly room = new Waiters();
   readonly #backlogs = new Map<NodeId, Backlog>();
   readonly #post: (node: NodeId, probe: Message) => void;
+  readonly #flushMsOf: (node: NodeId) => Millis;
 
-  constructor(post: (node: NodeId, probe: Message) => void) {
+  constructor(post: (node: NodeId, probe: Message) => void, flushMsOf: (node: NodeId) => Millis) {
     this.#post = post;
+    this.#flushMsOf = flushMsOf;
   }
 
   /** Counts a write for each node that it will reach. */
@@ -42,7 +46,7 @@ export class Backlogs {
       const backlog = this.#backlogOf(node);
       backlog.sent += bytes;
       if (backlog.sent - backlog.probed >= PROBE_EVERY_BYTES) this.#probe(node, backlog);
-      if (backlog.sent - backlog.read >= BACKLOG_BYTES) this.full.add(node);
+      if (this.#isFull(node, backlog)) this.full.add(node);
     }
   }
 
@@ -98,7 +102,13 @@ export class Backlogs {
     backlog.read = Math.max(backlog.read, upTo);
     backlog.probed = Math.max(backlog.probed, upTo);
     backlog.waitedMs = backlog.read < backlog.probed ? 0 : undefined;
-    if (backlog.sent - backlog.read < BACKLOG_BYTES && this.full.delete(node)) this.room.wakeAll();
+    if (!this.#isFull(node, backlog) && this.full.delete(node)) this.room.wakeAll();
+  }
+
+  #isFull(node: NodeId, { sent, read }: Backlog): boolean {
+    if (sent - read < BACKLOG_BYTES) return false;
+    const backlogs = Math.min(Math.floor(this.#flushMsOf(node) / SLOW_DISK.stepMs), SLOW_DISK.mostBacklogs);
+    return sent - read >= backlogs * BACKLOG_BYTES;
   }
 
   #backlogOf(node: NodeId): Backlog {

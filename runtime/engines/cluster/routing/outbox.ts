@@ -4,11 +4,18 @@
  */
 
 import type { Message } from "../../../../actors/message.js";
-import type { NodeId } from "../../../../actors/transaction.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Transport } from "../../../nodes/transport/transport.js";
 import { Backlogs } from "./backlogs.js";
 
-export type OutboxOptions = { address: string; epoch: number; transport: Transport };
+export type OutboxOptions = {
+  address: string;
+  epoch: number;
+  transport: Transport;
+  /** The nodes that get the writes of a `begin` for this leader. */
+  reached(leader: NodeId): readonly NodeId[];
+  flushMsOf(node: NodeId): Millis;
+};
 
 /**
  * A node is deaf when it was sent so many questions, and has said nothing in so many looks since. Looks are counted,
@@ -22,19 +29,16 @@ const KEYS_A_QUESTION = 32;
 type Unheard = { count: number; looks: number };
 
 export class Outbox {
-  readonly backlogs = new Backlogs((node, probe) => this.#queue(node, probe));
+  readonly backlogs: Backlogs;
   readonly #options: OutboxOptions;
   /** Questions to each node since its last message. */
   readonly #unheard = new Map<NodeId, Unheard>();
   #batches = new Map<NodeId, Message[]>();
   #seq = 0;
 
-  /** The nodes that get the writes of a `begin` for this leader. */
-  readonly #reached: (leader: NodeId) => readonly NodeId[];
-
-  constructor(options: OutboxOptions, reached: (leader: NodeId) => readonly NodeId[]) {
+  constructor(options: OutboxOptions) {
     this.#options = options;
-    this.#reached = reached;
+    this.backlogs = new Backlogs((node, probe) => this.#queue(node, probe), options.flushMsOf);
   }
 
   post(node: NodeId, body: Message): void {
@@ -43,7 +47,7 @@ export class Outbox {
     unheard.count += 1 + (body.kind === "read" ? Math.floor(body.keys.length / KEYS_A_QUESTION) : 0);
     this.#queue(node, body);
     if (body.kind === "prepare") this.backlogs.add([node], body);
-    else if (body.kind === "begin") this.backlogs.add(this.#reached(node), body);
+    else if (body.kind === "begin") this.backlogs.add(this.#options.reached(node), body);
   }
 
   #queue(node: NodeId, body: Message): void {

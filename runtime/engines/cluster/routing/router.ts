@@ -72,10 +72,11 @@ export class Router {
     this.clock = options.clock;
     this.expiryClock = options.expiryClock;
     this.coordinators = new Coordinators(options.members, (node) => this.#up.has(node));
-    this.#outbox = new Outbox(options, (leader) => [
-      leader,
-      ...this.members.replicas.filter((node) => node !== leader && this.#up.has(node)),
-    ]);
+    this.#outbox = new Outbox({
+      ...options,
+      reached: (leader) => [leader, ...this.members.replicas.filter((node) => node !== leader && this.#up.has(node))],
+      flushMsOf: (node) => this.diskLag.flushMsOf(node),
+    });
     this.backlogs = this.#outbox.backlogs;
     this.#exchanges = new Exchanges(this.#outbox, this.responders);
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();

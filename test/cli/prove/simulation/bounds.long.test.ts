@@ -26,7 +26,10 @@ class Load {
   readonly traffic = new Map<string, { messages: number; bytes: number }>();
   readonly refusals = new Set<string | undefined>();
   committedAt = 0;
-  readonly #backlogs = new Backlogs((node, probe) => this.#send(node, probe));
+  readonly #backlogs = new Backlogs(
+    (node, probe) => this.#send(node, probe),
+    () => 0,
+  );
   readonly #plan: Plan;
   #count = 0;
 
