@@ -153,7 +153,8 @@ export class Trial {
       while (sent < writes) {
         if (sent % 100 === 0) megabytes.push(megabytesOf(this.#site));
         const result = await this.#app.put(`visit/${sent++}`, value, how).catch(() => undefined);
-        if (result && result.outcome !== "committed") this.#reasons.add(String(result.why.detail).replace(/\d+ /, ""));
+        if (result && result.outcome !== "committed")
+          this.#reasons.add(String(result.why.detail).replace(/\d+ earlier/, ""));
       }
     };
     await Promise.all(Array.from({ length: 400 }, write));
