@@ -141,9 +141,9 @@ export class Transactions {
     return this.#participating.open().flatMap((state) => (state.protocol === "forced" ? [orderOf(state)] : []));
   }
 
-  /** Without the data, which has the hashes of forgotten ids, every id before a forgotten one from a fast clock counts as expired. */
-  evidenceOf(txn: TxnId, data?: Pick<Turn, "read">): LogEvidence {
-    return evidenceOf(this.#participating.look(txn, data));
+  /** Without a turn, which has the hashes of forgotten ids, every id before a forgotten one from a fast clock counts as expired. */
+  evidenceOf(txn: TxnId, turn?: Turn): LogEvidence {
+    return evidenceOf(this.#participating.look(txn, turn));
   }
 
   /** Whether it waits for no votes. A participant of three-phase commit may come to lead, so it does not rest. */

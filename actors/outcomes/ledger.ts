@@ -51,7 +51,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
   }
 
   /** The state of a transaction; a blank one if it is not known. Only `env` has the hashes of forgotten ids. */
-  look(txn: TxnId, env?: Pick<Env, "read">): State {
+  look(txn: TxnId, env?: Env): State {
     return this.#recall(txn, env);
   }
 
@@ -178,7 +178,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
     }
   }
 
-  #recall(txn: TxnId, env?: Pick<Env, "read">): State {
+  #recall(txn: TxnId, env?: Env): State {
     const open = this.#open.get(txn);
     if (open) return open;
     const last = this.#finished.get(txn);
@@ -186,7 +186,7 @@ export class Ledger<State, Rec extends TransactionRecord> {
     return this.#role.blank(txn, this.#memory(txn, env));
   }
 
-  #memory(txn: TxnId, env: Pick<Env, "read"> | undefined): Memory {
+  #memory(txn: TxnId, env: Env | undefined): Memory {
     const { ordered, ahead = "", other, except } = this.#horizon;
     if (isTimeOrdered(txn)) {
       if (txn <= ordered && !except?.includes(txn)) return "expired";

@@ -79,15 +79,13 @@ export function testifyOfThreePhase(witness: Recollection, node: NodeId, { clock
  */
 export function lackedCommit(
   node: Recollection,
-  history: History & Pick<World, "read">,
+  history: History,
   clock: Position,
   { above, newest }: Testimony,
 ): Commit | undefined {
   const open = openIn(node);
   const isMissing = (commit: Commit): boolean =>
-    commit === newest &&
-    node.evidenceOf(commit.txn, history).says === "unseen" &&
-    isInHistory(history, commit) === false;
+    commit === newest && node.evidenceOf(commit.txn).says === "unseen" && isInHistory(history, commit) === false;
   return [above, newest].find(
     (commit) => commit !== undefined && !open.has(commit.txn) && (commit.position > clock || isMissing(commit)),
   );
@@ -111,7 +109,7 @@ export function lackedInDoubt(
 
 /** Whether the node would rule this transaction out, if a process in doubt asked for it. */
 function hasNeverSeen(node: Recollection, data: Pick<World, "read">, txn: TxnId): boolean {
-  const { says } = node.evidenceOf(txn, data);
+  const { says } = node.evidenceOf(txn);
   return says === "unseen" || (says === "forgotten" && !isTimeOrdered(txn) && isNeverForgotten(txn, data));
 }
 
