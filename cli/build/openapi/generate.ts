@@ -62,5 +62,12 @@ export function openApiModule(): string {
     app.openAPIRegistry.registerPath({ method: "post", path: `/${name}`, ...operation });
   const { paths = {}, components } = app.getOpenAPI31Document({ openapi: "3.1.0", info: { title: "", version: "" } });
   const operations = Object.fromEntries(Object.entries(paths).map(([path, { post }]) => [path.slice(1), post]));
-  return `exports.OPERATIONS = ${JSON.stringify(operations)};\nexports.SCHEMAS = ${JSON.stringify(components?.schemas)};\n`;
+  // Most routes have the same error responses, and a copy for each route would make the package larger.
+  const all = Object.values(operations).flatMap((operation) => Object.values(operation?.responses ?? {}));
+  const responses = [...new Set(all.map((response) => JSON.stringify(response)))];
+  const withReference = (text: string, response: string, index: number): string =>
+    text.replaceAll(`":${response}`, `":RESPONSES[${index}]`);
+  return `const RESPONSES = [${responses.join()}];
+exports.OPERATIONS = ${responses.reduce(withReference, JSON.stringify(operations))};
+exports.SCHEMAS = ${JSON.stringify(components?.schemas)};\n`;
 }
