@@ -10,7 +10,7 @@ import { contains, t } from "../tap.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
 const LIMITS_PAGE = "docs/reference/limits.md";
-/** The limits of a server. */
+/** The limits of a server, and those during an outage. */
 const limits = /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE))?.[0] ?? "";
 
 /** The test of each limit, by the name of its row. */
@@ -58,11 +58,36 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "test/runtime/engines/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
   "test/runtime/server/access/access.test.ts": ["wrong tokens per source"],
+  "test/runtime/engines/cluster/routing/backlogs.long.test.ts": [
+    "a node's backlog",
+    "time for which a node with a full backlog has read nothing",
+  ],
+  "test/crash/outages/outages.long.test.ts": ["time for which the external decision log has not answered"],
+  "test/cli/prove/simulation/bounds.long.test.ts": [
+    "transactions that have waited for the external decision log for over 0.5 s",
+    "repeated questions about transactions that a node or etcd leaves unanswered",
+    "repeated pages of a copy that an in-sync replica leaves unanswered",
+  ],
+  "test/runtime/engines/cluster/decisions/register-link.test.ts": [
+    "concurrent requests of a replica to the external decision log",
+  ],
+  "test/actors/waiting-clients.test.ts": ["requests that wait at a node for one transaction's outcome"],
+  "test/runtime/engines/cluster/files/content-line.test.ts": [
+    "time for which another machine answers no request for the bytes of files",
+  ],
+  "test/contract/transport.test.ts": ["bytes that wait in a socket to another process or machine"],
+  "test/runtime/participants/pool-queue.test.ts": ["pending requests in a pool of PostgreSQL, MariaDB or MySQL"],
+  "test/runtime/async/shared-runs.test.ts": ["reads of keys that wait for a shared statement"],
+  "test/runtime/engines/files/collector.test.ts": ["failed uploads that wait to be deleted early"],
+  "test/runtime/engines/etcd/etcd-silence.test.ts": [
+    "time without a response from any member of etcd",
+    "requests that have waited for etcd, once it responds",
+  ],
 };
 
 t.test("every limit has a test", async (t) => {
   for (const path of Object.keys(TESTS)) t.ok(existsSync(join(ROOT, path)), path);
-  const rows = limits.matchAll(/^\| (?!What)\**([\w, ]+)\**.*\|$/gm);
+  const rows = limits.matchAll(/^\| (?!What)\**([\w,.' -]+)\**.*\|$/gm);
   t.same([...rows].map(([, name = ""]) => name.trim()).sort(), Object.values(TESTS).flat().sort());
 });
 

@@ -1,10 +1,12 @@
 /** The register in etcd: the first claim stands for all, and one that comes after its entry has gone writes nothing. */
 
+import { setTimeout } from "node:timers/promises";
 import type { Claim, Message } from "../../../../../actors/message.js";
 import { REGISTER } from "../../../../../actors/two-phase/variants/register.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { markOf, RegisterLink } from "../../../../../runtime/nodes/transport/register-link.js";
 import { PortTransport } from "../../../../../runtime/nodes/transport/transport.js";
+import { EtcdProxy } from "../../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { t } from "../../../../tap.js";
 
@@ -56,4 +58,33 @@ t.test("claims of several nodes", { skip: NO_ETCD }, async (t) => {
   t.match(await n1.ask(fresh), { kind: "decide", outcome: "aborted" }, "it knows the new mark");
   t.match(await c1.ask({ ...COMMIT, txn: "t2" }), { outcome: "aborted", why: { code: "abandoned" } });
   t.equal(await entries(), 1);
+});
+
+t.test("a replica sends 16 claims at a time to a slow etcd, and each gets an answer", { skip: NO_ETCD }, async (t) => {
+  const etcd = await EtcdServer.start(1);
+  t.teardown(() => etcd.stop());
+  const client = etcd.client("test");
+  t.teardown(() => client.close());
+  await client.claim(markOf(CLUSTER), CLUSTER);
+  const { proxy, url } = await EtcdProxy.before(etcd.url("test"));
+  t.teardown(() => proxy.close());
+  let [held, most, answers] = [0, 0, 0];
+  proxy.fault = async ({ steps }) => {
+    if (!steps.some((step) => step.startsWith("put"))) return undefined;
+    held += 1;
+    most = Math.max(most, held);
+    await setTimeout(200);
+    held -= 1;
+    return undefined;
+  };
+  const hear = ({ bodies }: { bodies: Message[] }) => {
+    answers += bodies.length;
+  };
+  const options = { place: { url }, cluster: CLUSTER, self: "n1", coordinates: false, log: () => undefined };
+  const link = new RegisterLink(options, new PortTransport(hear), hear);
+  t.teardown(() => link.close());
+  const bodies = Array.from({ length: 64 }, (_, n) => ({ ...ABORT, txn: `t${n}` }));
+  link.send({ source: "n1", target: REGISTER, epoch: 1, seq: 1, bodies });
+  await until("every claim has an answer", () => answers === bodies.length);
+  t.ok(most > 1 && most <= 16, `${most} claims at a time`);
 });
