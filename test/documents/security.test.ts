@@ -69,7 +69,7 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "repeated pages of a copy that an in-sync replica leaves unanswered",
   ],
   "test/runtime/engines/cluster/decisions/register-link.test.ts": [
-    "concurrent requests of a replica to the external decision log",
+    "concurrent requests of a node to the external decision log about overdue transactions",
   ],
   "test/actors/waiting-clients.test.ts": ["requests that wait at a node for one transaction's outcome"],
   "test/runtime/engines/cluster/files/content-line.test.ts": [

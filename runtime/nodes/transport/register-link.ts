@@ -35,8 +35,8 @@ type RegisterLinkOptions = {
 const SWEEP_MS = 5000;
 const REMOVED_AT_ONCE = 100;
 const LISTED_AT_ONCE = 500;
-/** After an outage, every replica claims every open transaction. So many connections would keep etcd from answering the coordinator. */
-const PARTICIPANT_CONCURRENCY = 16;
+/** After an outage, every node claims every open transaction. As one burst these claims would time out again, and delay new writes. */
+const OVERDUE_CONCURRENCY = 16;
 const TELL_EVERY_MS = 30_000;
 
 const FIELDS: Fields<Omit<Entry, "why">> = {
@@ -75,7 +75,9 @@ export class RegisterLink implements Transport {
   readonly #successors: { key: string; end: string }[];
   /** Transactions with a claim under way. */
   readonly #asked = new Set<TxnId>();
-  readonly #participantClaims = new Semaphore(PARTICIPANT_CONCURRENCY);
+  /** The open transactions of a coordinator whose claim etcd has left unanswered. */
+  readonly #unanswered = new Set<TxnId>();
+  readonly #overdueClaims = new Semaphore(OVERDUE_CONCURRENCY);
   readonly #released = new Set<TxnId>();
   readonly #sweeping: NodeJS.Timeout;
   /** The revision at which the mark was changed last, as far as this node knows. */
@@ -101,7 +103,10 @@ export class RegisterLink implements Transport {
     if (envelope.target !== REGISTER) return this.#others.send(envelope);
     for (const body of envelope.bodies) {
       if (body.kind === "claim") void this.#claim(body);
-      else if (body.kind === "ack") this.#released.add(body.txn);
+      else if (body.kind === "ack") {
+        this.#released.add(body.txn);
+        this.#unanswered.delete(body.txn);
+      }
     }
   }
 
@@ -118,8 +123,15 @@ export class RegisterLink implements Transport {
     this.#asked.add(txn);
     // REG5. A claim that waits keeps this mark, so it writes nothing if its entry is deleted meanwhile.
     const mark = this.#mark;
-    const ask = (): Promise<void> => this.#try(async () => this.#answer(await this.#ask(claim, mark)));
-    await (claim.role === undefined ? this.#participantClaims.run(ask) : ask());
+    const ask = async (): Promise<void> => {
+      const answer = await this.#ask(claim, mark);
+      this.#unanswered.delete(txn);
+      this.#answer(answer);
+    };
+    // A participant claims only what is overdue.
+    const isOverdue = claim.role === undefined || this.#unanswered.has(txn);
+    if (claim.role !== undefined) this.#unanswered.add(txn);
+    await this.#try(() => (isOverdue ? this.#overdueClaims.run(ask) : ask()));
     this.#asked.delete(txn);
   }
 

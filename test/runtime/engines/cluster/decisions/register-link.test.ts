@@ -60,7 +60,7 @@ t.test("claims of several nodes", { skip: NO_ETCD }, async (t) => {
   t.equal(await entries(), 1);
 });
 
-t.test("a replica sends 16 claims at a time to a slow etcd, and each gets an answer", { skip: NO_ETCD }, async (t) => {
+t.test("overdue claims reach etcd 16 at a time, and new ones do not wait", { skip: NO_ETCD }, async (t) => {
   const etcd = await EtcdServer.start(1);
   t.teardown(() => etcd.stop());
   const client = etcd.client("test");
@@ -68,23 +68,44 @@ t.test("a replica sends 16 claims at a time to a slow etcd, and each gets an ans
   await client.claim(markOf(CLUSTER), CLUSTER);
   const { proxy, url } = await EtcdProxy.before(etcd.url("test"));
   t.teardown(() => proxy.close());
-  let [held, most, answers] = [0, 0, 0];
+  let [held, most, refused, isRefusing] = [0, 0, 0, false];
   proxy.fault = async ({ steps }) => {
     if (!steps.some((step) => step.startsWith("put"))) return undefined;
+    if (isRefusing) {
+      refused += 1;
+      return { trouble: "denied", isLate: false };
+    }
     held += 1;
     most = Math.max(most, held);
     await setTimeout(200);
     held -= 1;
     return undefined;
   };
-  const hear = ({ bodies }: { bodies: Message[] }) => {
-    answers += bodies.length;
-  };
-  const options = { place: { url }, cluster: CLUSTER, self: "n1", coordinates: false, log: () => undefined };
-  const link = new RegisterLink(options, new PortTransport(hear), hear);
-  t.teardown(() => link.close());
-  const bodies = Array.from({ length: 64 }, (_, n) => ({ ...ABORT, txn: `t${n}` }));
-  link.send({ source: "n1", target: REGISTER, epoch: 1, seq: 1, bodies });
-  await until("every claim has an answer", () => answers === bodies.length);
-  t.ok(most > 1 && most <= 16, `${most} claims at a time`);
+
+  /** Resolves with the most claims that were under way at a time. */
+  async function concurrencyOf(self: string, claim: Claim, isRepeated = false) {
+    const answered = new Set<string>();
+    const hear = ({ bodies }: { bodies: Message[] }) => {
+      for (const body of bodies) if ("txn" in body) answered.add(body.txn);
+    };
+    const options = { place: { url }, cluster: CLUSTER, self, coordinates: false, log: () => undefined };
+    const link = new RegisterLink(options, new PortTransport(hear), hear);
+    t.teardown(() => link.close());
+    const claims = Array.from({ length: 48 }, (_, n) => ({ ...claim, txn: `${self}-${n}` }));
+    const send = () => {
+      const bodies = claims.filter(({ txn }) => !answered.has(txn));
+      link.send({ source: self, target: REGISTER, epoch: 1, seq: 1, bodies });
+      return bodies.length === 0;
+    };
+    [most, refused, isRefusing] = [0, 0, isRepeated];
+    send();
+    if (isRepeated) await until("etcd has refused every claim", () => refused >= claims.length);
+    isRefusing = false;
+    await until("every claim has an answer", send);
+    return most;
+  }
+
+  t.ok((await concurrencyOf("n1", ABORT)) <= 16, "a replica");
+  t.ok((await concurrencyOf("c1", COMMIT, true)) <= 16, "a coordinator after an outage");
+  t.ok((await concurrencyOf("c2", COMMIT)) > 16, "a coordinator with new transactions");
 });
