@@ -50,6 +50,7 @@ export class Trial {
   readonly #reasons = new Set<string>();
   #app!: Cluster;
   #nodes: string[] = [];
+  #visits = 0;
   #isOver = false;
 
   constructor(site: Site, outage: Outage) {
@@ -145,20 +146,30 @@ export class Trial {
 
   /** Returns the memory after every hundredth write. */
   async #keepWriting(): Promise<number[]> {
-    const { writes, valueBytes = 1 } = this.#outage;
-    const [value, megabytes] = ["x".repeat(valueBytes), [] as number[]];
-    let sent = 0;
+    const megabytes: number[] = [];
     const write = async () => {
-      const how = { deadlineMs: 300, retry: false };
-      while (sent < writes) {
-        if (sent % 100 === 0) megabytes.push(megabytesOf(this.#site));
-        const result = await this.#app.put(`visit/${sent++}`, value, how).catch(() => undefined);
-        if (result && result.outcome !== "committed")
-          this.#reasons.add(String(result.why.detail).replace(/\d+ earlier/, ""));
+      while (this.#visits < this.#outage.writes) {
+        if (this.#visits % 100 === 0) megabytes.push(megabytesOf(this.#site));
+        await this.#visit(300);
       }
     };
     await Promise.all(Array.from({ length: 400 }, write));
     return megabytes;
+  }
+
+  async #visit(deadlineMs: number): Promise<void> {
+    const [key, value] = [`visit/${this.#visits++}`, "x".repeat(this.#outage.valueBytes ?? 1)];
+    const result = await this.#app.put(key, value, { deadlineMs, retry: false }).catch(() => undefined);
+    if (result && result.outcome !== "committed")
+      this.#reasons.add(String(result.why.detail).replace(/\d+ earlier/, ""));
+  }
+
+  /** On a busy machine, every write of the flood can time out before its refusal arrives. Fewer writes with more time follow then. */
+  async #reasonsWith(refusal: RegExp): Promise<string> {
+    const reasons = () => [...this.#reasons].join("\n");
+    for (let round = 0; round < 20 && !refusal.test(reasons()); round += 1)
+      await Promise.all(Array.from({ length: 50 }, () => this.#visit(2000)));
+    return reasons();
   }
 
   async #checkBounds(t: Test, backlogs: number): Promise<void> {
@@ -177,9 +188,8 @@ export class Trial {
     const { valueBytes, fault, victims, register } = this.#outage;
     if (valueBytes === undefined) return;
     const refusals = victims.map((node) => `${node} (has not read|is not responding)`);
-    const refusal = [...refusals, ...(register ? ["in etcd has not answered"] : [])].join("|");
-    if (fault === "freeze")
-      t.match([...this.#reasons].join("\n"), new RegExp(refusal), "a refusal names what is missing");
+    const refusal = new RegExp([...refusals, ...(register ? ["in etcd has not answered"] : [])].join("|"));
+    if (fault === "freeze") t.match(await this.#reasonsWith(refusal), refusal, "a refusal names what is missing");
     const quarter = megabytes.length >> 2;
     const growth = medianOf(megabytes.slice(-quarter)) - medianOf(megabytes.slice(2 * quarter, 3 * quarter));
     t.ok(growth < MOST.growthMb, `the memory grows by ${growth} MB in the last quarter of the outage: ${megabytes}`);
