@@ -352,10 +352,6 @@ export class RowReading {
       if (key.length * WIDEST > room && Buffer.byteLength(key) > room) throw new RangeError("the key does not fit");
       return start + target.write(key, start);
     },
-    readKey: (source: Buffer, start: number, end: number): Key => {
-      this.#key = source.toString("utf8", start, end);
-      return this.#key;
-    },
   };
 
   readonly encoder = {

@@ -6,6 +6,7 @@
 import {
   closeSync,
   existsSync,
+  fstatSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -33,9 +34,15 @@ const READABLE: readonly number[] = [2, 3, FORMAT];
 export type Identity = { cluster: string; node: string };
 /**
  * How far the store has certainly come: its commits, the size of its file in bytes, and the last frame of its journal.
- * `file`: the stamp of its file, if all rows were right then.
+ * `file`: the stamp of its file, if all rows were right then. `run`: the run that has the store open, or has not closed it.
  */
-export type Mark = { commits: number; bytes: number; frame?: JournalPlace; file?: string | undefined };
+export type Mark = {
+  commits: number;
+  bytes: number;
+  frame?: JournalPlace;
+  file?: string | undefined;
+  run?: number | undefined;
+};
 
 /** State of a store as a whole, written with each commit. */
 export type Progress = Identity & {
@@ -60,7 +67,7 @@ type IdentityFile = Identity & { format: number };
 
 export const IDENTITY_FILE = "node.json";
 export const MARK_FILE = "mark";
-const MARK_BYTES = 160;
+const MARK_BYTES = 256;
 
 /** Refuses a folder of another node, cluster or format. Returns the format if it holds a known store. */
 export function checkIdentity(folder: string, identity: Identity): number | undefined {
@@ -185,6 +192,12 @@ export class MarkWriter {
     if (this.#file === undefined) {
       if (!isFile(join(this.#folder, MARK_FILE))) writeDurably(this.#folder, MARK_FILE, text);
       this.#file = openSync(join(this.#folder, MARK_FILE), "r+");
+      // Earlier releases wrote a shorter file. A power cut must not leave a long mark in a file that is still short.
+      const { size } = fstatSync(this.#file);
+      if (size < text.length) {
+        writeSync(this.#file, " ".repeat(text.length - size), size);
+        fsyncSync(this.#file);
+      }
     }
     writeSync(this.#file, text, 0);
     if (!isJournaled) emptyDiskCache(this.#file);
@@ -237,9 +250,13 @@ export function refusalOf(error: unknown): "not-writable" | "storage-failed" {
 const FORBIDDEN = /\b(EACCES|EPERM)\b|Permission denied|Operation not permitted/;
 
 function readSealed<T>(path: string): T | undefined {
-  const sealed = readText(path);
-  if (sealed === undefined) return undefined;
-  const text = unsealText(sealed);
-  if (text === undefined) throw new Broken("damaged-store", `${path} is damaged. Restore the file if you have a copy`);
-  return JSON.parse(text) as T;
+  // A read can overlap the owner's write of the mark. So the file is damaged only if two reads agree.
+  for (let last: string | undefined; ; ) {
+    const sealed = readText(path);
+    if (sealed === undefined) return undefined;
+    const text = unsealText(sealed);
+    if (text !== undefined) return JSON.parse(text) as T;
+    if (sealed === last) throw new Broken("damaged-store", `${path} is damaged. Restore the file if you have a copy`);
+    last = sealed;
+  }
 }

@@ -53,7 +53,7 @@ export class StoreReader {
   renew(upTo: number): boolean {
     const progress = this.#tables.renew();
     if (!progress) return false;
-    const { placed = 0, journal } = progress;
+    const { placed, journal } = progress;
     this.#waiting.drop(placed);
     let rest = CAUGHT_UP_AT_ONCE_BYTES;
     const rows = this.#tables.changesFrom(this.#waiting.next);
@@ -72,7 +72,8 @@ export class StoreReader {
   /** Takes in a row of changes, unless it was read from the journal before. */
   #take(number: number, sealed: Uint8Array): void {
     if (number < this.#waiting.next) return;
-    const changed = decodeChanges(number, sealed);
+    // The rows that wait have consecutive numbers, from 1.
+    const changed = number === Math.max(1, this.#waiting.next) && decodeChanges(number, sealed);
     if (!changed) throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the change history is damaged`);
     for (const { rows } of changed.parts()) {
       for (const [key, row] of rows) this.#waiting.add(number, key, row && this.#shared(key, row));

@@ -30,6 +30,8 @@ export type NodeSpec = {
   sinceEpoch?: number;
   /** Whether the store was checked in this run of the cluster, and only the node itself has had it since. */
   scrubbed?: boolean;
+  /** See `Trust`. The host sets it. */
+  run?: number;
   settings: Settings;
   /** The rule for its votes from the first one on (default `always`). */
   validator?: Validator | undefined;
@@ -75,9 +77,9 @@ export function targetOf({ folder, cluster, self, sinceEpoch = 0 }: NodeSpec): T
 
 /** How a node opens its storage. */
 export function storageOptionsOf(spec: NodeSpec): LmdbOptions {
-  const { cluster, self, folder, coordinators, replicas, create, sinceEpoch, scrubbed = false } = spec;
+  const { cluster, self, folder, coordinators, replicas, create, sinceEpoch, scrubbed = false, run } = spec;
   const { retainedChanges } = spec.settings;
   const peers = new Set([...coordinators, ...replicas].filter((node) => node !== self));
   const others = [...peers].map((node) => join(dirname(folder), node));
-  return { folder, identity: { cluster, node: self }, create, sinceEpoch, retainedChanges, scrubbed, others };
+  return { folder, identity: { cluster, node: self }, create, sinceEpoch, retainedChanges, scrubbed, run, others };
 }

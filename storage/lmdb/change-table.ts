@@ -5,7 +5,7 @@ import type { Change, ChangeQuery, ChangesFound, Effect, Reach } from "../../act
 import { beyond, ChangeIndex, type ChangeRow, RETENTION } from "../changes.js";
 import { type Changed, decodeChanges, encodeChanges, openedRow, type Part } from "../codec.js";
 import type { Progress } from "../guard.js";
-import type { Table } from "./environment.js";
+import { allRows, type Table } from "./environment.js";
 import type { RowSlice } from "./redo.js";
 
 /** The row that a batch adds to the table, if it changes data, with its data rows. */
@@ -37,7 +37,7 @@ export class ChangeTable {
 
   /** Reads the whole table once, at the start. Returns the data rows that are not in their place yet. */
   *unplaced(placed: number): Iterable<{ number: number; rows: RowSlice[] }> {
-    for (const { key: number, value } of this.#table.getRange({})) {
+    for (const { key: number, value } of allRows(this.#folder, this.#table)) {
       const { row, parts } = this.#changed(number, value);
       this.#take(row);
       if (number <= placed) continue;

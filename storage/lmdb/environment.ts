@@ -4,12 +4,14 @@ import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import type { Database, RootDatabase, Transaction } from "lmdb";
+import { Broken } from "../../actors/protocol.js";
 import type { Key, Stored } from "../../actors/transaction.js";
 import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
 import { missingModule } from "../missing-module.js";
 import { handOver } from "../ownership.js";
 import { isOutOfSpace, removeSync } from "../system.js";
+import { PROGRESS_ROW } from "./progress-row.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
 /** The data, for reading only. */
@@ -29,6 +31,25 @@ export function rowsOf({ root }: Environment, { keyEncoder, encoder }: RowReadin
   return root.openDB<Stored, Key>(options as object as { name: string });
 }
 
+/** LMDB's record of a table, which says where its pages begin. Without a `transaction`, it is that of the last commit. */
+export function recordOf({ root }: Environment, name: keyof Counts, options: { transaction?: Moment } = {}): Buffer {
+  // The types know neither binary keys in this table nor the options.
+  const table = root as object as { getBinary(key: Buffer, options: object): Buffer | undefined };
+  return table.getBinary(Buffer.from(`${name}\0`), options) ?? Buffer.alloc(0);
+}
+
+/** Reads a whole table. A damaged page can hide or repeat rows, so their order and their number are checked. */
+export function* allRows(folder: string, table: Table<number>): Iterable<{ key: number; value: Buffer }> {
+  let [last, left] = [Number.NEGATIVE_INFINITY, countOf(table)];
+  for (const row of table.getRange({})) {
+    if (!(row.key > last)) throw new Broken("corrupt-log", `${folder}: row ${row.key} of a table is out of order`);
+    [last, left] = [row.key, left - 1];
+    yield row;
+  }
+  if (left !== 0)
+    throw new Broken("corrupt-log", `${folder}: a damaged page hides rows of the log or the change history`);
+}
+
 /** One moment of all tables, which later commits do not change. `done` frees its pages. */
 export type Moment = Transaction;
 
@@ -42,6 +63,7 @@ export function fileOf(folder: string): string {
 
 /** The rights of new files, an option that the types do not know. */
 const OWNER_ONLY: object = { permissionsMode: 0o600 };
+const OWN_ENCODING: object = { encoding: "own", encoder: PROGRESS_ROW };
 
 /** The library is loaded on first use, because an application that only connects may be bundled without native code. */
 function loadLibrary(): typeof import("lmdb") {
@@ -88,12 +110,12 @@ export function openEnvironment(folder: string, access: Access): Environment {
     noSubdir: false,
     overlappingSync: false,
     maxDbs: 4,
-    encoding: "json",
     readOnly: access === "read",
+    ...OWN_ENCODING,
     ...OWNER_ONLY,
   });
   // The types do not know `create`, which keeps a damaged table from being replaced by an empty one.
-  const options = { encoding: "binary" as const, create: access === "create" };
+  const options = { encoding: "binary" as const, encoder: undefined, create: access === "create" };
   try {
     return {
       root,

@@ -21,16 +21,27 @@ import { FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
-import { bytesOf, type Environment, openEnvironment, type Rows, roomOf, rowsOf, transact } from "./environment.js";
+import {
+  bytesOf,
+  type Environment,
+  openEnvironment,
+  type Rows,
+  recordOf,
+  roomOf,
+  rowsOf,
+  transact,
+} from "./environment.js";
 import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
 import { Fence, requireNoCommitSince } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import { checkFolder, type LmdbOptions } from "./options.js";
-import { boundsOf, overlaid } from "./overlay.js";
+import { overlaid } from "./overlay.js";
 import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
 import { Promised, preparedIn, Space } from "./space.js";
+import { DataFile, TablePages } from "./table-pages.js";
+import { treeAt } from "./tree.js";
 import { Following, stamped, stampOfWhole } from "./untouched.js";
 
 /** Bytes that writes for the store's own sake leave free. */
@@ -60,6 +71,9 @@ class LmdbStorage implements Storage {
   readonly #tables: Environment;
   readonly #reading: RowReading;
   readonly #rows: Rows;
+  readonly #data: DataFile;
+  /** The checked pages of the data at the last commit. */
+  #pages: TablePages | undefined;
   readonly #mark: MarkWriter;
   readonly #redo = new Redo();
   readonly #keys: KeyCount;
@@ -78,12 +92,13 @@ class LmdbStorage implements Storage {
   /** Whether a commit has begun and not ended. One that fails leaves this so: what it had to write is known in part. */
   #isCommitting = false;
   #lean = false;
+  #run: number | undefined;
 
   constructor(options: LmdbOptions, known: boolean) {
     const { folder, identity, sinceEpoch = 0, retainedChanges, others = [] } = options;
-    const { scrubbed = false, aside = (check) => check() } = options;
     this.#folder = folder;
-    const stamp = known ? stampOfWhole(folder, scrubbed ? undefined : aside) : undefined;
+    this.#run = options.run;
+    const stamp = known ? stampOfWhole(folder, options) : undefined;
     this.#tables = openEnvironment(folder, known ? "write" : "create");
     const found = this.#tables.root.get("progress");
     const mark = readMark(folder);
@@ -99,6 +114,7 @@ class LmdbStorage implements Storage {
     this.#reading = new RowReading(folder);
     this.#keys = new KeyCount(this.#tables, this.#redo);
     this.#rows = rowsOf(this.#tables, this.#reading);
+    this.#data = new DataFile(folder);
     this.#mark = new MarkWriter(folder);
     const { journal, ...begun } = this.#progress;
     if (journal) this.#progress = this.#file.write(() => recover(folder, this.#tables, { ...begun, journal }, mark));
@@ -136,7 +152,7 @@ class LmdbStorage implements Storage {
   }
 
   get(key: Key): Stored | undefined {
-    if (!this.#redo.has(key)) return guarded(this.#folder, "a read failed", () => this.#rows.get(key));
+    if (!this.#redo.has(key)) return this.#read(() => this.#rows.get(key) ?? this.#placed.get(key));
     const row = this.#redo.get(key);
     return row && this.#reading.opened(key, row);
   }
@@ -151,7 +167,24 @@ class LmdbStorage implements Storage {
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
     const open = (key: Key, row: Uint8Array) => this.#reading.opened(key, row);
-    return overlaid(this.#rows.getRange(boundsOf(range, reverse)), this.#redo, { range, limit, reverse }, open);
+    return this.#read(() => overlaid(this.#placed.range(range, reverse), this.#redo, { range, limit, reverse }, open));
+  }
+
+  get #placed(): TablePages {
+    this.#pages ??= new TablePages(this.#data, treeAt(recordOf(this.#tables, "data"), 0));
+    return this.#pages;
+  }
+
+  #read<Found>(work: () => Found): Found {
+    try {
+      return guarded(this.#folder, "a read failed", work);
+    } catch (error) {
+      // The pages that another instance has overwritten are not damaged.
+      this.#fence.check();
+      this.#file.stamp = undefined;
+      this.#leaveMark();
+      throw error;
+    }
   }
 
   *replay(): Iterable<LogRecord> {
@@ -285,7 +318,10 @@ class LmdbStorage implements Storage {
     const isDue = share !== NOTHING || this.frame > 0 || this.owes;
     const isOver = isDue && !this.#isCommitting && this.#fence.isCurrent();
     if (isOver) this.#write({ share, isLast: true });
+    this.#run = undefined;
+    if (!this.#isCommitting && this.#fence.isCurrent()) this.#leaveMark();
     this.#journal.close(isOver);
+    this.#data.close();
     this.#mark.close();
     this.#fence.close();
     this.#space.close();
@@ -299,12 +335,13 @@ class LmdbStorage implements Storage {
       this.#space.keep();
     });
     this.#commits = this.#progress.commits;
+    this.#pages = undefined;
     this.#leaveMark();
   }
 
   #leaveMark(isJournaled = false): void {
     const { stamp: file } = this.#file;
-    const mark = { commits: this.#commits, bytes: this.#space.taken, frame: this.#journal.place, file };
+    const mark = { commits: this.#commits, bytes: this.#space.taken, frame: this.#journal.place, file, run: this.#run };
     this.#mark.write(mark, isJournaled);
   }
 

@@ -4,7 +4,7 @@ import { Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import { decodeRecords, encodeRecords } from "../codec.js";
 import { LogIndex } from "../log-index.js";
-import type { Table } from "./environment.js";
+import { allRows, type Table } from "./environment.js";
 
 /** Rows that a commit writes to the log; `undefined`: one that leaves it. */
 export type LogRows = Map<number, Uint8Array | undefined>;
@@ -32,7 +32,7 @@ export class LogTable {
   }
 
   *replay(): Iterable<LogRecord> {
-    for (const { key: row, value } of laidOver(this.#table.getRange({}), this.#waiting)) {
+    for (const { key: row, value } of laidOver(allRows(this.#folder, this.#table), this.#waiting)) {
       const records = this.#read(row, value);
       if (!this.#isNoted) this.#index.note(row, records);
       yield* records;

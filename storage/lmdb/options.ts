@@ -4,9 +4,9 @@ import { Broken } from "../../actors/protocol.js";
 import { checkFile, checkIdentity, type Identity } from "../guard.js";
 import { checkVerdict } from "../verdict.js";
 import { fileOf } from "./environment.js";
-import type { Aside } from "./untouched.js";
+import type { Trust } from "./untouched.js";
 
-export type LmdbOptions = {
+export type LmdbOptions = Trust & {
   folder: string;
   identity: Identity;
   /** Whether a store may be made where there is none. Otherwise a missing one is refused. */
@@ -15,10 +15,6 @@ export type LmdbOptions = {
   sinceEpoch?: number | undefined;
   /** How many changes are kept for followers. */
   retainedChanges?: number | undefined;
-  /** Whether to trust the rows even if others have written the file. Otherwise all are checked then. */
-  scrubbed?: boolean;
-  /** Runs that check, which does not use the library yet. */
-  aside?: Aside;
   /** The folders of the other nodes. Those on the same disk share its room. */
   others?: readonly string[];
 };

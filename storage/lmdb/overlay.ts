@@ -38,15 +38,6 @@ export function overlaid<Row>(
   return found;
 }
 
-/**
- * The range as the library takes it. In reverse it begins with the last key. Without a start the bound is the empty
- * text.
- */
-export function boundsOf({ start = "", end }: KeyRange, reverse: boolean) {
-  if (!reverse) return { start, ...(end !== undefined && { end }) };
-  return { reverse, end: start, inclusiveEnd: true, ...(end !== undefined && { start: end, exclusiveStart: true }) };
-}
-
 /** The length of the lists into which keys are inserted. */
 const CHUNK = 512;
 /** When more than this share of all keys is new, all are sorted again instead. */

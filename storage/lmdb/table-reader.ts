@@ -3,12 +3,21 @@
 import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
 import { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
-import { type Environment, type Moment, openEnvironment, presentOf, type Rows, rowsOf } from "./environment.js";
-import { boundsOf } from "./overlay.js";
+import {
+  type Environment,
+  type Moment,
+  openEnvironment,
+  presentOf,
+  type Rows,
+  recordOf,
+  rowsOf,
+} from "./environment.js";
+import { DataFile, TablePages } from "./table-pages.js";
+import { treeAt } from "./tree.js";
 
 export interface TableReader {
   /** Moves to the latest durable commit. Returns undefined if that cannot be done right now. */
-  renew(): Partial<Progress> | undefined;
+  renew(): Progress | undefined;
   changesFrom(start: number): Iterable<{ key: number; value: Uint8Array }>;
   get(key: Key): Stored | undefined;
   range(range: KeyRange, reverse: boolean): Iterable<{ key: Key; value: Stored }>;
@@ -23,34 +32,42 @@ export function notRenewed(): never {
 
 /**
  * Reads through the library, which shares the environment of one file among all threads of a process. The first opener chooses
- * the flags, so this reader opens the environment as its owner does, but never writes.
+ * the flags, so this reader opens the environment as its owner does, but never writes. The library only finds single rows, whose
+ * checksums prove them. Absent keys and ranges are read from checked pages, which the snapshot keeps from being overwritten.
  */
 export class NativeReader implements TableReader {
   readonly #tables: Environment;
   readonly #rows: Rows;
+  readonly #file: DataFile;
   #moment: Moment | undefined;
+  #commits: number | undefined;
+  #pages: { data?: TablePages; changes?: TablePages } = {};
 
   constructor(folder: string) {
     this.#tables = openEnvironment(folder, "write");
     this.#rows = rowsOf(this.#tables, new RowReading(folder));
+    this.#file = new DataFile(folder);
   }
 
-  renew(): Partial<Progress> {
+  renew(): Progress {
     this.rest();
     this.#moment = presentOf(this.#tables);
-    return this.#tables.root.get("progress", { transaction: this.#moment }) ?? {};
+    const progress = this.#tables.root.get("progress", { transaction: this.#moment });
+    if (!progress) throw new RangeError('the row "progress" is missing');
+    if (progress.commits !== this.#commits) [this.#commits, this.#pages] = [progress.commits, {}];
+    return progress;
   }
 
   changesFrom(start: number): Iterable<{ key: number; value: Uint8Array }> {
-    return this.#tables.changes.getRange({ start, transaction: this.#moment ?? notRenewed() });
+    return this.#pagesOf("changes").rowsFrom(start);
   }
 
   get(key: Key): Stored | undefined {
-    return this.#rows.get(key, { transaction: this.#moment ?? notRenewed() });
+    return this.#rows.get(key, { transaction: this.#moment ?? notRenewed() }) ?? this.#pagesOf("data").get(key);
   }
 
   range(range: KeyRange, reverse: boolean): Iterable<{ key: Key; value: Stored }> {
-    return this.#rows.getRange({ ...boundsOf(range, reverse), transaction: this.#moment ?? notRenewed() });
+    return this.#pagesOf("data").range(range, reverse);
   }
 
   rest(): void {
@@ -62,6 +79,13 @@ export class NativeReader implements TableReader {
 
   close(): void {
     this.rest();
+    this.#file.close();
     void this.#tables.root.close();
+  }
+
+  #pagesOf(name: "data" | "changes"): TablePages {
+    const transaction = this.#moment ?? notRenewed();
+    this.#pages[name] ??= new TablePages(this.#file, treeAt(recordOf(this.#tables, name, { transaction }), 0));
+    return this.#pages[name];
   }
 }

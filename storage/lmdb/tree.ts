@@ -34,13 +34,21 @@ const NUMBERED = 8;
 export const NO_ROOT = -1;
 const DEPTH_MOST = 32;
 /** Kinds of pages. */
-const [BRANCH, LEAF, APART_PAGE] = [1, 2, 4] as const;
+export const [BRANCH, LEAF, APART_PAGE] = [1, 2, 4] as const;
 /** What a row holds in place of its value: where that is, or a table. */
 export const [APART, SUBTREE] = [1, 2] as const;
 const APART_BYTES = 24;
 const CHECKSUM_BYTES = 4;
 
-const byBytes: Order = (left, right) => left.page.compare(right.page, right.key, right.data, left.key, left.data);
+/** For short keys, this loop is faster than a call of `Buffer.compare`. */
+export const byBytes: Order = (left, right) => {
+  const shared = Math.min(left.data - left.key, right.data - right.key);
+  for (let index = 0; index < shared; index += 1) {
+    const difference = (left.page[left.key + index] as number) - (right.page[right.key + index] as number);
+    if (difference !== 0) return difference;
+  }
+  return left.data - left.key - (right.data - right.key);
+};
 const byNumber: Order = (left, right) => numberAt(left.page, left.key) - numberAt(right.page, right.key);
 
 /** Throws `Broken` at the first damage. */
@@ -145,8 +153,8 @@ class Trees {
   }
 
   #checkHead(page: Buffer, number: number, kind: number): void {
-    const isRight = numberAt(page, 0) === number && page.readUInt32LE(16) === kind * 65_536;
-    demand(isRight && numberAt(page, 8) <= this.#meta.commit, "the header of a page");
+    checkHead(page, number, kind);
+    demand(numberAt(page, 8) <= this.#meta.commit, "the header of a page");
   }
 
   /** Takes the pages of a value, if it has its own. Returns how many. */
@@ -196,8 +204,12 @@ class Trees {
 }
 
 /** Demands that what was read is possible. */
-function demand(isRight: boolean, what: string): void {
+export function demand(isRight: boolean, what: string): void {
   if (!isRight) throw new RangeError(`${what} is damaged`);
+}
+
+export function checkHead(page: Buffer, number: number, kind: number): void {
+  demand(numberAt(page, 0) === number && page.readUInt32LE(16) === kind * 65_536, "the header of a page");
 }
 
 export function treeAt(bytes: Buffer, at: number): Tree {
@@ -221,29 +233,37 @@ export function cellsOf(page: Buffer, isLeaf: boolean): Cell[] {
   demand(lower > 0 && lower % 2 === 0 && lower <= upper && HEAD_BYTES + upper <= page.length, "the header of a page");
   const cells: Cell[] = [];
   let room = page.length - HEAD_BYTES - upper;
-  for (let at = 0; at < lower; at += 2) {
-    const node = HEAD_BYTES + page.readUInt16LE(HEAD_BYTES + at);
-    demand(node >= HEAD_BYTES + upper && node + NODE_BYTES <= page.length, "a row");
-    const key = node + NODE_BYTES;
-    const data = key + page.readUInt16LE(node + 6);
-    const flags = page.readUInt16LE(node + 4);
-    const size = isLeaf ? page.readUInt32LE(node) : 0;
+  for (let index = 0; index < lower / 2; index += 1) {
+    const cell = cellAt(page, index, isLeaf);
+    const { node, data, size, flags } = cell;
     const end = data + (isLeaf && flags === APART ? APART_BYTES : size);
-    demand(end <= page.length && (!isLeaf || flags <= SUBTREE), "a row");
-    cells.push({ page, node, key, data, size, flags });
+    demand(node >= HEAD_BYTES + upper && end <= page.length && (!isLeaf || flags <= SUBTREE), "a row");
+    cells.push(cell);
     room -= end - node + ((end - node) % 2);
   }
   demand(room === 0, "the free space of a page");
   return cells;
 }
 
-type Place = { isLeaf: boolean; low: Bound; high: Bound };
+/** Only `cellsOf` checks that the cell lies within its page. */
+export function cellAt(page: Buffer, index: number, isLeaf: boolean): Cell {
+  const node = HEAD_BYTES + shortAt(page, HEAD_BYTES + 2 * index);
+  const key = node + NODE_BYTES;
+  const size = isLeaf ? shortAt(page, node) + shortAt(page, node + 2) * 65_536 : 0;
+  return { page, node, key, data: key + shortAt(page, node + 6), size, flags: shortAt(page, node + 4) };
+}
+
+function shortAt(page: Buffer, at: number): number {
+  return (page[at] ?? 0) | ((page[at + 1] ?? 0) << 8);
+}
+
+export type Place = { isLeaf: boolean; low: Bound; high: Bound };
 
 /** The first way down of a page has no key that counts. */
-function checkOrder(cells: readonly Cell[], order: Order, { isLeaf, low, high }: Place): void {
+export function checkOrder(cells: readonly Cell[], order: Order, { isLeaf, low, high }: Place): void {
   let last = low;
-  for (const [index, cell] of cells.entries()) {
-    if (!isLeaf && index === 0) continue;
+  for (let index = isLeaf ? 0 : 1; index < cells.length; index += 1) {
+    const cell = cells[index] as Cell;
     const distance = last ? order(last, cell) : -1;
     demand(distance < 0 || (distance === 0 && isLeaf && index === 0), "the order of the keys");
     last = cell;

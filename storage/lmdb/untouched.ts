@@ -4,13 +4,20 @@
  */
 
 import { type BigIntStats, statSync, utimesSync } from "node:fs";
-import { MarkWriter, readMark } from "../guard.js";
+import { type Mark, MarkWriter, readMark } from "../guard.js";
 import { fileOf } from "./environment.js";
 import { checkTrees } from "./tree.js";
 
 /** Number, size and times of a file. */
 export type Stamp = string;
-export type Aside = (check: () => void) => void;
+export type Trust = {
+  /** Whether to trust the rows even if others have written the file. Otherwise all are checked then. */
+  scrubbed?: boolean;
+  /** Runs that check, which does not use the library yet. */
+  aside?: (check: () => void) => void;
+  /** A positive number for the run of the process that supervises the node. */
+  run?: number | undefined;
+};
 
 /** A part of a millisecond. No clock of a file system has it. */
 const FRACTION_MS = 0.347;
@@ -40,23 +47,39 @@ export function isUntouched(folder: string): boolean {
 }
 
 /**
- * Checks a store that is about to be opened, unless it is untouched. `aside` runs the check, which takes long. Without it the store
- * is opened as it is, and nothing vouches for it.
+ * Checks a store that is about to be opened, unless it is untouched. `aside` runs the check, which takes long. A `scrubbed` store is
+ * opened as it is, and nothing vouches for it.
+ *
+ * A disk damages a file without changing its stamp, and a damaged page can end the whole process. So a store that another `run` has
+ * left open is always checked. The mark names this run before the library reads the first page.
  */
-export function stampOfWhole(folder: string, aside: Aside | undefined): Stamp | undefined {
-  if (isUntouched(folder)) return presentStamp(folder);
-  if (!aside) return undefined;
+export function stampOfWhole(folder: string, { scrubbed, run, aside = (check) => check() }: Trust): Stamp | undefined {
+  const last = readMark(folder)?.run;
+  if (last === undefined || last === run) {
+    if (last !== run) amendMark(folder, { run });
+    if (isUntouched(folder)) return presentStamp(folder);
+    if (scrubbed) return undefined;
+  }
   const stamp = stamped(folder);
   aside(() => checkTrees(folder));
   return stamp;
 }
 
+/** Makes the next start check the store, because no run has the number 0. Nobody may have the store open. */
+export function requestCheck(folder: string): void {
+  amendMark(folder, { run: 0 });
+}
+
 /** Notes that all rows were right in the file with this stamp, or without one that they have to be looked at. Nobody may have the store open. */
 export function vouchFor(folder: string, file: Stamp | undefined): void {
+  amendMark(folder, { file });
+}
+
+function amendMark(folder: string, news: Partial<Mark>): void {
   const mark = readMark(folder);
   if (!mark) return;
   const writer = new MarkWriter(folder);
-  writer.write({ ...mark, file });
+  writer.write({ ...mark, ...news });
   writer.close();
 }
 

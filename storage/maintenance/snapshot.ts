@@ -62,20 +62,23 @@ export class Snapshot {
     const mark = readMark(folder);
     this.#environment = readable(folder, () => openEnvironment(folder, "read"));
     try {
-      for (let looks = 1; ; looks += 1) {
+      for (let looks = 1, last = ""; ; looks += 1) {
         const { moment, counts } = readable(folder, () => momentOf(this.#environment));
         this.#moment = moment;
         this.#counts = counts;
         const found = readable(folder, () => this.#environment.root.get("progress"));
         checkProgress(folder, identity, found, { mark, sinceEpoch: target.sinceEpoch });
         const progress = found ?? { ...identity, ...UNBEGUN };
-        const whole = progress.journal ? this.#withJournal(folder, progress, progress.journal, mark) : progress;
-        if (whole) {
-          this.progress = whole;
+        try {
+          this.progress = progress.journal ? this.#withJournal(folder, progress, progress.journal, mark) : progress;
           return;
+        } catch (error) {
+          // A read is not atomic against the owner's writes. But the owner's progress changes the commit or the place of the finding.
+          if (!(error instanceof Broken) || last === `${progress.commits} ${error.message}`) throw error;
+          last = `${progress.commits} ${error.message}`;
         }
         if (looks === LOOKS)
-          throw new Broken("stale-store", `${folder} has a data file that is older than its journal`);
+          throw new Broken("overloaded", `${folder} was written faster than its journal could be read. Try again`);
         moment.done();
         this.#environment.root.resetReadTxn();
       }
@@ -91,10 +94,10 @@ export class Snapshot {
     return data + log + changes + this.#late.changes.size;
   }
 
-  /** Reads the journal behind this moment. Undefined when its owner has gone on since, so that there is a newer moment. */
-  #withJournal(folder: string, progress: Progress, place: JournalPlace, mark: Mark | undefined): Progress | undefined {
+  /** Reads the journal behind this moment. Throws `Broken` also when its owner has gone on since. */
+  #withJournal(folder: string, progress: Progress, place: JournalPlace, mark: Mark | undefined): Progress {
     const { bodies, last, isOvertaken } = framesOf(folder, place);
-    if (isOvertaken) return undefined;
+    if (isOvertaken) throw new Broken("stale-store", `${folder} has a data file that is older than its journal`);
     checkJournal(folder, { epoch: place.epoch, number: last }, mark);
     const frames = bodies.map(decodeFrame);
     for (const { log, changes } of frames) {

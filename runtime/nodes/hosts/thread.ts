@@ -9,7 +9,7 @@ import { programOf } from "../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { SharedSignReader } from "../state/slow-disks.js";
-import { type Host, type HostEvents, type Notice, NoticeBoard, SEMI_SPACE_MIB } from "./host.js";
+import { type Host, type HostEvents, type Notice, NoticeBoard, RUN, SEMI_SPACE_MIB } from "./host.js";
 import { storageSlots } from "./storage-slots.js";
 import type { ThreadData } from "./thread-entry.js";
 import { guardExit, WriteGate } from "./write-gate.js";
@@ -31,8 +31,8 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
     near.close();
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   };
-  const data = { spec, control: far, gate: gate.shared, flushSign: flushSign.shared, slots: slots?.shared };
-  const worker = startWorker(data, board, gone);
+  const data = { control: far, gate: gate.shared, flushSign: flushSign.shared, slots: slots?.shared };
+  const worker = startWorker({ ...data, spec: { ...spec, run: RUN } }, board, gone);
   const unguard = guardExit(gate);
   // A worker forgets its id when it exits.
   const { threadId } = worker;
