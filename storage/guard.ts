@@ -5,6 +5,7 @@
 
 import {
   closeSync,
+  constants,
   existsSync,
   fstatSync,
   fsyncSync,
@@ -20,6 +21,7 @@ import { Broken } from "../actors/protocol.js";
 import type { Position, Reach } from "../actors/transaction.js";
 import { sealText, unsealText } from "./codec.js";
 import type { JournalPlace } from "./journal.js";
+import { createFile, isLink, NO_LINK, requireHarmless, requireHarmlessIn } from "./links.js";
 import { handOver } from "./ownership.js";
 import { emptyDiskCache, flushFolder, replaceFile } from "./system.js";
 
@@ -71,6 +73,7 @@ const MARK_BYTES = 256;
 
 /** Refuses a folder of another node, cluster or format. Returns the format if it holds a known store. */
 export function checkIdentity(folder: string, identity: Identity): number | undefined {
+  requireHarmlessIn(folder);
   const found = readSealed<IdentityFile>(join(folder, IDENTITY_FILE));
   if (!found) return undefined;
   if (!READABLE.includes(found.format)) {
@@ -190,8 +193,9 @@ export class MarkWriter {
   write(mark: Mark, isJournaled = false): void {
     const text = sealText(JSON.stringify(mark).padEnd(MARK_BYTES));
     if (this.#file === undefined) {
-      if (!isFile(join(this.#folder, MARK_FILE))) writeDurably(this.#folder, MARK_FILE, text);
-      this.#file = openSync(join(this.#folder, MARK_FILE), "r+");
+      const path = join(this.#folder, MARK_FILE);
+      if (!isFile(path) || isLink(path)) writeDurably(this.#folder, MARK_FILE, text);
+      this.#file = openSync(path, constants.O_RDWR | NO_LINK);
       // Earlier releases wrote a shorter file. A power cut must not leave a long mark in a file that is still short.
       const { size } = fstatSync(this.#file);
       if (size < text.length) {
@@ -212,7 +216,7 @@ export class MarkWriter {
 export function writeDurably(folder: string, name: string, text: string): void {
   // An empty file is always whole, so writers that share no lock need not share a draft.
   const draft = join(folder, text === "" ? name : `${name}.draft`);
-  const file = openSync(draft, "w", 0o600);
+  const file = createFile(draft);
   try {
     handOver(draft);
     writeFileSync(file, text);
@@ -230,6 +234,7 @@ export function isFile(path: string): boolean {
 
 /** Reads a small file; undefined when there is none. Throws `Broken`: what cannot be read is neither missing nor damaged. */
 export function readText(path: string): string | undefined {
+  requireHarmless(path);
   return isFile(path) ? readable(() => readFileSync(path, "utf8")) : undefined;
 }
 

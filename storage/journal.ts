@@ -9,10 +9,11 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { closeSync, fdatasyncSync, fsyncSync, openSync, readdirSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, fsyncSync, readdirSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
+import { createFile } from "./links.js";
 import { handOver } from "./ownership.js";
 import { flushFolder, isOutOfSpace, readDurably, removeSync, unlessHeld } from "./system.js";
 
@@ -200,7 +201,7 @@ function newJournal(folder: string, epoch: number): Journal | undefined {
   removeJournals(folder, epoch - 1);
   let file: number | undefined;
   try {
-    file = openSync(pathOf(folder, epoch), "w+", 0o600);
+    file = createFile(pathOf(folder, epoch));
     handOver(pathOf(folder, epoch));
     return journalIn(file, folder);
   } catch (error) {

@@ -27,6 +27,7 @@ import { open, rename } from "node:fs/promises";
 import { constants as osConstants, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { NO_LINK } from "./links.js";
 
 const { COPYFILE_EXCL, O_NONBLOCK = 0, O_RDWR } = constants;
 
@@ -53,14 +54,14 @@ export type Locked = { file: number; kept: boolean };
  */
 export function openLocked(path: string): Locked | undefined {
   const flag = OPEN_LOCKED[process.platform];
-  if (flag === undefined) return flocked(openSync(path, O_RDWR));
+  if (flag === undefined) return flocked(openSync(path, O_RDWR | NO_LINK));
   try {
-    return { file: openSync(path, O_RDWR | flag), kept: true };
+    return { file: openSync(path, O_RDWR | NO_LINK | flag), kept: true };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (LOCKED.includes(code)) return undefined;
     if (code !== "ENOTSUP" && code !== "EOPNOTSUPP") throw error;
-    return { file: openSync(path, O_RDWR), kept: false };
+    return { file: openSync(path, O_RDWR | NO_LINK), kept: false };
   }
 }
 

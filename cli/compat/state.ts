@@ -48,7 +48,8 @@ export function takeState(data: string, id: number, n: number, cluster?: string)
 /** The first process writes down what holds for all. Written beside and linked, it is there whole or not at all. */
 function agree(data: string, shape: Shape, cluster: string | undefined): Shape {
   const beside = join(data, `${SHAPE}.${process.pid}`);
-  writeFileSync(beside, JSON.stringify(shape), { mode: 0o600 });
+  removeFile(beside);
+  writeFileSync(beside, JSON.stringify(shape), { flag: "wx", mode: 0o600 });
   try {
     linkOrCopy(beside, join(data, SHAPE));
   } catch (error) {

@@ -3,6 +3,7 @@
 import { constants, existsSync, readdirSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { requireHarmless } from "../links.js";
 import { handOver } from "../ownership.js";
 import { asideIn, fileReplaced, ignoreHeld, removeFile, removeOpenFile, removeSync, unlessHeld } from "../system.js";
 import { stagedFolder } from "./contents.js";
@@ -61,6 +62,7 @@ export function unstage(node: string, name: string): void {
 /** Removes all staged contents: their uploaders have ended. The folder stays, since a full disk may have no room for another. */
 export function clearStaged(node: string): void {
   const folder = stagedFolder(node);
+  requireHarmless(folder);
   if (!existsSync(folder)) return;
   for (const name of readdirSync(folder))
     unlessHeld(() => removeSync(join(folder, name), { recursive: true, force: true }));

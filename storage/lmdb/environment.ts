@@ -8,6 +8,7 @@ import { Broken } from "../../actors/protocol.js";
 import type { Key, Stored } from "../../actors/transaction.js";
 import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
+import { requireHarmlessIn } from "../links.js";
 import { missingModule } from "../missing-module.js";
 import { handOver } from "../ownership.js";
 import { isOutOfSpace, removeSync } from "../system.js";
@@ -82,6 +83,7 @@ const LOCK_BYTES = 3 * 4096;
 
 /** LMDB maps its lock file without writing it first, which ends the process with SIGBUS on a full disk. */
 function prepareFiles(folder: string, access: Access): void {
+  requireHarmlessIn(folder);
   const lock = join(folder, "lmdb", "lock.mdb");
   if (access === "create") mkdirSync(dirname(lock), { recursive: true, mode: 0o700 });
   // A full disk has cut off an earlier creation, and LMDB would refuse that file for ever.

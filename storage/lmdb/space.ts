@@ -21,6 +21,7 @@ import { PassingMap } from "../../actors/collections/passing-map.js";
 import { type LogRecord, letsGo } from "../../actors/record.js";
 import type { TxnId, Write } from "../../actors/transaction.js";
 import { MARK_FILE, readMark } from "../guard.js";
+import { requireHarmlessIn } from "../links.js";
 import { canShortenMappedFiles, flushFile } from "../system.js";
 import { bytesOf, type Environment, fileOf, lastCommitOf, oldestReaderOf } from "./environment.js";
 import { freePages, usedBytes } from "./free-pages.js";
@@ -178,6 +179,7 @@ export function reserveFor(taken: number): number {
 
 /** Gives the reserve of a store back to the disk. No process may have it open; its node makes a new one. */
 export function dropReserve(folder: string): void {
+  requireHarmlessIn(folder);
   const { end } = usedBytes(fileOf(folder));
   // Earlier releases take the reserve for a part of the store.
   if (statSync(fileOf(folder)).size <= end || (readMark(folder)?.bytes ?? 0) > end) return;

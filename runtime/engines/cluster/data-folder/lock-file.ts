@@ -18,6 +18,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isLink } from "../../../../storage/links.js";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { handOverLater } from "../../../../storage/ownership.js";
 import {
@@ -157,7 +158,14 @@ function patiently(attempt: () => Taken | Holder): Taken | Holder {
 }
 
 function takeOrMake(folder: string, name: string): Taken | Holder {
-  const isNew = makeNote(join(folder, name));
+  const path = join(folder, name);
+  if (isLink(path)) {
+    // Earlier releases lock the target of a link.
+    const holder = holderAt(path);
+    if (holder.isHere) return holder;
+    removeFile(path);
+  }
+  const isNew = makeNote(path);
   try {
     return take(folder, name, isNew);
   } catch (error) {

@@ -4,6 +4,7 @@
  */
 
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+import { requireHarmless } from "../../../../storage/links.js";
 import { unlessHeld } from "../../../../storage/system.js";
 import { tryOr } from "../../../support/thrown-values.js";
 
@@ -27,6 +28,7 @@ export class RollingFile {
       unlessHeld(() => renameSync(this.#path, this.#older));
     }
     if (this.#file === undefined) {
+      requireHarmless(this.#path);
       this.#file = openSync(this.#path, "a", 0o600);
       this.#size = fstatSync(this.#file).size;
     }

@@ -3,6 +3,7 @@
 import { closeSync, existsSync, fchmodSync, fstatSync, openSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { requireHarmless } from "../../../../storage/links.js";
 import { isGroupFolder } from "../../../../storage/ownership.js";
 import { removeFile } from "../../../../storage/system.js";
 import type { Key } from "../../../api/composite-keys.js";
@@ -117,6 +118,7 @@ async function lock(folder: string): Promise<() => void> {
 function readPrivately(path: string): string | undefined {
   let file: number;
   try {
+    requireHarmless(path);
     file = openSync(path, "r");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;

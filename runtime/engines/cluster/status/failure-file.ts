@@ -61,10 +61,10 @@ export class FailureFile {
   async #write(text: string): Promise<void> {
     const draft = `${this.#path}.draft`;
     try {
-      await rm(this.#formerPath, { force: true });
-      if (text === NONE)
-        await Promise.all([draft, this.#path].map((path) => retryHeld(() => rm(path, { force: true }))));
-      else await writeFile(draft, text, { mode: 0o600 }).then(() => fileReplaced(draft, this.#path));
+      const remove = (path: string): Promise<void> => retryHeld(() => rm(path, { force: true }));
+      await Promise.all([this.#formerPath, draft].map(remove));
+      if (text === NONE) await remove(this.#path);
+      else await writeFile(draft, text, { flag: "wx", mode: 0o600 }).then(() => fileReplaced(draft, this.#path));
     } catch (error) {
       const says = `cannot update ${this.#path}, so \`ayes doctor\` may miss a failing node: ${messageOf(error)}`;
       this.#log?.({ level: "warn", event: "failures-not-saved", says });
