@@ -213,3 +213,51 @@ t.test("a journal that is missing, older or damaged is refused", async (t) => {
   t.throws(() => opened(damaged), { code: "damaged-store", message: /journal is damaged at byte 12288/ });
   storage.close();
 });
+
+/** Lets the owner write in the middle of the next read of a file with this size, as ext4 allows. */
+function tearNextRead(t: Test, size: number, at: number, write: () => void): void {
+  const { readFileSync: read } = fs;
+  const restore = () => {
+    fs.readFileSync = read;
+    syncBuiltinESMExports();
+  };
+  t.teardown(restore);
+  fs.readFileSync = ((file: string | number, encoding?: "utf8") => {
+    if ((typeof file === "number" ? fs.fstatSync(file) : fs.statSync(file)).size !== size) return read(file, encoding);
+    restore();
+    const bytesNow = () => {
+      if (typeof file === "string") return read(file);
+      const bytes = Buffer.alloc(size);
+      fs.readSync(file, bytes, 0, size, 0);
+      return bytes;
+    };
+    const before = bytesNow();
+    write();
+    const torn = Buffer.concat([before.subarray(0, at), bytesNow().subarray(at)]);
+    return encoding ? torn.toString() : torn;
+  }) as typeof read;
+  syncBuiltinESMExports();
+}
+
+const TEARS = {
+  "frames follow": [2 ** 20, 5 * 4096, false],
+  "the journal begins anew": [2 ** 20, 2 * 4096, true],
+  "the mark is rewritten": [266, 100, false],
+} as const;
+for (const [name, [size, at, settles]] of Object.entries(TEARS)) {
+  t.test(`a snapshot of a healthy store succeeds if ${name} during its read`, async (t) => {
+    const folder = join(temporaryFolder(t), "n1");
+    const storage = opened(folder);
+    const write = (key: Key) => storage.commit({ records: [], writes: [put(key, "1")] });
+    for (const key of KEYS.slice(0, 2)) write(key);
+    tearNextRead(t, size, at, () => {
+      if (settles) storage.settle();
+      for (const key of KEYS.slice(2)) write(key);
+    });
+    const snapshot = new Snapshot({ folder, identity: IDENTITY, sinceEpoch: 0 });
+    const keys = [...snapshot.data(({ message }) => t.fail(message))].map(({ key }) => key.toString());
+    t.same(keys.sort(), KEYS);
+    snapshot.close();
+    storage.close();
+  });
+}
