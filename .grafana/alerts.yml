@@ -33,6 +33,29 @@ groups:
           summary: "{{ $labels.node }} has failed and will not be restarted automatically."
           action: "Run `ayes status` for the cause. If the node's data is damaged, run `ayes repair {{ $labels.node }}`."
 
+      - alert: AyesScrubOverdue
+        expr: time() - ayes_node_scrub_timestamp_seconds > 2 * 86400
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "The daily scrub has not finished checking {{ $labels.node }}, so damage may go unnoticed."
+          action: "Search the log for the event scrub-failed. Run `ayes verify` to check the storage now."
+
+      - alert: AyesAutoRepaired
+        expr: increase(ayes_node_auto_repairs_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} had damaged storage, and was repaired automatically."
+          action: Check its disk. The event auto-repaired in the log names the damaged folder, which you can then delete.
+
+      - alert: AyesAutoRepairBlocked
+        expr: ayes_node_auto_repair_blocked == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.node }} is not repaired automatically ({{ $labels.reason }})."
+          action: "Run `ayes status` for the next step. The event auto-repair-blocked in the log explains the reason."
+
       - alert: AyesRestarts
         expr: increase(ayes_node_restarts_total[15m]) > 3
         labels: { severity: warning }

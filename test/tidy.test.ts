@@ -129,6 +129,7 @@ const entries = new Set([
   "test/full-disk/run.ts",
   "test/formats/make.ts",
   "test/golden/rewrite.ts",
+  "test/bench/auto-repair.ts",
   "test/bench/bench.ts",
   "test/bench/hangs.ts",
   "test/bench/recovery/run.ts",

@@ -57,7 +57,7 @@ function overview(program: Command): string {
   const first = rowsText(options.splice(0, FIRST_OPTIONS.length).map(({ flags, description }) => [flags, description]));
   const others = `  ${options.map(({ long }) => long).join(" ")}`;
   const commands = COMMON.flatMap((name) => program.commands.filter((one) => one.name() === name));
-  return page([head(program), [ALONE, first, others, groupText("Common commands:", commands), MORE].join("\n")]);
+  return page([[head(program), ALONE, first, others, groupText("Common commands:", commands), MORE].join("\n")]);
 }
 
 function optionsOf(program: Command): Option[] {

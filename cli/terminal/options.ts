@@ -42,6 +42,7 @@ export function clusterOptions(command: Command): Command {
       "restart a node that has not responded for this long, at least 2000 (default: never)",
       count,
     )
+    .option("--auto-repair", "replace the damaged storage of a replica with a copy from the other replicas")
     .option("--chaos", CHAOS);
   return withRegister(sized);
 }

@@ -259,6 +259,9 @@ export const LOST_DATA = ["no-store", "empty-store", "stale-store", "foreign-sto
 /** Errors of a node that no restart heals, and that say nothing of rights or versions. */
 export const DAMAGES: ReadonlySet<ErrorCode | undefined> = new Set([...LOST_DATA, "corrupt-log", "corrupt-data"]);
 
+/** The damages that a disk causes, as opposed to a folder that is missing, foreign or outdated. */
+export const DAMAGED_STORAGE: ReadonlySet<ErrorCode> = new Set(["damaged-store", "corrupt-log", "corrupt-data"]);
+
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === "string" && Object.hasOwn(ERRORS, code);
 }

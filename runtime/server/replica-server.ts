@@ -16,6 +16,7 @@ import { ContentPost } from "../engines/cluster/files/content-post.js";
 import { readEnrolment } from "../engines/cluster/machines/enrolment.js";
 import { isMember, UNCONFIRMED } from "../engines/cluster/machines/membership-proof.js";
 import { Post } from "../engines/cluster/machines/replica-host.js";
+import { Scrub } from "../engines/cluster/maintenance/background-scrub.js";
 import { fetchCopy, offerCopy } from "../engines/cluster/maintenance/copy-transfer.js";
 import { recordsOf } from "../engines/cluster/reads/inspection.js";
 import { viewOf } from "../engines/cluster/replica-engine.js";
@@ -87,6 +88,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
   const post: Post = new Post({
     ...{ id, folder, certificates: tls?.current, log, traces, offerCopy, fetchCopy },
     serveContents: (line) => contents.accept(line),
+    scrubbedAt: () => scrub.checkedAt(id),
     enrolled: (enrolment) => {
       spec = enrolment.spec;
       view = new ClusterStore(viewOf(post, enrolment, { folder, lives, traces, chaos, log }));
@@ -100,23 +102,28 @@ async function serve(options: Checked): Promise<RunningParticipant> {
       operator?.life(life);
     },
   });
+  const scrub: Scrub = new Scrub({ folder, supervisor: post.supervisor, examiners: post.examiners, log });
   const reason = () => `participant ${id} is waiting for its coordinator to connect`;
   const place = { ...endpointOf(listen), tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
-  const obstacle = async (): Promise<string | undefined> => {
-    const [own] = post.supervisor.children();
-    if (own?.state !== "up" || own.host?.control.isHungInFlush) return `the node of participant ${id} is not serving`;
-    return (await isMember(post.witnesses))
-      ? undefined
-      : `participant ${id} serves no linearizable reads: ${UNCONFIRMED}`;
-  };
+  const obstacle = () => obstacleAt(post, id);
   const entrance = await listenFirst({ ...place, onLine, obstacle }, folder, reason);
   post.begin();
+  scrub.begin();
   const close = async () => {
     operator?.close();
+    scrub.close();
     await post.close();
     traces.close();
     await entrance.close();
   };
   return { url: entrance.url, close };
+}
+
+async function obstacleAt(post: Post, id: string): Promise<string | undefined> {
+  const [own] = post.supervisor.children();
+  if (own?.state !== "up" || own.host?.control.isHungInFlush) return `the node of participant ${id} is not serving`;
+  return (await isMember(post.witnesses))
+    ? undefined
+    : `participant ${id} serves no linearizable reads: ${UNCONFIRMED}`;
 }

@@ -71,6 +71,11 @@ export type OpenOptions = {
    * gets at least five seconds, and a node that is reading rows gets 100 times as long. Default: none, so a node that hangs stays until `restart()`.
    */
   watchdogMs?: Millis | undefined;
+  /**
+   * Runs `repair()` for a replica with damaged storage, if all other replicas are up and agree. A replica is repaired at most once a
+   * day, and its damaged folder is kept. It cannot be combined with `participants`. Default: false.
+   */
+  autoRepair?: boolean | undefined;
   /** Allows fault injection: `crash()`, `pause()`, `cut()`, `delay()` and `step()`. Default: false. */
   chaos?: boolean | undefined;
   /**
@@ -138,6 +143,7 @@ export const OPEN_RULES: OptionRules<OpenOptions> = {
   register: "text",
   registerCa: "text",
   watchdogMs: "number",
+  autoRepair: "flag",
   chaos: "flag",
   detour: "text",
   aborts: "checked",

@@ -39,7 +39,8 @@ import { FileService } from "./files/file-service.js";
 import { FolderService } from "./folders/folder-service.js";
 import { TurnService } from "./key-queues/turn-service.js";
 import { mayBeOverruled, OutdatedCoordinator } from "./machines/outdated-coordinator.js";
-import { scheduleScrub } from "./maintenance/background-scrub.js";
+import { AutoRepair } from "./maintenance/auto-repair.js";
+import { Scrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { resumeInSync, stopInSync } from "./maintenance/last-in-sync.js";
 import { noteLocation, originalOf } from "./maintenance/location.js";
@@ -93,7 +94,8 @@ export class Assembly {
   readonly #expiryClock = new ExpiryClock();
   readonly #expirer: Expirer;
   readonly #examiners = new Examiners();
-  #scrubTimer: NodeJS.Timeout | undefined;
+  readonly #scrub: Scrub;
+  readonly #autoRepair: AutoRepair;
   readonly #barrier = new Barrier();
   readonly #claims: StoreClaims;
   readonly #stores: StoreReports;
@@ -150,8 +152,6 @@ export class Assembly {
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
     this.#watchdog = new Watchdog(supervisor, (host) => this.faults.isPaused(host));
-    const [{ phases }, { backlogs }] = [this.#commits.counter, this.router];
-    this.metrics = new Metrics(supervisor, this.tally, phases, this.#stores, this.#watchdog, backlogs);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
@@ -164,6 +164,9 @@ export class Assembly {
     const site = { parts, supervisor, examiners, barrier, files, doubt, epochs: this.#epochs, commits: this.#commits };
     const repairs = new RepairService({ ...site, tasks, ask, keepers: () => [validators, this.folders] });
     this.repairs = repairs;
+    this.#scrub = new Scrub({ folder, supervisor, examiners, log: options.log });
+    this.#autoRepair = new AutoRepair(parts, supervisor, repairs);
+    this.metrics = this.#metricsOf();
     const kept = { folder, shape, supervisor, examiners, tasks, repairs };
     this.backups = new BackupService({ ...kept, checkOpen, expiryClock: this.#expiryClock });
     this.nodes = new NodeService({ ...site, tasks, repairs, validators, stepping, checkOpen });
@@ -180,6 +183,12 @@ export class Assembly {
     return statusOf(this.supervisor.children(), this.#parts.shape, (host) => this.faults.isPaused(host), {
       isBrief: true,
     });
+  }
+
+  #metricsOf(): Metrics {
+    const background = { watchdog: this.#watchdog, scrub: this.#scrub, autoRepair: this.#autoRepair };
+    const [{ phases }, { backlogs }] = [this.#commits.counter, this.router];
+    return new Metrics(this.supervisor, this.tally, phases, this.#stores, { ...background, backlogs });
   }
 
   #transportOf({ shape, sockets, options: { detour } }: Parts): PortTransport | SocketTransport {
@@ -280,6 +289,7 @@ export class Assembly {
         this.tracing.live(life);
         this.monitor.life(life);
         this.#epochs.life(life);
+        this.#autoRepair.onLife(life.node);
       },
       report: (report, node) => {
         if (report.notice === "journal") this.tracing.hear(report.line);
@@ -365,13 +375,15 @@ export class Assembly {
       run: (transaction) => this.#whole.run(transaction),
     });
     this.monitor.begin();
-    this.#scrubTimer = scheduleScrub(this.supervisor, this.#examiners);
+    this.#scrub.begin();
+    this.#autoRepair.begin();
     await this.#expirer.begin();
   }
 
   /** Lets transactions end, answers all clients, and stops the nodes. */
   async close(): Promise<void> {
-    clearTimeout(this.#scrubTimer);
+    this.#scrub.close();
+    const repaired = this.#autoRepair.close();
     const done = handled(
       Promise.all([this.#examiners.close(), this.#expirer.close(), this.files.close(), this.folders.close()]),
     );
@@ -390,7 +402,7 @@ export class Assembly {
     if (this.#parts.shape.membership === "up-set") await stopInSync(this.supervisor, this.#epochs);
     else await this.supervisor.stop();
     this.tracing.close();
-    await Promise.all([done, monitored]);
+    await Promise.all([done, monitored, repaired]);
     this.#transport.close();
     for (const work of this.#parts.cleanUp.splice(0)) work();
   }

@@ -10,9 +10,11 @@ import { PHASES } from "../../nodes/instrumentation/phases.js";
 import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
 import type { Watchdog } from "../../nodes/supervisor/watchdog.js";
 import { STORE_METRICS } from "../../participants/recovery/metrics.js";
-import { StoreReports } from "../../participants/recovery/reports.js";
+import type { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
 import type { VoteCounter } from "./commit/vote-counter.js";
+import type { AutoRepair } from "./maintenance/auto-repair.js";
+import type { Scrub } from "./maintenance/background-scrub.js";
 import type { Backlogs } from "./routing/backlogs.js";
 
 export type ClusterSeen = {
@@ -58,7 +60,13 @@ export type NodeSeen = {
   measured: Measured | undefined;
   watchdogRestarts?: number | undefined;
   backlogBytes?: number | undefined;
+  scrubbedAt?: number | undefined;
+  autoRepairs?: number | undefined;
+  repairObstacle?: string | undefined;
 };
+
+/** The parts of this process that keep figures about the nodes. */
+type NodeSources = { watchdog: Watchdog; backlogs: Backlogs; scrub: Scrub; autoRepair: AutoRepair };
 
 const STATES: readonly NodeState[] = ["starting", "catching-up", "up", "silent", "down", "held", "gave-up", "stopped"];
 
@@ -84,6 +92,30 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
     help: "Times that the watchdog has ended a node because it did not respond, since the cluster was opened.",
     type: "counter",
     samples: (seen) => seen.map(({ node, watchdogRestarts: value = 0 }) => ({ labels: { node: node.id }, value })),
+  },
+  {
+    name: "ayes_node_scrub_timestamp_seconds",
+    help: "When the scrub last finished checking all of a node's storage, or 0 before its first pass.",
+    type: "gauge",
+    samples: (seen) =>
+      seen.flatMap(({ node, scrubbedAt: at }) =>
+        at === undefined ? [] : [{ labels: { node: node.id }, value: at / 1000 }],
+      ),
+  },
+  {
+    name: "ayes_node_auto_repairs_total",
+    help: "Automatic repairs of a replica since the cluster was opened.",
+    type: "counter",
+    samples: (seen) => seen.map(({ node, autoRepairs: value = 0 }) => ({ labels: { node: node.id }, value })),
+  },
+  {
+    name: "ayes_node_auto_repair_blocked",
+    help: "1 while a node that was given up is not repaired automatically, with the reason as a label.",
+    type: "gauge",
+    samples: (seen) =>
+      seen.flatMap(({ node, repairObstacle: reason }) =>
+        reason ? [{ labels: { node: node.id, reason }, value: 1 }] : [],
+      ),
   },
   {
     name: "ayes_node_backlog_bytes",
@@ -193,19 +225,16 @@ export class Metrics {
   readonly #reads = new Buckets();
   readonly #lateness = new EventLoopDelay();
   readonly #counted: VoteCounter["phases"];
-  readonly #watchdog: Watchdog | undefined;
-  readonly #backlogs: Backlogs | undefined;
+  readonly #sources: NodeSources;
 
   constructor(
     supervisor: Pick<Supervisor, "host">,
     tally: Tally,
     counted: VoteCounter["phases"],
-    stores = new StoreReports(),
-    watchdog?: Watchdog,
-    backlogs?: Backlogs,
+    stores: StoreReports,
+    sources: NodeSources,
   ) {
-    this.#backlogs = backlogs;
-    this.#watchdog = watchdog;
+    this.#sources = sources;
     this.#counted = counted;
     this.#stores = stores;
     this.#supervisor = supervisor;
@@ -248,9 +277,16 @@ export class Metrics {
   async #ask(node: NodeSeen["node"]): Promise<NodeSeen> {
     const host = node.details && this.#supervisor.host(node.id);
     const measured = await host?.control.call((control) => control.measured()).catch(() => undefined);
-    const watchdogRestarts = this.#watchdog?.restarts.get(node.id);
-    const backlogBytes = this.#backlogs?.bytes(node.id);
-    return { node, measured: measured && this.#withCounted(node.id, measured), watchdogRestarts, backlogBytes };
+    const { watchdog, backlogs, scrub, autoRepair } = this.#sources;
+    return {
+      node,
+      measured: measured && this.#withCounted(node.id, measured),
+      watchdogRestarts: watchdog.restarts.get(node.id),
+      backlogBytes: backlogs.bytes(node.id),
+      scrubbedAt: node.host === "machine" ? measured?.scrubbedAt : scrub.checkedAt(node.id),
+      autoRepairs: autoRepair.repaired.get(node.id),
+      repairObstacle: autoRepair.blocked.get(node.id),
+    };
   }
 
   /** VOTE1. Adds the transactions on which this program has counted the votes itself. */

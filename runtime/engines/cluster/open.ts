@@ -93,6 +93,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
 /** `ayes doctor` calls this too, so it must write nothing. */
 export function requireStartable(folder: string, shape: Shape, options: OpenOptions): void {
   requireCurrent(shape);
+  if (shape.machines) refuseAutoRepair(options);
   requireOwnStorage(folder, shape);
   checkRegister(folder, shape, options);
   requireRoomForUpgrade(storedSpecsOf(folder, shape).map((spec) => spec.folder));
@@ -102,8 +103,16 @@ export function requireStartable(folder: string, shape: Shape, options: OpenOpti
 export function checkSettings(options: OpenOptions): RegisterPlace | undefined {
   checkDetour(options);
   if (options.watchdogMs !== undefined) checkMs(options.watchdogMs, "watchdogMs", ANSWER_MS, 86_400_000);
+  if (options.participants) refuseAutoRepair(options);
   checkShapeOptions(options);
   return registerPlace(options);
+}
+
+function refuseAutoRepair({ autoRepair }: OpenOptions): void {
+  if (autoRepair !== true) return;
+  throw new AyesError("invalid", "`autoRepair` (--auto-repair) works only if the replicas run on this machine", {
+    next: "remove the option, and run `ayes repair NODE` when a participant is damaged",
+  });
 }
 
 function checkDetour({ detour, chaos, hosts }: OpenOptions): void {

@@ -17,6 +17,8 @@ export type Measured = {
   roomBytes: number;
   /** Only for a node that is a process of its own. */
   process?: { cpuSeconds: number; residentBytes: number };
+  /** Only from a participant, whose own machine scrubs it. See `Scrub.checkedAt`. */
+  scrubbedAt?: number;
 };
 
 /** Times of the recent flushes. */

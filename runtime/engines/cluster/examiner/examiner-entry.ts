@@ -1,6 +1,5 @@
 /** The process that examines one store, and copies it. A damaged page ends this process by a signal, and no other one. */
 
-import { constants, setPriority } from "node:os";
 import { setImmediate as breathe } from "node:timers/promises";
 import { Broken } from "../../../../actors/protocol.js";
 import type { Key, Position, TxnId } from "../../../../actors/transaction.js";
@@ -9,6 +8,7 @@ import { isFull } from "../../../../storage/lmdb/space.js";
 import { type Copied, type Copy, compactStore, copyStore, renewCopy } from "../../../../storage/maintenance/copy.js";
 import { type Examination, entriesIn, examine } from "../../../../storage/maintenance/examination.js";
 import { historyOf, latestOf, type Wanted } from "../../../../storage/maintenance/history.js";
+import { type ScrubCursor, scrubSlice } from "../../../../storage/maintenance/scrub-slice.js";
 import { type Memory, type RowPage, SettledSnapshot } from "../../../../storage/maintenance/settled-snapshot.js";
 import { Snapshot, type Target } from "../../../../storage/maintenance/snapshot.js";
 import { isOutOfSpace } from "../../../../storage/system.js";
@@ -20,7 +20,9 @@ import { type ContentExamination, examineContents, type Needed, neededBy } from 
 /** Orders: first `open`, then one after the other. All are carried out on one snapshot. */
 export type Order =
   | { open: Target }
-  | { examine: true; yields: boolean }
+  /** Needs no `open`, and holds its own snapshot only while it runs. */
+  | { scrub: Target; cursor: ScrubCursor | undefined; ms: number }
+  | { examine: true }
   | { entries: number[] }
   | { latest: Key[] }
   | { past: Wanted }
@@ -45,6 +47,7 @@ export type Order =
 
 export type Answers = {
   open: { size: number; clock: Position };
+  scrub: ScrubCursor | undefined;
   examine: Examination;
   entries: [Key, number][];
   latest: [Key, Position][];
@@ -89,6 +92,7 @@ async function obey(order: Order): Promise<unknown> {
     letGo();
     return examineContents(folder, needed, order.contents.promised, (bytes) => send({ progress: bytes }));
   }
+  if ("scrub" in order) return scrubSlice(order.scrub, order.cursor, order.ms);
   if (!snapshot) throw new Error("nothing is open");
   if ("copy" in order) return write(order.copy.folder, copyStore(snapshot, order.copy));
   if ("compact" in order) return write(order.compact, compactStore(snapshot, order.compact)).finally(letGo);
@@ -101,7 +105,6 @@ async function obey(order: Order): Promise<unknown> {
   if ("latest" in order) return run(latestOf(snapshot, order.latest));
   if ("past" in order) return packed(await run(historyOf(snapshot, order.past)));
   if ("entries" in order) return run(entriesIn(snapshot, order.entries));
-  if (order.yields) setPriority(constants.priority.PRIORITY_LOW);
   return run(examine(snapshot));
 }
 

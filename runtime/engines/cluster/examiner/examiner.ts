@@ -52,6 +52,7 @@ export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
   return {
     send: (order) => {
       if ("open" in order) folder = order.open.folder;
+      if ("scrub" in order) folder = order.scrub.folder;
       if (child.pid !== undefined) child.send(order);
     },
     close: (isIdle) => {
@@ -105,9 +106,12 @@ export class Examiner {
     return this.#ask({ open: target }) as Promise<Answers["open"]>;
   }
 
-  /** `yields`: leaves the processors to others. */
-  examine(onRows: (rows: number) => void = () => undefined, yields = false): Promise<Answers["examine"]> {
-    return this.#ask({ examine: true, yields }, onRows) as Promise<Answers["examine"]>;
+  scrub(target: Target, cursor: Answers["scrub"], ms: number): Promise<Answers["scrub"]> {
+    return this.#ask({ scrub: target, cursor, ms }) as Promise<Answers["scrub"]>;
+  }
+
+  examine(onRows: (rows: number) => void = () => undefined): Promise<Answers["examine"]> {
+    return this.#ask({ examine: true }, onRows) as Promise<Answers["examine"]>;
   }
 
   entries(parts: number[]): Promise<Answers["entries"]> {

@@ -38,6 +38,7 @@ type LinkOptions = {
   keep(enrolment: Enrolment): void;
   /** Replaces the node's storage with a copy from the participant that the enrolment names. */
   copy(enrolment: Enrolment): Promise<void>;
+  scrubbedAt(): number;
   log?: Log | undefined;
 };
 
@@ -172,10 +173,12 @@ export class CoordinatorLink {
 
   /** The coordinator must not stop the node, and knows only the nodes of its own machine. */
   #controlFor(line: Line): NodeControl {
-    const { node, journal, switchboard, keep } = this.#options;
+    const { node, journal, switchboard, keep, scrubbedAt } = this.#options;
     return relayedControl((question) => node.ask(question), line, {
       stop: () => line.end("the coordinator closed the connection"),
       listen: (filter) => journal.listen(filter),
+      measured: () =>
+        node.ask(async (own) => ({ ...(await own.call((it) => it.measured())), scrubbedAt: scrubbedAt() })),
       epochOf: (other) => switchboard.epochOf(other),
       noteTokens: (areRequired) => this.#noteTokens(areRequired),
       follow: async ({ replicas, ...roster }: Roster) => {

@@ -42,6 +42,8 @@ export type PostOptions = {
   fetchCopy(line: Line, folder: string): Promise<void>;
   /** Serves the contents of files to the coordinator. */
   serveContents(line: Line): Offer;
+  /** When the scrub last finished checking the node. */
+  scrubbedAt(): number;
   log?: Log | undefined;
 };
 

@@ -87,6 +87,14 @@ export function finishPlacements(folder: string, members: readonly NodeId[]): vo
   for (const node of members) tryOr(undefined, () => finishEntries(join(parent, node)));
 }
 
+/** Whether a repair has kept the old storage of a node since this time. A crash can leave an empty folder, which does not count. */
+export function wasRepairedSince(folder: string, since: number): boolean {
+  const [parent, prefix] = hasOwnDisk(folder) ? [folder, ""] : [dirname(folder), `${basename(folder)}.`];
+  const isRecent = (name: string): boolean =>
+    name.startsWith(`${prefix}damaged-`) && name >= prefix + stamped("damaged", since);
+  return readdirSync(parent).some((name) => isRecent(name) && existsSync(join(parent, name, IDENTITY_FILE)));
+}
+
 function exchangeFolder(folder: string, became: Became): string | undefined {
   const kept = existsSync(folder) ? `${folder}.${stamped(became)}` : undefined;
   removePath(folder + COMPLETE);
@@ -175,6 +183,6 @@ function isOpenContent(path: string): boolean {
   return !locked;
 }
 
-function stamped(became: Became): string {
-  return `${became}-${new Date().toISOString().replaceAll(/[-:.]/g, "")}`;
+function stamped(became: Became, at: number = Date.now()): string {
+  return `${became}-${new Date(at).toISOString().replaceAll(/[-:.]/g, "")}`;
 }

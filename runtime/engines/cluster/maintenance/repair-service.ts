@@ -117,6 +117,12 @@ export class RepairService {
     if (found.differences.length > 0 && !(canChoose && rightIn(found).length > 0)) throw disputeOf(found);
   }
 
+  /** Checks and compares the rows of these replicas. Transactions wait only if a difference has to be confirmed. */
+  async compareSources(replicas: readonly NodeId[]): Promise<Verification> {
+    const found = await this.#look(replicas, { task: { what: "verify", done: 0, of: 0 }, rowsOnly: true });
+    return found.differences.length > 0 ? this.#compare(replicas) : found;
+  }
+
   async #stopWrongReplicas(): Promise<void> {
     const { folder, shape, supervisor, log } = this.#options;
     for (const [node, reason] of noteComparison(folder, await this.#compare(shape.replicas))) {

@@ -1,10 +1,12 @@
 /** Reads without a message: from the data of a replica that runs in a thread of the same program. */
 
 import type { Page } from "../../../../actors/message.js";
+import { Broken } from "../../../../actors/protocol.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { StoreReader } from "../../../../storage/reader.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Snapshot } from "../../../api/reads.js";
+import { handled } from "../../../async/handled-promises.js";
 import { type ReadAnswer, readOf } from "../../../encoding/results.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { type CheckedSnapshot, questionOf, snapshotOf } from "../../../validation/reads.js";
@@ -52,7 +54,7 @@ export class DirectReads {
     ask: (question: ReadQuestion) => Promise<Snapshot>,
   ): Snapshot | Promise<Snapshot> {
     const question = questionOf(checked, { consistency: read, replica, deadlineMs });
-    const answer = this.#answer(question);
+    const answer = this.#answer(question, ask);
     if (!answer) return ask(question);
     const snapshot = snapshotOf(checked, answer, { read, cluster: this.#cluster, undecoded });
     const pause = this.#yielding.after(answer.values.length, answer.pages);
@@ -67,7 +69,7 @@ export class DirectReads {
    * Undefined when a replica has to be asked: it may have to wait, does not serve, or has to report what is wrong with
    * its data.
    */
-  #answer(question: ReadQuestion): ReadAnswer | undefined {
+  #answer(question: ReadQuestion, ask: (question: ReadQuestion) => Promise<Snapshot>): ReadAnswer | undefined {
     const view = question.replica === undefined ? this.#random() : this.#views.get(question.replica);
     if (!view) return undefined;
     try {
@@ -75,6 +77,9 @@ export class DirectReads {
       return seen && readOf(seen, view.node);
     } catch (error) {
       if (error instanceof AyesError) throw error;
+      // Any replica may answer the caller, but the damaged one has to find its damage too.
+      if (error instanceof Broken && question.replica === undefined)
+        void handled(ask({ ...question, replica: view.node }));
       return undefined;
     }
   }

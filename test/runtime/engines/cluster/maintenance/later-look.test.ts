@@ -1,42 +1,80 @@
-/** A row that a disk has lost, without a write, is noticed while its node serves. */
+/** The daily scrub finds a damaged row that nobody reads, continues after a restart, and reports its passes and its failures. */
 
+import { cpSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MessageChannel } from "node:worker_threads";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
-import { specsOf } from "../../../../../runtime/engines/cluster/data-folder/specs.js";
-import { Examiners } from "../../../../../runtime/engines/cluster/examiner/examiner.js";
-import { scheduleScrub } from "../../../../../runtime/engines/cluster/maintenance/background-scrub.js";
-import { startThread } from "../../../../../runtime/nodes/hosts/thread.js";
-import { Supervisor } from "../../../../../runtime/nodes/supervisor/supervisor.js";
-import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { LogEntry } from "../../../../../runtime/api/log.js";
+import { startParticipant } from "../../../../../runtime/server/replica-server.js";
 import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
-import { harm } from "../../../../storage/harm.js";
-import { t } from "../../../../tap.js";
+import { harmSilently } from "../../../../storage/harm.js";
+import { type Test, t } from "../../../../tap.js";
+import { readExposition, sumOf } from "../exposed.js";
 
-t.test("the node is given up, and the others serve on", async (t) => {
-  const data = temporaryFolder(t);
-  const cluster = await open({ data, replicas: 1 });
-  for (let key = 70; key < 90; key += 1) await cluster.put(`key-${key}`, key);
-  await cluster.close();
-  const folder = join(data, "nodes", "n1");
-  harm(folder);
-  // A disk changes no times.
-  vouchFor(folder, stamped(folder));
-  const specs = specsOf({ folder: data, shape: readShape(data, {}), sockets: "", epochs: {} });
-  const supervisor = new Supervisor({
-    start: startThread,
-    peer: () => undefined,
-    router: "gateway",
-    linkRouter: () => new MessageChannel().port1,
+const TWO_DAYS_AGO = Math.floor(Date.now() / 1000) - 2 * 86_400;
+
+const template = temporaryFolder(t);
+const first = await open({ data: template, replicas: 1 });
+for (let key = 70; key < 90; key += 1) await first.put(`key-${key}`, key);
+await first.close();
+
+async function opened(t: Test, prepare: (data: string) => void): Promise<[Cluster, LogEntry[], string]> {
+  const [data, log] = [temporaryFolder(t), [] as LogEntry[]];
+  cpSync(template, data, { recursive: true });
+  prepare(data);
+  const cluster = await open({ data, log: (entry) => log.push(entry) });
+  t.teardown(() => cluster.close());
+  return [cluster, log, data];
+}
+
+async function scrubbedAt(cluster: Cluster, node: string): Promise<number> {
+  return sumOf(readExposition(await cluster.metrics()), "ayes_node_scrub_timestamp_seconds", `node="${node}"`);
+}
+
+t.test("a damaged node is given up, and the others serve on", async (t) => {
+  const [cluster, log, data] = await opened(t, (data) => {
+    harmSilently(join(data, "nodes", "n1"));
+    utimesSync(join(data, "nodes"), TWO_DAYS_AGO, TWO_DAYS_AGO);
   });
-  const examiners = new Examiners();
-  await supervisor.start(specs);
-  t.teardown(() => Promise.all([examiners.close(), supervisor.stop()]));
-  t.equal(supervisor.child("n1").state, "up", "it was opened without a look");
-  scheduleScrub(supervisor, examiners, 1);
-  await until("the node is given up", () => supervisor.child("n1").state === "gave-up");
-  t.match(supervisor.child("n1"), { code: "corrupt-data", reason: /the value of a key is damaged/ });
-  t.equal(supervisor.child("c1").state, "up");
+  await until("n1 is given up", () => log.some(({ event }) => event === "node-damaged"));
+  t.match(
+    log.filter(({ event }) => /^scrub|damaged/.test(event)),
+    [
+      { event: "scrub-finding", node: "n1" },
+      { event: "node-damaged", node: "n1", code: "corrupt-data" },
+    ],
+  );
+  t.equal(nodeOf(await cluster.status(), "c1").state, "up");
+  t.equal(await scrubbedAt(cluster, "n1"), 0);
+  t.ok((await scrubbedAt(cluster, "c1")) > TWO_DAYS_AGO);
+  t.match(JSON.parse(readFileSync(join(data, "scrub"), "utf8")), { c1: { checkedAt: Number }, n1: undefined });
+});
+
+t.test("a pass continues where the last run has stopped, and a node that is not due is left alone", async (t) => {
+  const recent = Math.floor(Date.now() / 1000) - 3600;
+  const [cluster, log] = await opened(t, (data) => {
+    // A pass from the beginning would find this damage.
+    harmSilently(join(data, "nodes", "n1"));
+    const n1 = { checkedAt: TWO_DAYS_AGO * 1000, cursor: { table: 1, key: "", rows: 0, commit: 0 } };
+    writeFileSync(join(data, "scrub"), JSON.stringify({ c1: { checkedAt: recent * 1000 }, n1 }));
+    mkdirSync(join(data, "scrub.draft", "obstacle"), { recursive: true });
+  });
+  await until("the pass has ended", async () => (await scrubbedAt(cluster, "n1")) > recent);
+  t.equal(await scrubbedAt(cluster, "c1"), recent);
+  t.equal(nodeOf(await cluster.status(), "n1").restarts, 0);
+  const events = log.filter(({ event }) => event.startsWith("scrub")).map(({ event }) => event);
+  t.same([...new Set(events)], ["scrub-failed"], "progress that cannot be saved is logged");
+});
+
+t.test("a participant scrubs its own node, and its coordinator exports the time", async (t) => {
+  const data = temporaryFolder(t);
+  writeFileSync(join(data, "scrub"), JSON.stringify({ n1: { checkedAt: TWO_DAYS_AGO * 1000 } }));
+  const machine = await startParticipant({ id: "n1", listen: "127.0.0.1:0", data });
+  t.teardown(machine.close);
+  const cluster = await open({ temporary: true, participants: { n1: new URL(machine.url).host } });
+  t.teardown(() => cluster.close());
+  await until("the pass has ended", async () => (await scrubbedAt(cluster, "n1")) > TWO_DAYS_AGO);
+  t.equal(JSON.parse(readFileSync(join(data, "scrub"), "utf8")).n1.checkedAt / 1000, await scrubbedAt(cluster, "n1"));
 });
