@@ -59,7 +59,8 @@ async function isLeft(t: Test, { cluster, log }: Watched, node: string, reason: 
 
 const FINDERS: Record<string, (cluster: Cluster) => Promise<unknown>> = {
   "a read": (cluster) => cluster.get("key-77", { replica: "n2" }).catch(() => undefined),
-  "a vote": (cluster) => cluster.transact([{ op: "add", key: "key-77", delta: 0 }], { retry: false }),
+  "a vote": async (cluster) =>
+    (await cluster.transact([{ op: "add", key: "key-77", delta: 0 }], { retry: false })).outcome,
   "the scrub": async () => undefined,
 };
 const FOUND = Object.entries(FINDERS).flatMap(([finder, find]) =>
