@@ -14,6 +14,7 @@ import { fileOf } from "./environment.js";
 import { HEAD_BYTES, newestMeta, numberAt } from "./free-pages.js";
 import {
   APART,
+  APART_PAGE,
   BRANCH,
   byBytes,
   type Cell,
@@ -38,11 +39,11 @@ type Page = Place & { bytes: Buffer; count: number; height: number; children: Pa
 export class DataFile {
   readonly folder: string;
   readonly descriptor: number;
-  readonly #afterRead: (() => void) | undefined;
+  readonly #afterRead: ((bytes: Buffer) => void) | undefined;
   #pageSize: number | undefined;
 
   /** `afterRead` throws if the bytes that were just read may belong to a later commit. */
-  constructor(folder: string, afterRead?: () => void) {
+  constructor(folder: string, afterRead?: (bytes: Buffer) => void) {
     this.folder = folder;
     this.descriptor = openSync(fileOf(folder), "r");
     this.#afterRead = afterRead;
@@ -54,9 +55,10 @@ export class DataFile {
   }
 
   read(page: number, length: number): Buffer {
+    demand(page >= 0 && Number.isSafeInteger(page * this.pageSize), "the number of a page");
     const bytes = Buffer.allocUnsafeSlow(length);
     const read = readSync(this.descriptor, bytes, 0, length, page * this.pageSize);
-    this.#afterRead?.();
+    this.#afterRead?.(bytes);
     demand(read === length, "the end of the file");
     return bytes;
   }
@@ -116,11 +118,16 @@ export class TablePages {
 
   /** Yields the rows of a table whose keys are numbers. The caller checks their checksums, and that no number is missing. */
   *rowsFrom(start: number): Iterable<{ key: number; value: Buffer }> {
-    const probe: Probe = (cell) => numberOf(cell) - start;
+    for (const { cell, value } of this.cellsFrom((cell) => numberOf(cell) - start))
+      yield { key: numberOf(cell), value };
+  }
+
+  /** Yields the rows from a key on. The caller checks their checksums. */
+  *cellsFrom(start: Buffer | Probe): Iterable<{ cell: Cell; value: Buffer }> {
+    const probe = Buffer.isBuffer(start) ? probeFor(start) : start;
     const leaf = this.#leafOf(probe);
     if (!leaf) return;
-    for (const { cell } of this.#walk(leaf, firstFrom(leaf, probe), false))
-      yield { key: numberOf(cell), value: this.#valueOf(cell) };
+    for (const { cell } of this.#walk(leaf, firstFrom(leaf, probe), false)) yield { cell, value: this.#valueOf(cell) };
   }
 
   /** Checks the row at this index, or the nearest row of the next leaf if the index lies outside of this one. */
@@ -187,12 +194,16 @@ export class TablePages {
 
   #valueOf({ page, data, size, flags }: Cell): Buffer {
     if (flags !== APART) return page.subarray(data, data + size);
-    demand(HEAD_BYTES + size <= numberAt(page, data + 16) * this.#file.pageSize, "the length of a value");
-    return this.#file.read(numberAt(page, data), HEAD_BYTES + size).subarray(HEAD_BYTES);
+    const [first, count] = [numberAt(page, data), numberAt(page, data + 16)];
+    demand(HEAD_BYTES + size <= count * this.#file.pageSize, "the length of a value");
+    const bytes = this.#file.read(first, HEAD_BYTES + size);
+    checkHead(bytes, first, APART_PAGE);
+    demand(bytes.readUInt32LE(20) === count, "the length of a value");
+    return bytes.subarray(HEAD_BYTES);
   }
 }
 
-function probeFor(key: string): Probe {
+function probeFor(key: string | Buffer): Probe {
   const page = Buffer.from(key);
   const wanted: Cell = { page, node: 0, key: 0, data: page.length, size: 0, flags: 0 };
   return (cell) => byBytes(cell, wanted);

@@ -20,7 +20,7 @@ export type Cell = { page: Buffer } & Record<"node" | "key" | "data" | "size" | 
 type Bound = Cell | undefined;
 type Order = (left: Cell, right: Cell) => number;
 
-const TABLES = ["data", "log", "changes"];
+export const TABLES = ["data", "log", "changes"];
 const METAS = 2;
 /** Offsets in the first pages: how much of the address space the file takes, and the records of two trees. */
 const MAP_AT = 40;
@@ -60,11 +60,16 @@ export function checkTrees(folder: string): void {
     new Trees(file, meta).check();
   } catch (error) {
     if (error instanceof Broken) throw new Broken(error.code, `${folder}: ${error.message}`);
-    if (error instanceof RangeError) throw new Broken("damaged-store", `${folder}: ${error.message}`);
-    throw error;
+    throw asDamage(folder, error);
   } finally {
     closeSync(file);
   }
+}
+
+/** A failed check means damage. So does `EIO`, with which a bad sector or a file system with checksums answers a read. */
+export function asDamage(folder: string, error: unknown): unknown {
+  const isDamage = error instanceof RangeError || (error as NodeJS.ErrnoException).code === "EIO";
+  return isDamage ? new Broken("damaged-store", `${folder}: ${(error as Error).message}`) : error;
 }
 
 class Trees {

@@ -75,17 +75,20 @@ function flip(page: Buffer, at: number): void {
 
 const DAMAGES: Record<string, [RegExp, (pages: Pages) => void]> = {
   "a lost subtree": [/free space of a page/, ({ root, below }) => dropLast(below(root[1], false) as [Cell])],
-  "a branch key that is too high": [/order of the keys/, ({ root: [, cell] }) => cell?.page.write("l", cell.data - 1)],
+  "a branch key that is too high": [
+    /order of the keys|path to a key/,
+    ({ root: [, cell] }) => cell?.page.write("l", cell.data - 1),
+  ],
   "a branch key that is too low": [
-    /order of the keys/,
+    /order of the keys|path to a key/,
     ({ root: [, cell] }) =>
       cell?.page.write(keyOf(Number(cell.page.toString("latin1", cell.key, cell.key + 3)) - 1), cell.key),
   ],
   "a reference to another subtree": [
-    /order of the keys/,
+    /order of the keys|path to a key/,
     ({ root: [one, other] }) => other?.page.writeUInt32LE(childOf(one as Cell), other.node),
   ],
-  "a page of zeros": [/header of page/, ({ root, below }) => below(root[1], false)[0]?.page.fill(0)],
+  "a page of zeros": [/header of a page/, ({ root, below }) => below(root[1], false)[0]?.page.fill(0)],
   "a flipped bit in a large value": [
     /row of the data table/,
     ({ root, below, bytes, meta }) => {

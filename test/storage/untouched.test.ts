@@ -1,10 +1,11 @@
 /** A store whose file nobody else has written is opened without a look at its rows. Any other is looked at first. */
 
-import { readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import fs, { readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
-import { isUntouched } from "../../storage/lmdb/untouched.js";
+import { isUntouched, requestCheck } from "../../storage/lmdb/untouched.js";
 import type { Storage } from "../../storage/storage.js";
 import { put } from "../contract/records.js";
 import { type Test, t } from "../tap.js";
@@ -74,5 +75,21 @@ t.test("a file that is put in its place is looked at, and once that was right it
   t.notOk(isUntouched(folder));
   opened(folder).close();
   t.ok(isUntouched(folder));
+  t.end();
+});
+
+t.test("a sector that cannot be read is damage", (t) => {
+  const { folder, storage } = filled(t);
+  storage.close();
+  requestCheck(folder);
+  const { readSync } = fs;
+  fs.readSync = (...words: unknown[]) => {
+    if (!(Number(words[4]) >= 2 * 4096)) return Reflect.apply(readSync, fs, words);
+    throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
+  };
+  syncBuiltinESMExports();
+  t.throws(() => opened(folder), { code: "damaged-store", message: /EIO/ });
+  fs.readSync = readSync;
+  syncBuiltinESMExports();
   t.end();
 });

@@ -122,10 +122,11 @@ async function findFlaws(node: NodeId, parts: RepairParts): Promise<FlawedConten
   const { task, contentStatus } = parts;
   const examiner = parts.examiners.start();
   try {
-    const found = await examine(examiner, targetOf(parts.supervisor.child(node).spec));
+    const target = targetOf(parts.supervisor.child(node).spec);
+    const found = await examine(examiner, target);
     if (!found) return undefined;
     Object.assign(task, { done: 0, of: 0, unit: "bytes" });
-    const { flawed } = await checkContents(examiner, found.promised, { task, contentStatus });
+    const { flawed } = await checkContents(examiner, found.promised, { task, contentStatus }, target);
     if (flawed.length > 0) return flawed;
   } finally {
     examiner.close();

@@ -127,7 +127,7 @@ async function examineFiles(seen: readonly Seen[], { task, contentStatus }: Veri
       const { node, role, examiner, found } = one;
       if (role !== "replica" || found?.damages.length !== 0) return;
       const parts = { task, contentStatus: async (digest: Digest) => contentStatus?.(node, digest) };
-      one.contents = await checkContents(examiner, found.promised, parts);
+      one.contents = await checkContents(examiner, found.promised, parts, contentStatus && one.target);
     }),
   );
   await Promise.all(looks);
@@ -275,16 +275,17 @@ export function storeOf(spec: NodeSpec, replicas: readonly NodeId[]): Store {
   return { node: spec.self, role, target: targetOf(spec), isAway: spec.machine !== undefined };
 }
 
-/** Asks the node about a content; undefined when it does not run, and nothing changes. */
+/** Asks the node about a content; undefined when it does not run. */
 export type FindContentStatus = (digest: Digest) => Promise<ContentStatus | undefined>;
 
 const DIGEST = /^[0-9a-f]{64}$/;
 
-/** The examiner has the store open, and closes it. */
+/** The examiner has the store open, and closes it. `live` is that store, if its node may have run meanwhile. */
 export async function checkContents(
   examiner: Examiner,
   promised: Key[],
   { contentStatus, task }: { contentStatus: FindContentStatus; task: Task },
+  live?: Target,
 ): Promise<ContentExamination> {
   task.of += (await examiner.needed()).bytes;
   let before = 0;
@@ -292,15 +293,27 @@ export async function checkContents(
     task.done += bytes - before;
     before = bytes;
   });
+  let again: Promise<Set<Digest>> | undefined;
   const flawed = await those(found.flawed, async ({ content, flaw }) => {
     const now = await contentStatus(content.digest);
-    return !now || (now.needed && !(now.here && flaw.is === "missing"));
+    if (now) return now.needed && !(now.here && flaw.is === "missing");
+    // Before it went down, the node may have removed a content that a later commit no longer needs.
+    again ??= live && flawedNow(examiner, live);
+    return (await again)?.has(content.digest) ?? true;
   });
   const orphans = await those(found.orphans, async (name) => {
     const now = DIGEST.test(name) ? await contentStatus(name) : undefined;
     return !now?.needed && now?.here !== false;
   });
   return { ...found, flawed, orphans };
+}
+
+/** The contents that are missing or damaged in a new snapshot. */
+async function flawedNow(examiner: Examiner, target: Target): Promise<Set<Digest>> {
+  await examiner.open(target);
+  await examiner.needed();
+  const { flawed } = await examiner.contents([], () => undefined);
+  return new Set(flawed.map(({ content }) => content.digest));
 }
 
 /** One after the other: there are few. */

@@ -78,7 +78,7 @@ export class DirectReads {
     } catch (error) {
       if (error instanceof AyesError) throw error;
       // Any replica may answer the caller, but the damaged one has to find its damage too.
-      if (error instanceof Broken && question.replica === undefined)
+      if ((error instanceof Broken || error instanceof RangeError) && question.replica === undefined)
         void handled(ask({ ...question, replica: view.node }));
       return undefined;
     }

@@ -1,7 +1,12 @@
 /** Contents that replicas have lost or damaged: never given out, answered from another replica, brought back. */
 
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { Examiner } from "../../../../../runtime/engines/cluster/examiner/examiner.js";
+import { checkContents } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { readIdentity } from "../../../../../storage/guard.js";
+import { settled } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
 import {
@@ -116,4 +121,31 @@ t.test("a node that dies while it is mended leaves nothing behind, and is mended
   await cluster.restart("n2");
   t.ok(bytes.equals(await (await cluster.files.read("a", { replica: "n2" })).bytes()));
   await untilWhole(data, bytes);
+});
+
+t.test("a content that its replica has removed before going down is not reported as missing", async (t) => {
+  const { data, cluster } = await clusterOfFiles(t, { chaos: true });
+  const [replaced, lost] = [bytesOf(21), bytesOf(22)];
+  await cluster.files.write("replaced", replaced);
+  await cluster.files.write("lost", lost);
+  await settled(cluster);
+  const folder = join(data, "nodes", "n2");
+  const target = { folder, identity: readIdentity(folder), sinceEpoch: 0 };
+  await new Examiner().closeAfter(async (examiner) => {
+    await examiner.ready;
+    await examiner.open(target);
+    await cluster.files.write("replaced", "new");
+    await until("the old content is removed", async () => {
+      await cluster.put("flush", 1);
+      return !existsSync(contentPath(data, "n2", replaced));
+    });
+    await cluster.crash("n2", { restart: false });
+    rmSync(contentPath(data, "n2", lost));
+    const parts = { contentStatus: async () => undefined, task: { what: "verify" as const, done: 0, of: 0 } };
+    const { flawed } = await checkContents(examiner, [], parts, target);
+    t.same(
+      flawed.map(({ path }) => path),
+      ["lost"],
+    );
+  });
 });

@@ -145,7 +145,7 @@ t.test("replicas that disagree are not copied", async (t) => {
 t.test("a damaged source is not copied", async (t) => {
   const data = copyOf(t, two);
   harm(folderOf(data, "n2"));
-  harmSilently(folderOf(data, "n1"));
+  harmSilently(folderOf(data, "n1"), "key-77".length + 1);
   await isLeft(t, await opened(t, data), "n2", "no-source");
 });
 

@@ -14,6 +14,8 @@ import { type Test, t } from "../../../../tap.js";
 import { readExposition, sumOf } from "../exposed.js";
 
 const TWO_DAYS_AGO = Math.floor(Date.now() / 1000) - 2 * 86_400;
+/** A damaged key would be found at once, by the first scan of its page. */
+const IN_VALUE = "key-77".length + 1;
 
 const template = temporaryFolder(t);
 const first = await open({ data: template, replicas: 1 });
@@ -35,7 +37,7 @@ async function scrubbedAt(cluster: Cluster, node: string): Promise<number> {
 
 t.test("a damaged node is given up, and the others serve on", async (t) => {
   const [cluster, log, data] = await opened(t, (data) => {
-    harmSilently(join(data, "nodes", "n1"));
+    harmSilently(join(data, "nodes", "n1"), IN_VALUE);
     utimesSync(join(data, "nodes"), TWO_DAYS_AGO, TWO_DAYS_AGO);
   });
   await until("n1 is given up", () => log.some(({ event }) => event === "node-damaged"));
@@ -56,7 +58,7 @@ t.test("a pass continues where the last run has stopped, and a node that is not 
   const recent = Math.floor(Date.now() / 1000) - 3600;
   const [cluster, log] = await opened(t, (data) => {
     // A pass from the beginning would find this damage.
-    harmSilently(join(data, "nodes", "n1"));
+    harmSilently(join(data, "nodes", "n1"), IN_VALUE);
     const n1 = { checkedAt: TWO_DAYS_AGO * 1000, cursor: { table: 1, key: "", rows: 0, commit: 0 } };
     writeFileSync(join(data, "scrub"), JSON.stringify({ c1: { checkedAt: recent * 1000 }, n1 }));
     mkdirSync(join(data, "scrub.draft", "obstacle"), { recursive: true });
