@@ -68,7 +68,7 @@ export class Solitary {
     this.#core = new Node({ self, nodes, replicas: nodes, epoch, reach, settings, founders, validator, judge: CLIENT });
     for (const record of this.#storage.replay()) this.#core.replay(record);
     const journal = new Journal();
-    journal.listen(() => companion.turned());
+    journal.listen(({ isInterrupted }) => isInterrupted || companion.turned());
     this.#links = new TcpTransport(
       { cluster, self, epoch, ports, hosts, credentials, complain },
       (envelope) => this.#deliver(envelope),

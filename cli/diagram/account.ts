@@ -113,7 +113,7 @@ export function isCommittedByClient({ passages }: { passages: readonly Pick<Pass
 }
 
 function countedSpansOf({ points, passages }: Order): Costs["spans"] {
-  const [begins = 0, ends = 0] = [points[0]?.at, points.findLast(({ step }) => step)?.at];
+  const [begins = 0, ends = 0] = [points[0]?.at, lastNotified(points)?.at];
   const counted = passages.find(({ source, body }) => source === CLIENT && body.kind === "decide")?.leaves.at ?? ends;
   return [
     { name: "voting", ms: Math.max(0, counted - begins) },
@@ -132,20 +132,27 @@ function count(vote: "yes" | "no" | "read", source: NodeId, cast: Cast): void {
 /** Time for votes, for the decision, for the answer to the client, and for the end at all nodes. */
 function spansOf({ points, passages }: Order): Costs["spans"] {
   const turns = points.filter(({ step }) => step !== undefined);
-  const begins = turns[0];
-  const last = turns.at(-1);
-  if (!begins || !last) return [];
   const wrote = (kinds: readonly string[]) =>
     turns.find(({ step }) => step?.records.some(({ record }) => kinds.includes(record.kind)));
   const agreed = passages.find(({ body }) => body.kind === "precommit")?.leaves;
   const decided = wrote(["decided", "concluded"]);
-  const told = passages.find(({ body }) => body.kind === "outcome")?.leaves;
-  const allKnow = stillPrepared(turns.flatMap(({ step }) => step ?? [])).length === 0;
+  // A crash can lose a request, so a repetition may run it: as the commit itself, or in vain after the decision.
+  const requests = passages.filter(({ body }) => body.kind === "begin");
+  const runs = requests.filter(({ arrives }) => arrives?.step?.messages.some(({ body }) => body.kind === "prepare"));
+  const rerun = runs.find(({ leaves }) => decided && leaves.row > decided.row);
+  const own = turns.filter(({ row }) => !rerun || row < rerun.leaves.row);
+  const request = runs.findLast(({ leaves }) => decided && leaves.row < decided.row) ?? requests[0];
+  const number = request?.body.kind === "begin" && request.body.request;
+  const told = passages.find(({ body }) => body.kind === "outcome" && body.request === number)?.leaves;
+  const crashedWithVotes = passages.find(({ body, arrives }) => body.kind === "vote" && arrives?.step?.isInterrupted);
+  const [begins, last] = [request?.arrives ?? turns[0], lastNotified(own) ?? decided];
+  if (!begins) return [];
+  const allKnow = stillPrepared(own.flatMap(({ step }) => step ?? [])).length === 0;
   const afterFlush = (point: Point): Point => ({ ...point, at: point.at + flushOf(point) });
   // The reply to an abort waits for a later flush, whose time is not in the trace.
   const replied = told && (told !== decided || flushOf(told) > 0) ? afterFlush(told) : undefined;
   const named: [string, Point | undefined][] = [
-    ["voting", agreed ?? decided ?? told],
+    ["voting", crashedWithVotes?.arrives ?? agreed ?? decided ?? told],
     ["pre-committing", agreed && decided],
     ["replying to the client", decided && replied],
     ["notifying the participants", allKnow ? decided && last && afterFlush(last) : undefined],
@@ -157,6 +164,15 @@ function spansOf({ points, passages }: Order): Costs["spans"] {
     since = Math.max(since, until.at);
     return [{ name, ms }];
   });
+}
+
+/** The last turn in which a prepared node has learned the outcome, or in which the coordinator has got its last ACK. */
+function lastNotified(points: readonly Point[]): Point | undefined {
+  const first = (lane: string, kind: LogRecord["kind"]): Point | undefined =>
+    points.find((one) => one.lane === lane && one.step?.records.some(({ record }) => record.kind === kind));
+  return points.findLast(
+    (one) => one === first(one.lane, "ended") || (one === first(one.lane, "concluded") && first(one.lane, "prepared")),
+  );
 }
 
 /** Returns the nodes that are prepared after these steps and still wait for the outcome. */
@@ -205,7 +221,7 @@ function countedFormulaOf(n: number): Formula {
 /** Costs for n participants that write, of which `refusing` vote no, and a coordinator without data. */
 export function formulaOf(protocol: ProtocolName, n: number, refusing = 0): Formula {
   if (refusing > 0) {
-    const says = { messages: "2n + yes", forcedWrites: "yes" };
+    const says = { messages: "2n + yes votes", forcedWrites: "1 per yes vote" };
     return { messages: 2 * n + (n - refusing), forcedWrites: n - refusing, says };
   }
   if (protocol === "3pc") {

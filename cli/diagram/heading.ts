@@ -31,14 +31,16 @@ export function headOf({ txn, end, costs, source, isCut, trace }: Diagram, isPip
 const LEARNED_MOST = 6;
 
 /** Times of the phases, and what the signs of a drawing in text mean. */
-export function signsText({ costs: { spans }, source, waits, arrows }: Diagram): string[] {
+export function signsText({ costs: { spans }, source, waits, arrows, marks }: Diagram): string[] {
   if (source === "logs" || spans.length === 0) return [];
   const told = spans.map(({ name, ms }) => `${name} ${durationText(ms)}`);
   const blocked = waits.length > 0 ? "  █ blocked" : "";
   const open = arrows.some(({ part, isLost }) => part === "sent" && !isLost) ? "  … not received yet" : "";
+  const hasSurvivors = marks.some(({ note }) => note === "survivors");
   return [
     told.join(", "),
     "■ flushed to disk before sending  □ logged, not flushed",
+    ...(hasSurvivors ? ["survivors: the log record that lists the nodes which have not failed"] : []),
     `┃ keys locked${blocked}  ╎ down  ✗ not delivered${open}`,
   ];
 }

@@ -2,7 +2,7 @@
 
 import type { LockBar, WaitBar } from "./bars.js";
 import type { Arrow, Break, Diagram, Mark } from "./diagram.js";
-import { folded } from "./folding.js";
+import { outlined } from "./folding.js";
 import { headOf, signsText } from "./heading.js";
 import type { RowNumber } from "./rows.js";
 import { durationText } from "./spans.js";
@@ -20,7 +20,7 @@ type Line = { row: RowNumber; draw(canvas: string[], centre: Centre): void };
 
 /** Draws at most `columns` characters wide. Where lanes do not fit it is a list. */
 export function textOf(whole: Diagram, columns = 100, isPiped = false): string {
-  const diagram = inTextbookTerms(folded(whole));
+  const diagram = inTextbookTerms(outlined(whole));
   const column = Math.floor((columns - TIME_WIDTH) / Math.max(1, diagram.lanes.length));
   const needed = Math.max(COLUMN.least, ...diagram.arrows.map(({ note }) => note.length + AROUND_LABEL));
   const body = column < needed ? listed(diagram) : lanesText(diagram, Math.min(COLUMN.most, column), columns);

@@ -126,6 +126,7 @@ export class Loop {
   /** Ends the loop. With `flush`, lazy records become durable first. */
   halt(flush: boolean): void {
     if (flush && !this.#halted) this.#guard(() => this.#commit([]));
+    else if (this.#held && !this.#halted) this.#noteInterrupted(this.#held);
     this.#halted = true;
   }
 
@@ -205,10 +206,14 @@ export class Loop {
     return events;
   }
 
-  #conclude({ now, events, output, ...seen }: UndurableTurn): void {
+  #conclude(turn: UndurableTurn): void {
+    const { now, events, output, ...seen } = turn;
     const { faults, signals, contents } = this.#options;
     const strike = faults.strike(output);
-    if (strike?.moment === "before-commit") return this.#crash(strike.moment);
+    if (strike?.moment === "before-commit") {
+      this.#noteInterrupted(turn);
+      return this.#crash(strike.moment);
+    }
     const { flushes } = this.counts;
     signals?.before(output);
     contents?.before(output);
@@ -322,8 +327,14 @@ export class Loop {
     }
   }
 
+  /** Without this line, a trace would draw the messages that the turn has received as lost. */
+  #noteInterrupted({ now, events, validator, found }: UndurableTurn): void {
+    const whole = { writes: [], validator, found };
+    this.#note({ at: now, inputs: events, whole, flushed: false, isInterrupted: true }, { ...NOTHING, messages: [] });
+  }
+
   #note(
-    turn: { at: Millis; inputs: Event[]; whole: Whole; flushed: boolean },
+    turn: { at: Millis; inputs: Event[]; whole: Whole; flushed: boolean; isInterrupted?: true },
     { records, writes, messages }: Omit<TurnOutput, "isForced">,
   ): void {
     this.counts.turns += 1;

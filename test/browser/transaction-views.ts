@@ -37,7 +37,7 @@ export async function pictureHoldsTheJournal(t: Test, visit: Visit, stage: Stage
   t.same(await labels(".picture [data-record]"), records.sort());
   t.same(await visit.texts(".card dd b"), [costs.messages, costs.forcedWrites, costs.rounds.toAnswer].map(String));
   await visit.see(".card dt", "Flushed writes");
-  await visit.see(".card p", "In theory, n participants need 4n = 12 messages");
+  await visit.see(".card p", "In theory, it takes 12 messages (4n)");
   await visit.see("[data-outcome=committed]", "n1, n2 and n3 voted yes");
 }
 

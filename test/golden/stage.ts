@@ -300,7 +300,7 @@ export class Stage {
 
   #loop(self: NodeId, parts: Pick<LoopOptions, "core" | "storage" | "clock" | "faults" | "contents">): Loop {
     const journal = new Journal();
-    journal.listen((line) => this.#hear(line));
+    journal.listen((line) => line.isInterrupted || this.#hear(line));
     const transport = { send: (envelope: Envelope) => this.#post(envelope), close: () => undefined };
     const ends = (how: string) => {
       this.#lines.push(`${self} ${how}`);

@@ -206,8 +206,8 @@ function Cost({ costs, isCut }: CostProps) {
       </dl>
       {formula && (
         <p class="faint">
-          {`${disturbed ? "Without a crash" : "In theory"}, n participants need ${formula.says.messages} = ${formula.messages} messages `}
-          {`and ${formula.says.forcedWrites} = ${formula.forcedWrites} flushed writes.`}
+          {`${disturbed ? "Without a crash" : "In theory"}, it takes ${formula.messages} messages (${formula.says.messages}) `}
+          {`and ${formula.forcedWrites} flushed writes (${formula.says.forcedWrites}), where n is the number of participants.`}
         </p>
       )}
     </div>

@@ -298,9 +298,11 @@ export class SimulatedCluster {
   }
 
   #line(line: JournalLine): void {
+    this.seen?.lines.push(line);
+    // The checks judge only what a node has done.
+    if (line.isInterrupted) return;
     this.turns += 1;
     this.#watcher.line(line);
-    this.seen?.lines.push(line);
     const eventful = line.records.length + line.messages.length > 0;
     if (this.trace && (eventful || line.inputs.some(({ kind }) => kind === "message"))) this.note(journalText(line));
   }

@@ -21,6 +21,8 @@ export type JournalLine = {
   flushed: boolean;
   /** If it did: the milliseconds from `at` until the commit was on disk and the messages could leave. */
   flushedAfterMs?: Millis;
+  /** The node crashed before the commit of this turn. It had received the inputs, but it has recorded and sent nothing. */
+  isInterrupted?: true;
   /** For listeners that run turns again. */
   whole?: Whole;
 };

@@ -50,7 +50,6 @@ let writes = 0;
 /** Returns the scenario's section of the golden file. Throws if a caption keeps contradicting the logs. */
 export async function storyOf(cluster: Cluster, scenario: Scenario): Promise<string> {
   const { protocol, node, ...plan } = scenario;
-  // A crash before the first traced step leaves the previous write as the last one.
   await cluster.put("stock", 10, { protocol });
   await settled(cluster);
   // Without its coordinator, the client of a two-phase commit waits until its deadline, as at the prompt.

@@ -93,7 +93,7 @@ t.test("why it was aborted, and who won", async (t) => {
     sentence: /^Aborted: n2 voted no\.$/,
   });
   t.notOk(phases.some(({ lane, phase }) => lane === "n2" && phase === "prepared"));
-  t.equal(costs.formula?.says.messages, "2n + yes");
+  t.equal(costs.formula?.says.messages, "2n + yes votes");
   let [lost, won] = ["", ""];
   // Plain writes of one process wait for each other, so these ask for a single try.
   await until("one of two writes loses", async () => {

@@ -53,6 +53,7 @@ export class RecordedLife {
 
   /** Runs the next turn. */
   turn(line: JournalLine): Deviation | undefined {
+    if (line.isInterrupted) return undefined;
     const { found = {}, writes = [], validator = ALWAYS } = line.whole ?? {};
     this.#turn += 1;
     if (line.turn !== this.#turn) return { what: `turn ${this.#turn} is not in the recording`, cutShort: false };
