@@ -29,7 +29,7 @@ import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { checkDuration, type Task } from "../validation.js";
-import { alreadyCompleted, ENDED, HandlerEnded, NO_ID, UNFINISHED } from "./attempt-errors.js";
+import { alreadyCompleted, ENDED, HandlerEnded, NO_ID, NOT_AWAITED, notCommitted } from "./attempt-errors.js";
 import { attemptOf, type WorkerEvents } from "./events.js";
 import { HandlerScope } from "./handler-scope.js";
 import { ProgressWriter } from "./progress-writer.js";
@@ -199,8 +199,9 @@ export class RunningJob {
         this.#result = value;
         return this.#end(this.#completion(value));
       }
-      await Promise.allSettled(this.#transactions);
-      this.#end(this.isCompleted ? undefined : this.#failure(new Error(UNFINISHED), UNFINISHED));
+      const last = (await Promise.allSettled(this.#transactions)).at(-1);
+      const error = this.isCompleted ? undefined : notCommitted(last);
+      this.#end(error && this.#failure(error, error.message));
     } catch (error) {
       // Parallel steps get the chance to store their values.
       if (this.#steps) await this.#steps.end(messageOf(error));
@@ -340,6 +341,7 @@ export class RunningJob {
       // The lease may have ended with a parallel transaction, whose answer can arrive later.
       await Promise.allSettled(this.#committing);
       if (this.isCompleted) return { ...ended, why: { code: "declined", detail: alreadyCompleted(this.claimed) } };
+      if (this.#whyNotRunning() === NOT_AWAITED) return { ...ended, why: { ...ended.why, detail: NOT_AWAITED } };
       if (this.#settle && this.#transactions.length === 1) this.noteFenced();
       return ended;
     } finally {
@@ -357,13 +359,14 @@ export class RunningJob {
     const reason = this.#whyNotRunning();
     if (reason === undefined) return;
     if (this.isCompleted || this.#chosen) t.abort(reason);
-    abortForLostLease(t);
+    abortForLostLease(t, reason);
   }
 
   #whyNotRunning(): string | undefined {
     if (this.isCompleted) return alreadyCompleted(this.claimed);
     if (this.#chosen) return ENDED;
-    return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
+    if (this.#lease !== "held" || this.#abortReason) return LEASE_LOST;
+    return this.#settle ? undefined : NOT_AWAITED;
   }
 
   #completion(value: unknown): Ending {

@@ -1,7 +1,7 @@
 /** A failed attempt is recorded with its reason, whatever the handler throws, and it leaves the data of its job unchanged. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Store } from "../../../runtime/client.js";
+import type { Job, JobHandler, Store } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
@@ -49,6 +49,43 @@ const unawaitedPromises: Tried = async (t, [shop]) => {
   await worker.close();
   t.match(await takeWarning("of queue unawaited"), /job.transaction\(\) did not commit/);
   t.match(await takeWarning("the function backoffMs"), /default backoff applies: .*returned a promise/);
+};
+
+const abortedTransactions: Tried = async (t, [shop]) => {
+  await shop.put("stock/tea", "none");
+  const handlers: Record<string, [handler: JobHandler, reason: RegExp]> = {
+    returned: [(job) => job.transaction((t) => t.add("stock/tea", -1)), /did not commit: .*a number.*stock\/tea/],
+    declined: [(job) => void job.transaction((t) => t.abort("sold out")), /did not commit: sold out/],
+    caught: [
+      (job) => job.transaction(() => Promise.reject(new Error("no stock"))).catch(() => 0),
+      /did not commit: no stock/,
+    ],
+  };
+  for (const [name, [handler, reason]] of Object.entries(handlers)) {
+    const queue = shop.queue(name);
+    await queue.send(1, { id: "order" });
+    await queue.drain(handler, { maxAttempts: 1 });
+    t.match(await queue.get("order"), { state: "failed", error: reason }, name);
+  }
+};
+
+const callsAfterTheHandler: Tried = async (t, [shop]) => {
+  const queue = shop.queue("hasty");
+  const jobs: Job[] = [];
+  await queue.send(1);
+  await queue.drain((job) => void jobs.push(job));
+  const [job] = jobs as [Job];
+  const advice = /^the handler of this job had already ended.*`await` is probably missing/;
+  t.match(await job.transaction((t) => t.put("late", 1)), {
+    outcome: "aborted",
+    why: { code: "declined", detail: advice },
+  });
+  await t.rejects(
+    job.step("late", (t) => t.put("late", 1)),
+    { code: "declined", message: advice },
+  );
+  await t.rejects(job.sleep("nap", 1), { code: "declined", message: advice });
+  t.equal((await shop.get("late")).value, undefined);
 };
 
 const unchangedJobData: Tried = async (t, [shop]) => {
@@ -154,6 +191,10 @@ everywhere(t, "failed attempts", async (t, programs) => {
   await t.test("a stored error keeps the code of its cause and its status", (t) => storedCauses(t, programs));
   await t.test("any thrown value is recorded", (t) => anyThrownValue(t, programs));
   await t.test("promises that a handler does not await end no process", (t) => unawaitedPromises(t, programs));
+  await t.test("a failed job keeps the reason for which its transaction aborted", (t) =>
+    abortedTransactions(t, programs),
+  );
+  await t.test("a call after the end of the handler names the missing await", (t) => callsAfterTheHandler(t, programs));
   await t.test("each attempt gets the data that was sent", (t) => unchangedJobData(t, programs));
   await t.test("a transaction function cannot change its own reads", (t) => unchangedReads(t, programs));
 });

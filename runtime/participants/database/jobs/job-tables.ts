@@ -19,8 +19,8 @@ export function leaseLost(): AyesError {
   return new AyesError("declined", LEASE_LOST, because("lease-lost"));
 }
 
-export function abortForLostLease(t: { abort(detail: string, about: object): never }): never {
-  return t.abort(LEASE_LOST, because("lease-lost"));
+export function abortForLostLease(t: { abort(detail: string, about: object): never }, detail = LEASE_LOST): never {
+  return t.abort(detail, because("lease-lost"));
 }
 
 /** The tables of layout.ts. `place` is that of the key tables. */
