@@ -13,6 +13,7 @@ import { DirectReads } from "../engines/cluster/reads/direct-reads.js";
 import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharing.js";
 import { copying } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
+import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkSnapshot } from "../validation/reads.js";
 import { checkReadOptions } from "../validation/requests.js";
 import { ReadMethods } from "./read-methods.js";
@@ -92,5 +93,5 @@ export class AttachedCluster extends ReadMethods {
 
 /** Attaches a worker thread to a cluster, for reading. Pass the result of `share()`. Anything else throws `invalid`. */
 export function attach(shared: SharedCluster): AttachedCluster {
-  return facadeOf(new AttachedCluster(shared), {}, handled, copying());
+  return withCheckedCalls("app", facadeOf(new AttachedCluster(shared), {}, handled, copying()));
 }

@@ -32,6 +32,7 @@ import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { copying, copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
+import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkKey } from "../validation/keys.js";
 import { warnIfIgnored, warnOfOptions } from "../validation/options.js";
 import { checkScan, scanOf } from "../validation/reads.js";
@@ -79,10 +80,12 @@ export class Attempt implements Transaction {
     this.#look = look;
     this.#replica = replica;
     this.#expected = expected;
+    withCheckedCalls("t", this);
   }
 
   get files(): TransactionFiles {
-    this.#files ??= facadeOf(new AttemptFiles(this.#rows(), this.#stagings), {}, handled, copying({ write: [1] }));
+    const view = () => facadeOf(new AttemptFiles(this.#rows(), this.#stagings), {}, handled, copying({ write: [1] }));
+    this.#files ??= withCheckedCalls("t.files", view());
     return this.#files;
   }
 
@@ -144,7 +147,7 @@ export class Attempt implements Transaction {
     this.#requireOpen();
     const folder = this.#enlisted.folders.of(name);
     const calls = this.#calls;
-    return facadeOf<TransactionFolder>({
+    const view = facadeOf<TransactionFolder>({
       read: (path) => calls.track(folder.read(path)),
       stat: (path) => calls.track(folder.stat(path)),
       exists: (path) => calls.track(folder.exists(path)),
@@ -156,6 +159,7 @@ export class Attempt implements Transaction {
         ),
       delete: (path) => calls.write("t.folder().delete", folder.delete(path)),
     });
+    return withCheckedCalls("t.folder()", view);
   }
 
   join(name: string, options?: JoinOptions): Promise<never> {

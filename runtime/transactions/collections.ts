@@ -29,10 +29,12 @@ import { decodeValue, encodeValue } from "../encoding/values.js";
 import { copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
+import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkCollectionClear } from "../validation/deletions.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
+import { requireObject } from "../validation/transactions.js";
 import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
 import { numericSelection } from "./numeric-bounds.js";
 import { PendingCalls } from "./pending-calls.js";
@@ -156,7 +158,7 @@ class Layout<T, Input> {
     following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
   ): Promise<CollectionPage<T>> {
     warnOfOptions("collection.scan", query, COLLECTION_QUERY_RULES);
-    const { limit = DEFAULT_ENTRIES } = query;
+    const { limit = DEFAULT_ENTRIES } = query ?? requireObject(query, "the query");
     let range = this.range(query);
     let page = await scan(range);
     while (page.next && !page.entries.some(({ key }) => this.has(key))) {
@@ -288,7 +290,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return new DraftCollection(t, layout, calls, peek);
+    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls, peek));
   }
 
   key(id: CollectionId): Key {

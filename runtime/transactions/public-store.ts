@@ -18,6 +18,7 @@ import { isInside } from "../async/nesting.js";
 import { copying, copyOfArgument, type Uncopied } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf, propertyOf, tryOr } from "../support/thrown-values.js";
+import { withCheckedCalls } from "../validation/call-forms.js";
 import { ClusterStore } from "./cluster-store.js";
 import { Overlooked } from "./overlooked-aborts.js";
 import type { EngineStore } from "./store.js";
@@ -89,7 +90,7 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
   };
   const collection: Method = (name, schema) => {
     const made = store.collection(name as CollectionName, schema as Schema);
-    return viewOf(made, commits.of(made, OF_COLLECTION, `${name}.`), UNCOPIED.collection);
+    return viewOf("collection", made, commits.of(made, OF_COLLECTION, `${name}.`), UNCOPIED.collection);
   };
   const work: Method = (queue, handler, options) =>
     store.work(queue as string, publicHandler(handler, commits), options as WorkOptions);
@@ -100,7 +101,7 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
       work: (handler, options) => made.work(publicHandler(handler, commits), options as WorkOptions),
       drain: (handler, options) => made.drain(publicHandler(handler, commits), options as WorkOptions),
     };
-    return viewOf(made, wrappers, UNCOPIED.queue);
+    return viewOf("queue", made, wrappers, UNCOPIED.queue);
   };
   const uploads: Method = (name, storage, settings) => {
     const made = store.uploads(name as string, storage as UploadStorage, settings as object);
@@ -110,30 +111,30 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
         commits.watched("uploads.replace", made.replace(before as string, after as string, options as object)),
       delete: (key, options) => commits.watched("uploads.delete", made.delete(key as string, options as object)),
     };
-    return viewOf(made, wrappers, UNCOPIED.uploads);
+    return viewOf("uploads", made, wrappers, UNCOPIED.uploads);
   };
   const isCluster = store instanceof ClusterStore;
   const writes = isCluster ? commits.of(store, OF_CLUSTER) : commits.of(store, OF_STORE);
   const parts = {
-    ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, viewOf(store[name])]))),
-    doubt: viewOf(store.doubt),
-    files: viewOf(store.files, commits.of(store.files, OF_FILES, "files."), UNCOPIED.files),
-    folders: viewOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
+    ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, viewOf(name, store[name])]))),
+    doubt: viewOf("doubt", store.doubt),
+    files: viewOf("files", store.files, commits.of(store.files, OF_FILES, "files."), UNCOPIED.files),
+    folders: viewOf("folders", store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
   };
   const wrappers = { ...writes, work, queue, uploads, collection, close, [Symbol.asyncDispose]: close };
-  const view = Object.assign(viewOf(store, wrappers, UNCOPIED.store), parts);
+  const view = Object.assign(viewOf("app", store, wrappers, UNCOPIED.store), parts);
   stores.set(view, store);
   return view;
 }
 
-function viewOf<Part extends object>(part: Part, wrappers?: Methods, uncopied?: Uncopied): Part {
-  return facadeOf(part, wrappers, handedOut, copying(uncopied));
+function viewOf<Part extends object>(handle: string, part: Part, wrappers?: Methods, uncopied?: Uncopied): Part {
+  return withCheckedCalls(handle, facadeOf(part, wrappers, handedOut, copying(uncopied)));
 }
 
 /** Anything but a function is passed on, so that the worker refuses it. */
 function publicHandler(given: unknown, commits: Commits): JobHandler<unknown, unknown> {
   const handler = given as JobHandler<unknown, unknown>;
-  return typeof given === "function" ? (job) => handler(publicJob(job, commits)) : handler;
+  return typeof given === "function" ? (job) => handler(withCheckedCalls("job", publicJob(job, commits))) : handler;
 }
 
 function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, unknown> {

@@ -43,7 +43,7 @@ export abstract class ReadMethods {
   /** Iterates over all entries of a range, page by page. */
   scanAll<T = Value>(query?: ScanQuery, given: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
     warnIfIgnored("scanAll", given);
-    const { oneMoment, ...options } = given;
+    const { oneMoment, ...options } = given ?? {};
     const scan = oneMoment
       ? scanOfOneMoment((asked) => this.snapshot(asked, options))
       : (page?: ScanQuery) => this.scan(page, options);

@@ -189,13 +189,13 @@ export class EngineStore extends ReadMethods implements Store {
 
   put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
     warnIfIgnored("put", given);
-    const { ttlMs, ...options } = given;
+    const { ttlMs, ...options } = given ?? {};
     return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs }) }, options);
   }
 
   del(key: Key, given: DelOptions = {}): Promise<Result> {
     warnIfIgnored("del", given);
-    const { existed, ...options } = given;
+    const { existed, ...options } = given ?? {};
     return existed ? this.#delInOrder(key, options) : this.#write({ op: "del", key }, options);
   }
 
@@ -289,7 +289,7 @@ export class EngineStore extends ReadMethods implements Store {
 
   async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
     warnIfIgnored("put", given);
-    const { ttlMs, ...options } = given;
+    const { ttlMs, ...options } = given ?? {};
     const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
     try {
       requireFields(options, PUT_FIELDS, "the options");

@@ -59,7 +59,7 @@ export class ClusterFiles implements Files {
     let sent: Sent | undefined;
     try {
       const { path: checked, key } = rowKey(path);
-      const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options;
+      const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options ?? {};
       warnIfIgnored("files.write", options);
       requireFields(how, [...Object.keys(WRITE_FILE_RULES), ...OPTION_FIELDS], "the options");
       const operation = { op: "writeFile", path: checked, ...describedBy({ type, modifiedAt, mode }) } as const;
@@ -83,7 +83,7 @@ export class ClusterFiles implements Files {
 
   async read(path: string, given: ReadFileOptions = {}): Promise<FileReading> {
     warnIfIgnored("files.read", given);
-    const { range, ...options } = given;
+    const { range, ...options } = given ?? {};
     return readingOf(this.#ground.traffic, await this.#ground.traffic.openFile(rowKey(path).path, options), range);
   }
 
@@ -126,7 +126,7 @@ export class ClusterFiles implements Files {
     let staging: Promise<StagedContent> | undefined;
     try {
       warnOfOptions("files.stage", options, { ...WRITE_FILE_RULES, inline: "checked", signal: "checked" });
-      return await readUnlessAborted(options, (how = {}) => {
+      return await readUnlessAborted(options ?? {}, (how = {}) => {
         staging = stage(this.#ground.traffic, taken, how);
         return staging;
       });

@@ -61,7 +61,7 @@ export class AttemptFiles implements TransactionFiles {
     const taken = isStaged(source) ? copyOfArgument(source) : this.#stagings.sources.take(source, { path, isDeclared });
     warnOfOptions("t.files.write", options, WRITE_FILE_RULES);
     const { path: checked } = rowKey(path);
-    const description = describedBy(options);
+    const description = describedBy(options ?? {});
     const sending = isStaged(taken) ? taken : handled(this.#stagings.send(taken, { ...options }));
     await this.#changes.run([checked], async () => {
       this.#rows.write({ op: "writeFile", path: checked, content: await sending, ...description });
@@ -86,7 +86,7 @@ export class AttemptFiles implements TransactionFiles {
       .openFile(checked)
       .catch(ifGone)
       .catch((error: unknown) => downloadFailed(checked, error));
-    if (file?.version === version) return readingOf(traffic, file, options.range);
+    if (file?.version === version) return readingOf(traffic, file, options?.range);
     if (file) await traffic.closeFile(file.id);
     this.#rows.spoil(checked);
     throw new AyesError("check-failed", "the file has changed since it was read", { file: checked });

@@ -97,6 +97,78 @@ t.test("an ignored argument gets a warning", async (t) => {
   ]);
 });
 
+t.test("a surplus argument gets a warning with the form of the call", async (t) => {
+  warnings.length = 0;
+  const reports = app.queue("reports");
+  await app.schedule("nightly", "0 6 * * *", {}, { timeZone: "Asia/Tokyo" });
+  await sessions.get("ann/1", undefined, null, "linearizable");
+  await app.files.stat("note", {}, true);
+  await reports.get("monday", 5000);
+  await reports.send(1);
+  await reports.drain((job: Untyped) => job.progress(1, 10));
+  await app.transaction(async (t: Untyped) => {
+    await t.get("code", { read: "committed" });
+    t.collection("sessions").del("ann/1", { existed: true });
+    await t.files.exists("note", "other");
+  });
+  t.same(
+    warnings.map((says) =>
+      /^argument (\d) of this call is ignored, because its form is (.*)/.exec(says)?.slice(1).join(" "),
+    ),
+    [
+      "4 app.schedule(queue, pattern, options)",
+      "4 collection.get(id, options)",
+      "3 files.stat(path, options)",
+      "2 queue.get(id)",
+      "2 job.progress(value)",
+      "2 t.get(key)",
+      "2 t.collection().del(id)",
+      "2 t.files.exists(path)",
+    ],
+  );
+});
+
+t.test("a call that is passed to map or forEach gets no warning", async (t) => {
+  warnings.length = 0;
+  t.same(
+    IDS.map(sessions.key),
+    IDS.map((id) => `sessions/${id}`),
+  );
+  Array.from(IDS, sessions.key);
+  new Set(IDS).forEach(sessions.key);
+  new Map([["first", "ann/1"]]).forEach(sessions.key);
+  new Uint8Array(2).forEach(sessions.key);
+  await app.transaction((t: Untyped) => Promise.all([["a"], ["b"]].map(t.read)));
+  await app.outcome("none", undefined);
+  t.same(warnings, []);
+});
+
+t.test("a transaction function can destructure its argument", async (t) => {
+  await app.transaction(async ({ get, put, add, collection, files: { write } }: Untyped) => {
+    put("copy", (await get("other")).value);
+    add("copy", 1);
+    const { put: putSession } = collection("sessions");
+    putSession("dan/1", 4);
+    await write("copy", "text");
+  });
+  t.match(await app.read(["copy", "sessions/dan/1"]), [{ value: 3 }, { value: 4 }]);
+  await t.rejects(
+    app.transaction(({ abort }: Untyped) => abort("no")),
+    { code: "declined" },
+  );
+});
+
+t.test("null in place of the options causes no TypeError", async (t) => {
+  await app.put("plain", 1, null);
+  await app.del("plain", null);
+  await app.files.write("plain", "text", null);
+  await app.files.release(await app.files.stage("text", null));
+  t.equal(await (await app.files.read("plain", null)).text(), "text");
+  await app.scanAll({}, null).next();
+  await app.transaction(async (t: Untyped) => t.files.write("plain", await t.files.read("plain", null), null));
+  await t.rejects(sessions.scan(null), { code: "invalid" });
+});
+
 t.test("files.write names the option type, and takes the time of fs.stat", async (t) => {
   await t.rejects(app.files.write("a", "", { contentType: "text/plain" }), { code: "invalid", message: /\btype\b/ });
   const { mtimeMs, mtime } = statSync(new URL(import.meta.url));

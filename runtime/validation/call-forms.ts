@@ -1,0 +1,83 @@
+/** The parameters of the public calls. JavaScript ignores a surplus argument, so a call that gets one warns and shows its form. */
+
+import { reasonOf } from "../api/errors.js";
+import { warnOnce } from "../diagnostics/warnings.js";
+import { tryOr } from "../support/thrown-values.js";
+
+/** `close` is missing, because applications pass it as a listener. A call whose form is `name(…)` checks its arguments itself. */
+const FORMS: Readonly<Record<string, string>> = {
+  app: `get(key, options) read(keys, options) scan(query, options) scanAll(query, options) keys(query, options) count(prefix, options)
+    snapshot(query, options) put(key, value, options) del(key, options) clear(query, options) transact(operations, options)
+    transaction(work, options) update(key, change, options) outcome(txn) watch(options) changes(query) collection(name, schema)
+    queue(name, schema) send(queue, data, options) work(queue, handler, options) schedule(queue, pattern, options) metrics()
+    unschedule(queue, options) uploads(name, storage, options) dashboard(options) constraints() constrain(prefix, rules, options)
+    unconstrain(prefix, kinds, options) backup() compact(node) status(options) locks() log(node, limit) share() verify()
+    crash(node, plan) restart(node) pause(node) resume(node) cut(one, other, on) delay(one, other, delayMs) repair(node, options)
+    validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)
+    advance(ms)`,
+  collection: `key(id) get(id, options) put(id, value, options) update(id, change, options) del(id, options) clear(query, options)
+    scan(query, options) scanAll(query) watch(options)`,
+  queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
+    resume() isPaused() get(id) list(query) counts() result(id, options) retry(id, options) notify(id, name, value, options)
+    schedule(pattern, options) schedules() unschedule(options)`,
+  files: `write(path, source, options) read(path, options) stat(path, options) list(query, options) listAll(query, options)
+    delete(path, options) copy(source, target, options) rename(source, target, options) stage(source, options) release(content)`,
+  uploads: `write(keyOf, source, options) reserve(keyOf, options) keep(key, options) delete(key, options) discard(key) sweep()
+    replace(before, after, options)`,
+  folders: "attach(name, dir) detach(name) list() undo(name)",
+  doubt: "list() resolve(txn, order, options) forget(txn, options)",
+  nodes: "add(node, options) remove(node) replace(node, options)",
+  tracing: "trace(txn) traces(query) observe(listener) record(listener)",
+  job: `transaction(work, options) progress(value) retryAfter(delayMs) fail(reason) cancel(reason) step(name, work, options)
+    call(name, work, options) sleep(name, ms) waitFor(name, options) child(name, queue, data, options)`,
+  t: `get(key) read(keys) scan(query) scanAll(query) keys(query) put(key, value, options) del(key, options) clear(…) add(…)
+    collection(name, schema) folder(name) join(name, options) send(queue, data, options) cancel(queue, id) check(check)
+    notify(queue, id, name, value) abort(reason) afterCommit(work)`,
+  "t.collection()": "key(id) get(id) put(id, value, options) update(…) del(id) clear(…) scan(query) scanAll(query)",
+  "t.files": `write(path, source, options) read(path, options) stat(path) exists(path) list(query) delete(path) copy(source, target)
+    rename(source, target)`,
+  "t.folder()": "read(path) stat(path) exists(path) list(prefix) write(path, source) delete(path)",
+};
+
+type Form = { name: string; text: string; count: number; nextIndex: number };
+
+const parsed: Record<string, Form[]> = {};
+
+function formsOf(handle: string): Form[] {
+  return [...(FORMS[handle] ?? "").matchAll(/(\w+)\((.*?)\)/g)].map(([text, name = "", list = ""]) => {
+    const count = list === "…" ? Number.POSITIVE_INFINITY : (list.match(/\w+/g)?.length ?? 0);
+    return { name, text: `${handle}.${text}`, count, nextIndex: 0 };
+  });
+}
+
+/** Replaces the calls of a handle by functions that warn of surplus arguments. They are bound, so the handle can be destructured. */
+export function withCheckedCalls<Owner extends object>(handle: string, owner: Owner): Owner {
+  const calls = owner as Record<string, unknown>;
+  parsed[handle] ??= formsOf(handle);
+  for (const form of parsed[handle]) {
+    const call = calls[form.name];
+    if (typeof call !== "function") continue;
+    calls[form.name] = (...given: unknown[]): unknown => {
+      if (given.length > form.count) tryOr(undefined, () => warnOfSurplus(form, given));
+      return Reflect.apply(call, owner, given);
+    };
+  }
+  return owner;
+}
+
+function warnOfSurplus(form: Form, given: readonly unknown[]): void {
+  // Ayes itself passes a reason to `t.abort`.
+  const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
+  if (surplus < 0 || isIteration(form, given)) return;
+  warnOnce("AYES_OPTION", `argument ${surplus + 1} of this call is ignored, because its form is ${form.text}`);
+}
+
+/** `map` and `forEach` pass an element, its index and the collection. Iterators and `Array.from` pass only a rising index. */
+function isIteration(form: Form, given: readonly unknown[]): boolean {
+  const [index, last] = [given.at(-2), given.at(-1)];
+  if (given.length >= 3 && (last instanceof Map || last instanceof Set)) return last.has(index);
+  if (given.length >= 3 && typeof index === "number" && Object.is(Object(last)[index], given.at(-3))) return true;
+  if (given.length !== 2 || typeof last !== "number" || last > form.nextIndex) return false;
+  form.nextIndex = Math.max(form.nextIndex, last + 1);
+  return true;
+}
