@@ -94,11 +94,7 @@ export const ERRORS = {
   "job-cancelled": rule("the job was cancelled", "send a new job if the work is still needed"),
   "id-reused": misfit(409, "the id was already used for a different transaction", "use a new id"),
   repeated: unavailable(409, "an earlier attempt with this id did not commit", "try again with a new id"),
-  abandoned: unavailable(
-    409,
-    "the transaction timed out or was interrupted before it could commit",
-    "try again, with a new transaction id if you chose it yourself",
-  ),
+  abandoned: unavailable(409, "the transaction timed out or was interrupted before it could commit", "try again"),
   "disk-full": unavailable(
     503,
     "there is not enough free disk space",

@@ -207,8 +207,12 @@ function describeResult({ outcome, txn, why }: Uncommitted): string {
   const rest =
     outcome === "unknown"
       ? [`the outcome of ${subject} is unknown`, isUncertain ? adviceFor(why) : sentences(why.next ?? "", LOOK_UP)]
-      : [effect, isUncertain ? (why.next ?? "it is safe to try again") : adviceFor(why)];
+      : [effect, adviceAfterAbort(why)];
   return withStop(sentences(causeOf(why), ...rest));
+}
+
+export function adviceAfterAbort(why: Why): string | undefined {
+  return ERRORS[why.code].class === "unknown" ? (why.next ?? "it is safe to try again") : adviceFor(why);
 }
 
 /** Returns the advice to print after the cause. A detail that already says how to correct a request needs none. */

@@ -10,8 +10,8 @@
 
 import { createHash } from "node:crypto";
 import { fingerprint } from "../../actors/data/hash.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import type { OutcomeAnswer, Value } from "../api/operations.js";
+import { AyesError, adviceAfterAbort, asAyesError, sentences, type Why } from "../api/errors.js";
+import type { OutcomeAnswer, Result, Value } from "../api/operations.js";
 import { hiddenKey } from "../encoding/hidden-keys.js";
 import { withoutTags, withTags } from "../encoding/payloads.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
@@ -28,6 +28,23 @@ export const FROM_HEADER = Symbol("Idempotency-Key");
 
 export function isFromHeader(options: unknown): boolean {
   return FROM_HEADER in Object(options);
+}
+
+/** Marks the options of a write whose `id` Ayes may have generated, so that its caller needs no advice about that id. */
+export const GENERATED_ID = Symbol("generated id");
+
+/** A cluster and etcd answer every repetition of an aborted id with that abort, also when its cause has passed. */
+export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer): Answer {
+  if (result.outcome !== "aborted" || ["id-reused", "repeated"].includes(result.why.code)) return result;
+  const usual = (adviceAfterAbort(result.why) ?? "").replace(/^(it is safe to )?try again$/, "");
+  const next = sentences(usual, "a repeated id only returns its earlier outcome, so retry with a new id");
+  return { ...result, why: { ...inPastTense(result.why), next } };
+}
+
+/** The log keeps the reason for an abort, and the node that it names may be running again. */
+export function inPastTense(why: Why): Why {
+  const { code, detail } = why;
+  return code === "unavailable" && detail ? { ...why, detail: detail.replace(" is down", " was down") } : why;
 }
 
 /** The record of a transaction function. */

@@ -12,6 +12,7 @@ import { none, type RemoteFlags, remote } from "../../terminal/options.js";
 import { isFile, isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showBar } from "../../terminal/progress.js";
+import { onStopSignal } from "../../terminal/signals.js";
 import type { Target } from "./importer.js";
 
 const TYPES_HELP = `
@@ -87,7 +88,11 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
   const importer = new Importer(cluster, skip);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });
   const hide = quiet ? () => undefined : showBar(isPipe(file) ? "{keys}" : "{bar} {percentage} %  {keys}", look);
-  const found = await importer.run(objects).finally(hide);
+  const forget = onStopSignal((code) => {
+    hide();
+    process.stderr.write(`the import was interrupted. ${importer.progress(true)}\n`, () => process.exit(code));
+  });
+  const found = await importer.run(objects).finally(hide).finally(forget);
   const { keys, files, constraints, expired } = found;
   const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
   const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;

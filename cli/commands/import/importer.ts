@@ -8,8 +8,9 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, explain, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { FileSource, WriteFileOptions } from "../../../runtime/api/files.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
-import type { Operation, Result } from "../../../runtime/api/operations.js";
+import type { Operation, Result, TransactOptions } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
+import { GENERATED_ID } from "../../../runtime/engines/idempotency.js";
 import { retryBackoffMs } from "../../../runtime/engines/retries.js";
 import { pauseKey } from "../../../runtime/jobs/keys/layout.js";
 import { importRuleFor, pausedText } from "../../../runtime/uploads/copies.js";
@@ -78,22 +79,22 @@ export class Importer {
       await this.#flush();
       if (!this.#isWhole) throw new Problem("the export is truncated: its final line is missing");
     } catch (error) {
-      if (error instanceof Problem) throw new Problem(sentences(error.message, this.#progress()));
+      if (error instanceof Problem) throw new Problem(sentences(error.message, this.progress()));
       if (!(error instanceof AyesError)) throw error;
       const { code, detail = error.message, ...about } = error.why;
-      throw new AyesError(code, sentences(detail, this.#progress()), about);
+      throw new AyesError(code, sentences(detail, this.progress()), about);
     }
     return { ...this.imported, lines: this.#number };
   }
 
-  /** Describes what is in the cluster after a mistake, and how to go on. */
-  #progress(): string {
+  /** Describes what is in the cluster after a mistake or an interruption, and how to go on. */
+  progress(isUnknown: boolean = this.#isUnknown): string {
     const { keys, files, constraints } = this.imported;
     const isNew = keys + files + constraints > 0;
     const all = isNew ? `Imported ${counted(keys, "key")} and ${counted(files, "file")}. ` : "";
     if (this.#done > 0)
       return `${all}Everything up to line ${this.#done} is imported. Resume with --skip ${this.#done}`;
-    return isNew || this.#isUnknown ? `${all}It is safe to run the whole import again` : "Nothing was imported";
+    return isNew || isUnknown ? `${all}It is safe to run the whole import again` : "Nothing was imported";
   }
 
   async #take(found: FoundObject, objects: AsyncIterator<FoundObject>): Promise<void> {
@@ -127,7 +128,7 @@ export class Importer {
     if (rule === "skip") return;
     if (rule && !this.paused.has(rule.pauses)) {
       const pause: Operation = { op: "put", key: pauseKey(rule.pauses), value: Date.now() };
-      await this.#commit((id) => this.#cluster.transact([pause], { id, deadlineMs: PATIENCE_MS }));
+      await this.#commit((how) => this.#cluster.transact([pause], how));
       this.paused.set(rule.pauses, `the input has deletions of uploads, so ${pausedText(rule.pauses)}`);
     }
     const subject = "path" in operation ? `file ${operation.path}` : JSON.stringify(operation.key);
@@ -153,7 +154,7 @@ export class Importer {
   async #flush(upTo = this.#number): Promise<void> {
     const operations = this.#batch;
     if (operations.length > 0) {
-      await this.#commit((id) => this.#cluster.transact(operations, { id, deadlineMs: PATIENCE_MS }));
+      await this.#commit((how) => this.#cluster.transact(operations, how));
       const files = operations.filter((operation) => "path" in operation).length;
       this.imported.files += files;
       this.imported.keys += operations.length - files;
@@ -194,16 +195,16 @@ export class Importer {
       throw new AyesError(code, `line ${this.#number}, ${JSON.stringify(file.path)}: ${detail}`, about);
     });
     const operation: Operation = { op: "writeFile", content, ...file };
-    await this.#commit((id) => this.#cluster.transact([operation], { id, deadlineMs: PATIENCE_MS }));
+    await this.#commit((how) => this.#cluster.transact([operation], how));
     await this.#cluster.files.release(content);
     this.imported.files += 1;
   }
 
   /** Asks again under the same id after a lost answer, and tries again after a conflict. */
-  async #commit(run: (id: string) => Promise<Result>): Promise<void> {
+  async #commit(run: (how: TransactOptions) => Promise<Result>): Promise<void> {
     let id = newId();
     for (const [end, tries] = [performance.now() + PATIENCE_MS, { count: 0 }]; ; tries.count += 1) {
-      const result = await run(id);
+      const result = await run({ id, deadlineMs: PATIENCE_MS, ...{ [GENERATED_ID]: true } });
       this.#isUnknown = result.outcome === "unknown";
       if (result.outcome === "committed") return;
       const { why, outcome } = result;

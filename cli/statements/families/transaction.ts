@@ -5,6 +5,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
+import { withIdAdvice } from "../../../runtime/engines/idempotency.js";
 import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -176,7 +177,7 @@ export const TRANSACTION = {
     },
     outcome: {
       text: (view, { answer, prepared }) =>
-        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, answer),
+        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer)),
       json: ({ answer }) => [answer],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },
@@ -251,7 +252,7 @@ function reasonText(view: View, { outcome, txn }: Ending | OutcomeAnswer, why: W
   if (outcome !== "aborted" || code === "declined") return explain(why);
   const subject = JSON.stringify(why.key ?? why.file);
   if (code === "conflict" && subject && winner && !detail)
-    return `${subject} was locked by transaction ${winner}. Nothing was written. Try again.`;
+    return `${sentences(`${subject} was locked by transaction ${winner}`, "nothing was written", nextAfter(why))}.`;
   if (code === "vetoed" && node && detail) return vetoText(why, subject);
   return AyesError.ofResult({ outcome, why, ...(txn !== undefined && { txn }) }).message;
 }
@@ -261,7 +262,7 @@ function vetoText(why: Why, subject: string | undefined): string {
   const refusal = subject ? `its validator refused ${subject} (${reason})` : reason;
   const cause = refusal?.endsWith(`${why.node} voted no`) ? refusal : `${why.node} voted no: ${refusal}`;
   // The usual advice is to change the data or the validator, which the cause implies.
-  const advice = nextAfter(why) === ERRORS.vetoed.next ? undefined : nextAfter(why);
+  const advice = nextAfter(why).replace(ERRORS.vetoed.next, "").replace(/^\. /, "");
   return `${sentences(cause, "nothing was written", advice)}.`;
 }
 
@@ -309,7 +310,7 @@ function endingText(
     ...(repeated?.armed ?? []).map((id) => `${id} is still set to crash. To cancel, run: ${view.prefix}restart ${id}`),
     changedBy === undefined
       ? why && reasonText(view, answer, why)
-      : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again to retry.`,
+      : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again${why?.next ? " with a new id" : ""} to retry.`,
     ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),
     ...(account && view.terminal ? accountLines(account, answer as Ending) : []),
   ].flatMap((line) => (line ? [`  ${line}`] : []));

@@ -13,6 +13,7 @@ import { newProgram } from "../../encoding/ids.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
 import { ArrivingSends } from "../../engines/first-sends.js";
+import { GENERATED_ID } from "../../engines/idempotency.js";
 import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
@@ -212,7 +213,7 @@ export class ServedLink {
     return this.#sends.receive(typeof options.id === "string" ? options.id : "", (isFirst) => {
       // The client takes a refusal of a new id for an abort. That would be wrong if the server had sent the id before.
       if (isFirst) options.retry = false;
-      return this.#parts.cluster.transact(operations, options);
+      return this.#parts.cluster.transact(operations, Object.assign(options, { [GENERATED_ID]: true }));
     });
   }
 

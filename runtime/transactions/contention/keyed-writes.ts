@@ -11,7 +11,7 @@ import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from ".
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { Engine } from "../../engines/engine.js";
-import { idReused, RETENTION_MS, sqlRecord } from "../../engines/idempotency.js";
+import { idReused, inPastTense, RETENTION_MS, sqlRecord } from "../../engines/idempotency.js";
 import { Bounded } from "../../support/bounded-map.js";
 import { SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { ULID } from "../../validation/names.js";
@@ -63,7 +63,8 @@ export class KeyedWrites {
     const { unknown } = this.#aborted.get(txn) ?? {};
     const wasOpen = isRunning() || (unknown && (await this.#engine.outcome(unknown)).outcome === "undecided");
     const answer = await this.#engine.outcome(txn);
-    return answer.outcome !== "committed" && (wasOpen || isRunning()) ? { outcome: "undecided", txn } : answer;
+    if (answer.outcome !== "committed" && (wasOpen || isRunning())) return { outcome: "undecided", txn };
+    return answer.outcome === "aborted" ? { ...answer, why: inPastTense(answer.why) } : answer;
   }
 
   async #run(write: Write): Promise<Result> {

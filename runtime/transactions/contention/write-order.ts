@@ -16,7 +16,7 @@ import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
-import { isFromHeader } from "../../engines/idempotency.js";
+import { GENERATED_ID, isFromHeader, withIdAdvice } from "../../engines/idempotency.js";
 import { retryBackoffMs } from "../../engines/retries.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
@@ -64,10 +64,15 @@ export class WriteOrder {
   /** `ownChecks` are added by a call such as `files.delete`. They do not make the write conditional. */
   transact(given: readonly Operation[], how?: TransactOptions, ownChecks: readonly Check[] = []): Promise<Result> {
     noteOuterWrite(() => subjectsOf(given));
-    if (!this.#keyed || !how || !isFromHeader(how)) return this.#transact(given, how, ownChecks);
+    if (!this.#keyed || !how || !isFromHeader(how)) return this.#advised(this.#transact(given, how, ownChecks), how);
     return this.#keyed.run(given, how, (operations, options, checks) =>
       this.#transact(operations, options, [...ownChecks, ...checks]),
     );
+  }
+
+  #advised(running: Promise<Result>, how: TransactOptions | undefined): Promise<Result> {
+    const isChosen = how?.id !== undefined && !isFromHeader(how) && !(GENERATED_ID in how);
+    return isChosen && !this.#engine.capabilities.forgetsAborts ? running.then(withIdAdvice) : running;
   }
 
   #transact(
@@ -113,7 +118,7 @@ export class WriteOrder {
     };
     if (this.#orders(options)) return this.#inOrderLater(key, options, start, () => prepared.resolve(undefined));
     const operation = await start();
-    return operation ? this.#engine.transact([operation], options) : cancelled(options);
+    return operation ? this.#advised(this.#engine.transact([operation], options), given) : cancelled(options);
   }
 
   /** Waits for the earlier writes to a range. Resolves with the reason if they do not end in time. Returns undefined if there are none. */
