@@ -130,9 +130,13 @@ function groupCommands(program: Command): void {
 /** Runs one command and resolves with its exit code: a failure is printed, never as a stack trace. */
 export async function runCommand(words: readonly string[]): Promise<number> {
   let code: number = EXIT.done;
+  let command = "";
   try {
     const program = createProgram((result) => {
       code = result;
+    });
+    program.hook("preAction", (_, acting) => {
+      command = acting.name();
     });
     await program.parseAsync(withUrlOption(program, words), { from: "user" });
     return code;
@@ -142,6 +146,6 @@ export async function runCommand(words: readonly string[]): Promise<number> {
     if (process.env.AYES_DEBUG) throw error;
     const failure = failureOf(error);
     new Printer(viewOf(process.stderr, { json: words.includes("--json") }, "ayes ")).fail(failure);
-    return exitCodeOf(failure);
+    return exitCodeOf(failure, command);
   }
 }

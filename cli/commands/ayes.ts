@@ -8,11 +8,12 @@ import { embedded } from "../statements/link.js";
 import { ReplayNotices } from "../statements/replay-notices.js";
 import type { Command } from "../terminal/command.js";
 import { isInteractive } from "../terminal/confirm.js";
-import { type OpenOptions, open, urlOf } from "../terminal/engine.js";
+import { type OpenOptions, open, printWarning, urlOf } from "../terminal/engine.js";
 import { refuseIgnoredOptions } from "../terminal/leading-options.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
+import { clientSetting } from "../terminal/settings-file.js";
 import { runTexts } from "./exec.js";
 import { firstCrash, nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
@@ -36,7 +37,7 @@ export function addAyes(program: Command): void {
     .hook("preAction", (_, acting) => refuseIgnoredOptions(program, acting as Command))
     .runs((words: string[], flags: AyesFlags) => {
       const [first] = words;
-      if (first === undefined) return openAndPrompt(flags);
+      if (first === undefined) return openAndPrompt(flags, program.getOptionValueSource("data") === "cli");
       if (!CALL.test(first)) refuseUnknown(program, words);
       // A statement goes to a running cluster, as with `ayes exec`, so options for opening a cluster would be ignored.
       refuseIgnoredOptions(program, program.commands.find((command) => command.name() === "exec") as Command);
@@ -46,7 +47,7 @@ export function addAyes(program: Command): void {
   configurable(program, upIn(program));
 }
 
-async function openAndPrompt(flags: AyesFlags): Promise<number> {
+async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise<number> {
   const { prompt, runScript } = await import("./prompt.js");
   const isScript = !isInteractive() || flags.execute !== undefined || flags.file !== undefined;
   const logger = await logTo(process.stderr, flags, "error");
@@ -56,6 +57,9 @@ async function openAndPrompt(flags: AyesFlags): Promise<number> {
     notices?.add(entry);
   };
   const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
+  const url = isScript && !hasNamedFolder ? clientSetting("url") : undefined;
+  const local = `these statements run on the local cluster in ${flags.data ?? "ayes-data"}`;
+  if (url) printWarning(`${local}, not at the URL from ${url.place}. To run them at that URL, use \`ayes exec\``);
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {

@@ -44,7 +44,7 @@ type AnyReply =
   | { kind: "value"; value: Value | undefined; facts: object }
   /** A change of the session alone. */
   | { kind: "note"; text: string; facts: object }
-  | { kind: "failed"; error: Failure };
+  | { kind: "failed"; error: Failure; command?: string };
 
 const OUTPUTS: Outputs<Reply> = {
   ...READS.outputs,
@@ -69,7 +69,7 @@ const OUTPUTS: Outputs<Reply> = {
   failed: {
     text: (view, { error }) => ({ remark: failureText(view, error) }),
     json: ({ error }) => [failureFacts(error)],
-    exit: ({ error }) => exitCodeOf(error),
+    exit: ({ error, command }) => exitCodeOf(error, command),
   },
 };
 

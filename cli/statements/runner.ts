@@ -257,7 +257,7 @@ export class Runner {
 
   #failed(error: Failure, place: string | undefined): number {
     this.#printer.fail(error, place === undefined ? undefined : { text: "", place });
-    return exitCodeOf(error);
+    return exitCodeOf(error, "read");
   }
 
   /** Resolves with the position of the last change. */

@@ -111,7 +111,7 @@ export class Session {
       const failure = failureOf(error);
       if (failure instanceof AyesError) this.#link.failed(failure);
       if (spoilsTransaction(statement, failure)) this.#open?.fail();
-      return { kind: "failed", error: failure };
+      return { kind: "failed", error: failure, command: statement.kind };
     }
   }
 

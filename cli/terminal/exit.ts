@@ -15,6 +15,12 @@ export function failureOf(error: unknown): Failure {
   return error instanceof Problem ? error : (diskProblem(error) ?? asAyesError(error));
 }
 
-export function exitCodeOf(error: Failure): number {
-  return error instanceof Problem ? EXIT.usage : ERRORS[error.code].exit;
+/** The names of the commands and the kinds of the statements that only read. For them, the exit code 1 means that something was not found. */
+const READS =
+  /^(get|read|scan|keys|readFile|ls|stat|outcome|constraints|watch|export|backup|list|counts|result|schedules|status)$/;
+
+export function exitCodeOf(error: Failure, command = ""): number {
+  if (error instanceof Problem) return EXIT.usage;
+  const isOutage = error.code === "unavailable" || error.code === "store-away";
+  return isOutage && READS.test(command) ? EXIT.unreachable : ERRORS[error.code].exit;
 }

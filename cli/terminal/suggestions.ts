@@ -74,6 +74,8 @@ function placeAdvice(command: Command, flag: string, words: readonly string[]): 
 
 /** What follows "unknown option FLAG" in an error. */
 export function optionHint(command: Command, flag: string, words: readonly string[]): string {
+  if (flag === "--data" && pathOf(command) === "ayes jobs retry")
+    return ". A retry keeps the job's data. To send other data, use `ayes jobs send QUEUE DATA --id ID --replace`";
   const advice = misplacedOption(command, flag, words);
   return advice === undefined ? typoHint(flag, [...flagsOf(command), "--help"]) : `. ${advice}`;
 }

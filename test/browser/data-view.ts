@@ -67,7 +67,7 @@ export async function doubtIsExplained(t: Test, visit: Visit, stage: Stage): Pro
   await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
   stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
   await visit.see(".card p", /n1, n2, n3 have voted yes, and deciding alone could contradict c1.*down/);
-  await visit.see(".card dd", /c1 is down, and its log shows .* committed/);
+  await visit.see(".card dd", /c1 is down\. Its log shows .* committed/);
   const [card = ""] = await visit.texts(".card");
   t.match(card, /n1 prepared[\s\S]*n3 prepared[\s\S]*c1 is down[\s\S]*doubtful/);
   await visit.open("cluster");

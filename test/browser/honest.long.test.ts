@@ -122,7 +122,7 @@ if (browser) {
   t.test("the prompt warns of a point that a node cannot come to", async (t) => {
     t.match(
       await stage.run("crash n1 at after-decision; restart n1"),
-      contains("In 2pc, a replica never reaches that point"),
+      contains("in 2pc, a replica never reaches that point"),
     );
   });
 

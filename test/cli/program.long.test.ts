@@ -67,10 +67,11 @@ async function up(...words: string[]): Promise<{ child: ChildProcess; url: strin
 const NO_TRACE = /^\s+at .*:\d+:\d+/m;
 
 t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
-  const first = await ayes(["--replicas", "1"], "put a 1");
+  const first = await ayes(["--replicas", "1"], "put a 1", { AYES_URL: "" });
   t.match(first, { code: 0, out: /^committed \w+\n$/, err: "" });
   t.ok(existsSync(join(folder, "ayes-data")));
-  t.match(await ayes([], "get a; get a\nget nope\nget a\n"), {
+  t.match(await ayes([], "get a"), { code: 0, err: /^warning: .*not at the URL from AYES_URL.*`ayes exec`\n$/ });
+  t.match(await ayes([], "get a; get a\nget nope\nget a\n", { AYES_URL: "" }), {
     code: 1,
     out: "1\n1\n",
     err: 'not found: "nope"\n(skipped the rest of the input. To keep going after a failure, add --continue)\n',

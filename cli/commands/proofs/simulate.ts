@@ -223,7 +223,7 @@ function summary(
   );
 }
 
-/** Shows the first violations, and the conversation of the first one, with only the faults that it needs. */
+/** Shows the first violations, and saves the first one with only the faults that it needs. */
 async function explain(
   { violations }: Totals,
   { protocol, ...variant }: RunKind,
@@ -238,10 +238,10 @@ async function explain(
     process.stdout.write(`\nseed ${seed}: ${broken(violation, view)}\n  replay it: ${replay} ${seed} --trace\n`);
   }
   if (violations.length > SHOWN_MOST) process.stdout.write(`and ${violations.length - SHOWN_MOST} more seeds\n`);
-  process.stdout.write(`\nseed ${first.seed}, minimized (${replay} ${first.seed} --minimize --trace):\n`);
+  process.stdout.write(`\nto see the messages of a minimized run: ${replay} ${first.seed} --minimize --trace\n`);
+  if (html === undefined) return;
   const { planOf, minimize, play } = await loadSimulator();
-  const plan = minimize(planOf(first.seed, protocol, variant));
-  play(plan, html, (line) => process.stdout.write(`${line}\n`));
+  play(minimize(planOf(first.seed, protocol, variant)), html, undefined);
 }
 
 function flagsOf({ membership, partition, register, restore, operator }: Omit<RunKind, "protocol">): string {

@@ -132,7 +132,7 @@ function DoubtCard({ doubt, nodes, locks, logs, forcing }: DoubtProps) {
   const missing = missingFor(doubt, nodes);
   // Only a node that waits has a phase. After a colon, a proof says why its node is down, which the first page shows.
   const others = logs.flatMap(({ node, proves }) =>
-    node in phases ? [] : [[node, proves.replace(/: .*/s, "")] as const],
+    node in phases ? [] : [[node, proves.replace(/(: |\. It went down).*/s, "")] as const],
   );
   return (
     <article class={missing.length > 0 ? "card stuck" : "card"} data-txn={txn}>

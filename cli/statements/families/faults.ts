@@ -102,13 +102,10 @@ export const FAULTS = {
     crash: async ({ node, plan }, session) => {
       const cluster = await session.cluster();
       await cluster.crash(node, plan);
-      const done = plan.at
-        ? `${node} will ${plan.at === VOTE_NO ? "vote no once" : `crash at ${plan.at}`}`
-        : `${node} crashed`;
       const back = plan.restart === false ? `. It stays down until you run: restart ${node}` : "";
       return {
         kind: "done",
-        text: done + back + (await unreached(cluster, node, plan)),
+        text: plan.at ? await plannedText(cluster, node, plan.at, back) : `${node} crashed${back}`,
         facts: { node, crash: plan.at ? "armed" : "done", ...plan },
       };
     },
@@ -158,15 +155,16 @@ async function undecidedAt(cluster: Cluster, node: string): Promise<string[]> {
   return traces.flatMap(({ txn, steps, nodes }) => (summaryOf(txn, steps, nodes).way === undefined ? txn : []));
 }
 
-/** A warning for a point that is not on the way of a node. It is armed all the same: a transaction may name its protocol. */
-async function unreached(cluster: Cluster, node: string, { at }: CrashPlan): Promise<string> {
-  if (at === undefined || at === VOTE_NO) return "";
+/** A point that the cluster's protocol does not reach is armed all the same, because a transaction may name its protocol. */
+async function plannedText(cluster: Cluster, node: string, at: Point, back: string): Promise<string> {
+  if (at === VOTE_NO) return `${node} will vote no once${back}`;
   const { nodes, protocol } = await cluster.status();
   const role = nodes.find(({ id }) => id === node)?.role;
-  const points = pointsOf({ coordinates: role !== "replica", replicates: role !== "coordinator" }, [protocol]);
-  return points.includes(at)
-    ? ""
-    : `. In ${protocol}, a ${role} never reaches that point. To cancel, run: restart ${node}`;
+  const roles = { coordinates: role !== "replica", replicates: role !== "coordinator" };
+  if (pointsOf(roles, [protocol]).includes(at)) return `${node} will crash at ${at}${back}`;
+  const other = `will crash at ${at} only in a transaction with --protocol ${protocol === "2pc" ? "3pc" : "2pc"}`;
+  const effect = pointsOf(roles).includes(at) ? other : `will not crash at ${at}`;
+  return `${node} ${effect}: in ${protocol}, a ${role} never reaches that point. To cancel, run: restart ${node}`;
 }
 
 function endsIn(input: Arguments): [string, string] {

@@ -1,7 +1,7 @@
 /** JSON text as a value: every number as it was written, or a refusal that names line, cause and remedy. */
 
 import { createRequire } from "node:module";
-import { shortened } from "../../support/text.js";
+import { shortened, unicodeEscape } from "../../support/text.js";
 import { causeIn, placeIn, Unreadable } from "./unreadable.js";
 
 /** A text that is not JSON at all. */
@@ -158,6 +158,8 @@ function firstMistake(text: string): Mistake | undefined {
 
 function wordsFor(text: string, at: number, found: string): string {
   if (/^[“”„]/.test(found)) return "curly quotes are not allowed. Use straight double quotes";
+  const invisible = /^[\p{Z}\p{Cf}]/u.exec(found)?.[0];
+  if (invisible) return `${unicodeEscape(invisible)} is a no-break space or another invisible character. Delete it`;
   if (found === "#") return "comments are not allowed";
   const isClosing = found === "}" || found === "]";
   if (isClosing && /,\s*$/.test(text.slice(0, at))) return `a trailing comma before ${found} is not allowed`;

@@ -38,13 +38,18 @@ const PACKED: Readonly<Record<string, string>> = {
   BZh: "is compressed with bzip2. Decompress it first: bzip2 -dc FILE",
 };
 
+/** Says how a file that begins with these bytes, as Latin-1, is compressed. */
+export function compressionOf(start: string): string | undefined {
+  return Object.entries(PACKED).find(([mark]) => start.startsWith(mark))?.[1];
+}
+
 /**
  * Explains why a text cannot be read, if its beginning shows that. Bytes that are no UTF-8 stand in `start` as Latin-1. `name`
  * is what the message calls the text.
  */
 export function causeIn(start: string, name: string): string | undefined {
-  const packed = Object.keys(PACKED).find((mark) => start.startsWith(mark));
-  if (packed !== undefined) return `${name} ${PACKED[packed]}`;
+  const packed = compressionOf(start);
+  if (packed !== undefined) return `${name} ${packed}`;
   // A NUL further on may be a part of the text.
   if (start.slice(0, 2).includes("\0"))
     return `${name} is UTF-16 without a byte-order mark, or is not text at all. Save it as UTF-8`;

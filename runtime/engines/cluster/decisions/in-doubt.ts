@@ -275,12 +275,10 @@ function evidenceOf({ node, isUp, evidence, child }: Account, promise: Promised 
   const votes = !promise || promise.participants.includes(node) || promise.protocol === "3pc";
   if (!isUp) {
     const isUndecided = !votes && evidence?.says === "unseen";
-    const stored = evidence && `its log shows that it ${isUndecided ? "has not decided" : provenBy(evidence)}`;
-    return {
-      node,
-      isUp,
-      proves: `is down, and ${stored ?? "its log cannot be read"}${child.reason ? `: ${child.reason}` : ""}`,
-    };
+    const shown =
+      evidence && `it ${isUndecided ? "has not decided" : provenBy(evidence)}`.replace(/^it knows that /, "");
+    const cause = child.reason ? `. It went down because ${child.reason}` : "";
+    return { node, isUp, proves: `is down. Its log ${shown ? `shows that ${shown}` : "cannot be read"}${cause}` };
   }
   if (!evidence) return { node, isUp, proves: "is running but does not respond" };
   return { node, isUp, proves: votes ? provenBy(evidence) : "is the coordinator, and has decided or will decide" };

@@ -29,7 +29,8 @@ export async function* entriesOf(file: string, task: Task): AsyncGenerator<Backu
   } catch (error) {
     // An error of the disk names the file.
     if (!(error instanceof AyesError)) throw error;
-    throw new AyesError(error.code, `${file}: ${error.message}`);
+    const { code, detail, ...about } = error.why;
+    throw new AyesError(code, `${file}: ${detail ?? error.message}`, about);
   }
 }
 

@@ -57,7 +57,7 @@ t.test("what blocks is listed, with what each log proves, and who waits", async 
     keys: ["a"],
     waitingFor: ["c1"],
     logs: [
-      { node: "c1", isUp: false, proves: /down, and its log.*commit/ },
+      { node: "c1", isUp: false, proves: /down\. Its log.*commit/ },
       { node: "n1", ...voted },
       { node: "n2", ...voted },
       { node: "n3", ...voted },
