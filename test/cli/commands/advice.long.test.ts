@@ -181,7 +181,12 @@ await t.test("mistakes in the input", async (t) => {
   t.notOk(err.includes(token));
   writeFileSync(`${folder}/pasted.jsonl`, '{"key":"a",\u00a0"value":1}');
   t.match(await ayes("import", "pasted.jsonl"), { code: 2, err: /\\u00a0 is a no-break space/ });
-  t.match(await ayes("crash", "c1", "at", "before-precommit"), { out: /^c1 will crash .* only in .* --protocol 3pc/ });
+  // A stalled node does not take the order in time.
+  const armed = await poll(
+    () => ayes("crash", "c1", "at", "before-precommit"),
+    ({ code }) => code === 0,
+  );
+  t.match(armed, { out: /^c1 will crash .* only in .* --protocol 3pc/ });
   await cluster.restart("c1");
 });
 
@@ -195,6 +200,12 @@ await t.test("the log of a node that is down comes before the cause of its outag
   );
   await cluster.restart("c1");
   await settled(cluster);
+});
+
+await t.test("simulate shows a violation without the messages of its run", async (t) => {
+  const { code, out } = await ayes(..."simulate --protocol 3pc --partition --seeds 20".split(" "));
+  t.match({ code, out }, { code: 1, out: /violated: .*minimized run: ayes simulate .* --minimize --trace\n$/s });
+  t.notMatch(out, /n\d < /);
 });
 
 await t.test("an interrupted import says how to resume it", { skip: process.platform === "win32" }, async (t) => {

@@ -110,6 +110,12 @@ for (const scenario of SCENARIOS) {
         "voting ends before the coordinator's outage",
       );
     const lines = textOf(whole, 0).split("\n");
+    const hasLegend = lines.some((line) => line.startsWith("survivors: "));
+    t.equal(
+      hasLegend,
+      dashboard.marks.some(({ note }) => note === "survivors"),
+      "the legend explains the record",
+    );
     const messages = dashboard.arrows.map(({ source, target, note, isLost, part }) => {
       return `${source} ${isLost ? "─✗" : part === "sent" ? "─…" : "→"} ${target}  ${note}`;
     });
