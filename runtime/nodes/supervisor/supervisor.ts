@@ -8,6 +8,7 @@ import type { NodeId } from "../../../actors/transaction.js";
 import { type CrashPlan, VOTE_NO } from "../../api/cluster/crash-points.js";
 import type { Life } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { within } from "../../async/deadline.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { ANSWER_MS, type Call } from "../control.js";
 import { type Host, type HostEvents, type Report, STUCK, type StartHost } from "../hosts/host.js";
@@ -54,6 +55,7 @@ export type Release = (start: boolean, scrubbed?: boolean) => Promise<void>;
 
 /** How long work on the folder of an abandoned node waits for a slow disk. */
 const DISK_MS = 20_000;
+const REPORT_MS = 500;
 
 /** The error of a restart that only an operator on the node's machine can carry out. */
 function elsewhere({ spec: { self: node, machine }, reason = "it does not respond", code, remedy }: Child): AyesError {
@@ -161,6 +163,8 @@ export class Supervisor {
     if (host.kind === "process") host.kill();
     else await host.control.call((control) => control.crash()).catch(() => host.kill());
     await gone;
+    // In-sync replicas would abort the next write if they still counted on this node. A node that hangs confirms nothing.
+    if (plan.restart === false) await within(REPORT_MS, this.#detector.heard());
   }
 
   /** Starts a node that is down or silent, and waits until it serves. For a node that responds, it cancels a planned crash. */
