@@ -86,8 +86,7 @@ export const NEW: Lifecycle = {
   ...NO_HOST,
 };
 
-/** A start may read the whole store, about a million rows in some seconds. */
-const START_LIMIT: Effect = { do: "schedule", afterMs: 10 * 60_000, event: { kind: "timeout" } };
+const START_MS = { least: 10 * 60_000, most: 86_400_000 };
 const END_LIMIT: Effect = { do: "schedule", afterMs: 3000, event: { kind: "timeout" } };
 const UNCHANGED: Change = {};
 const LOG: Effect = { do: "log" };
@@ -168,13 +167,20 @@ function onStart(node: Context, scrubbed: boolean): Change {
 }
 
 /** A node on another machine may have kept running, so it shows as starting only at the first dial. */
-function launch({ state, epoch, isRemote, isOptional, isAbandoned }: Context, scrubbed: boolean): Change {
+function launch({ state, epoch, deaths, isRemote, isOptional, isAbandoned }: Context, scrubbed: boolean): Change {
   if (isAbandoned) return { state: { is: "stuck", failure: { reason: STUCK, code: "storage-failed" } } };
   const wasDown = state.is === "backoff" || state.is === "stuck";
   const is = isRemote && (epoch !== undefined || wasDown) ? "dialling" : "starting";
   const isNews = !isOptional && !(wasDown && is === "dialling");
-  const effects: (Effect | false)[] = [isNews && LOG, !isRemote && START_LIMIT, { do: "launch", scrubbed }];
+  const effects: (Effect | false)[] = [isNews && LOG, !isRemote && startLimit(deaths), { do: "launch", scrubbed }];
   return { state: { is, failure: failureOf(state) }, effects };
+}
+
+/** After a crash, a start reads the whole store. A large store on a slow disk needs a limit that grows with each timeout. */
+function startLimit(deaths: readonly Millis[]): Effect {
+  const failingMs = (deaths.at(-1) ?? 0) - (deaths[0] ?? 0);
+  const afterMs = Math.min(Math.max(START_MS.least, 2 * failingMs), START_MS.most);
+  return { do: "schedule", afterMs, event: { kind: "timeout" } };
 }
 
 /** A host can become ready after it was told to end. The other nodes must then still learn of that epoch, and of its end. */

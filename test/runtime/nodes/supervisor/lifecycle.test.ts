@@ -177,6 +177,18 @@ t.test("on every path, a node has at most one host, and is connected exactly whi
   }
 });
 
+t.test("a start that has timed out gets more time, so the check of a large store ends", async (t) => {
+  const minutes: number[] = [];
+  for (let life = NEW, at = 0, event: Event = EVENTS.start; minutes.length < 8; event = EVENTS.retry) {
+    const [starting, effects] = transition(life, event, LOCAL);
+    const afterMs = effects.find((effect) => effect.do === "schedule")?.afterMs ?? 0;
+    minutes.push(afterMs / 60_000);
+    at += afterMs;
+    [life] = transition(starting, { ...EVENTS.exit, at }, LOCAL);
+  }
+  t.same(minutes, [10, 10, 20, 60, 180, 540, 1440, 1440]);
+});
+
 t.test("the diagram has every state, and only real transitions", async (t) => {
   const readme = readFileSync(new URL("../../../../../runtime/nodes/README.md", import.meta.url), "utf8");
   const drawn: string[] = readme.match(/\w+ --> \w+: [\w-]+/g) ?? [];
