@@ -12,8 +12,11 @@ import { DataFile, TablePages } from "../lmdb/table-pages.js";
 import { asDamage, demand, MAIN_AT, numberOf, TABLES, treeAt } from "../lmdb/tree.js";
 import { Snapshot, type Target } from "./snapshot.js";
 
-/** Where a slice begins. `key` is in hex. `rows` come before that key, and count only while the store stays at `commit`. */
-export type ScrubCursor = { table: number; key: string; rows: number; commit: number };
+/**
+ * Where a slice begins. `key` is in hex. `rows` come before that key, and count only while the store stays at `commit`. A compaction or
+ * a repair numbers the commits anew, so the node's `epoch` must be the same too.
+ */
+export type ScrubCursor = { table: number; key: string; rows: number; commit: number; epoch?: number };
 
 const START: ScrubCursor = { table: 0, key: "", rows: 0, commit: 0 };
 
@@ -25,7 +28,10 @@ export function scrubSlice(target: Target, cursor: ScrubCursor | undefined, ms: 
   try {
     file = new DataFile(target.folder, (page) => demand(numberAt(page, 8) <= meta.commit, "the header of a page"));
     const meta = settledMeta(file.descriptor);
-    return check(file, meta, cursor ?? START, performance.now() + ms);
+    const { epoch } = snapshot.progress;
+    const start = cursor?.epoch === epoch ? cursor : { ...(cursor ?? START), commit: 0 };
+    const next = check(file, meta, start, performance.now() + ms);
+    return next && { ...next, epoch };
   } catch (error) {
     throw asDamage(target.folder, error);
   } finally {

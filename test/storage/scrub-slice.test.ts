@@ -7,7 +7,9 @@ import { fileOf } from "../../storage/lmdb/environment.js";
 import { HEAD_BYTES, type Meta, newestMeta, numberAt } from "../../storage/lmdb/free-pages.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { APART, type Cell, cellsOf, childOf, MAIN_AT, treeAt } from "../../storage/lmdb/tree.js";
+import { compactStore } from "../../storage/maintenance/copy.js";
 import { type ScrubCursor, scrubSlice } from "../../storage/maintenance/scrub-slice.js";
+import { Snapshot } from "../../storage/maintenance/snapshot.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, put } from "../contract/records.js";
 import { type Test, t } from "../tap.js";
@@ -119,6 +121,23 @@ t.test("an earlier version of a page is found by the count, if nothing is writte
     page.writeUInt16LE(page.readUInt16LE(22) + 2 * Math.ceil((data + size - node) / 2), 22);
   });
   t.throws(() => pass(folder), { code: "damaged-store", message: /with 149 of 150 rows/ });
+});
+
+t.test("a pass continues in a compacted file whose commit has the same number", async (t) => {
+  const compacted = (folder: string) => {
+    const [source, target] = [new Snapshot({ folder, identity, sinceEpoch: 0 }), join(temporaryFolder(t), "n1")];
+    Array.from(compactStore(source, target));
+    source.close();
+    return { folder: target, identity, sinceEpoch: 0 };
+  };
+  const folder = copy(t);
+  const cursor = scrubSlice(compacted(folder), undefined, 0);
+  const storage = opened(folder);
+  storage.commit({ records: [], writes: [put("0", "1")] });
+  storage.close();
+  const later = compacted(folder);
+  t.equal(scrubSlice(later, undefined, 0)?.commit, cursor?.commit);
+  t.equal(scrubSlice(later, cursor, Number.POSITIVE_INFINITY), undefined);
 });
 
 t.test("a healthy store passes whatever is written between the slices, and keeps its size", async (t) => {
