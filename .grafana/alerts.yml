@@ -46,7 +46,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node }} had damaged storage, and was repaired automatically."
-          action: Check its disk. The event auto-repaired in the log names the damaged folder, which you can then delete.
+          action: Check its disk. The event auto-repaired in the log names the damaged folder, which you can delete after a day.
 
       - alert: AyesAutoRepairBlocked
         expr: ayes_node_auto_repair_blocked == 1
