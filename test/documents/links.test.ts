@@ -59,7 +59,7 @@ t.test("pages of the manual that the source names exist", async (t) => {
       .filter((name) => /\.(tsx?|yml)$/.test(name))
       .map((name) => textOf(join(folder, name))),
   );
-  const named = sources.flatMap((text) => text.match(/[\w./-]+\/[\w-]+\.md(#[\w-]+)?/g) ?? []);
+  const named = sources.flatMap((text) => text.match(/[\w./-]+\/[\w-]+\.md\b(#[\w-]+)?/g) ?? []);
   t.ok(named.length > 0);
   t.same(
     named.flatMap((target) => flawOf("README.md", target) ?? []),
