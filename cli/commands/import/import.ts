@@ -90,7 +90,10 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
   const hide = quiet ? () => undefined : showBar(isPipe(file) ? "{keys}" : "{bar} {percentage} %  {keys}", look);
   const forget = onStopSignal((code) => {
     hide();
-    process.stderr.write(`the import was interrupted. ${importer.progress(true)}\n`, () => process.exit(code));
+    forget();
+    // A shell ends its loop only if the command dies by the signal. That is impossible on Windows and for process 1.
+    const die = () => (process.platform === "win32" || process.kill(process.pid, code - 128)) && process.exit(code);
+    process.stderr.write(`the import was interrupted. ${importer.progress(true)}\n`, die);
   });
   const found = await importer.run(objects).finally(hide).finally(forget);
   const { keys, files, constraints, expired } = found;

@@ -219,7 +219,7 @@ await t.test("an interrupted import says how to resume it", { skip: process.plat
     (count) => count >= 2000,
   );
   child.kill("SIGINT");
-  t.same(await once(child, "close"), [130, null]);
+  t.same(await once(child, "close"), [null, "SIGINT"], "a shell ends its loop only if the command dies by the signal");
   const skip = /Resume with --skip (\d+)/.exec((await err).join(""))?.[1] ?? "none";
   writeFileSync(`${folder}/lines.jsonl`, lines.join(""));
   await settled(cluster);
