@@ -11,10 +11,9 @@ const FORMS: Readonly<Record<string, string>> = {
     transaction(work, options) update(key, change, options) outcome(txn) watch(options) changes(query) collection(name, schema)
     queue(name, schema) send(queue, data, options) work(queue, handler, options) schedule(queue, pattern, options) metrics()
     unschedule(queue, options) uploads(name, storage, options) dashboard(options) constraints() constrain(prefix, rules, options)
-    unconstrain(prefix, kinds, options) backup() compact(node) status(options) locks() log(node, limit) share() verify()
+    unconstrain(prefix, kinds, options) backup() compact(node) status(options) locks() log(node, limit) share() verify() advance(ms)
     crash(node, plan) restart(node) pause(node) resume(node) cut(one, other, on) delay(one, other, delayMs) repair(node, options)
-    validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)
-    advance(ms)`,
+    validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)`,
   collection: `key(id) get(id, options) put(id, value, options) update(id, change, options) del(id, options) clear(query, options)
     scan(query, options) scanAll(query) watch(options)`,
   queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
@@ -41,7 +40,7 @@ const FORMS: Readonly<Record<string, string>> = {
 
 type Form = { name: string; text: string; count: number; nextIndex: number };
 
-const parsed: Record<string, Form[]> = {};
+const PARSED = new Map(Object.keys(FORMS).map((handle) => [handle, formsOf(handle)]));
 
 function formsOf(handle: string): Form[] {
   return [...(FORMS[handle] ?? "").matchAll(/(\w+)\((.*?)\)/g)].map(([text, name = "", list = ""]) => {
@@ -52,12 +51,10 @@ function formsOf(handle: string): Form[] {
 
 /** Replaces the calls of a handle by functions that warn of surplus arguments. They are bound, so the handle can be destructured. */
 export function withCheckedCalls<Owner extends object>(handle: string, owner: Owner): Owner {
-  const calls = owner as Record<string, unknown>;
-  parsed[handle] ??= formsOf(handle);
-  for (const form of parsed[handle]) {
-    const call = calls[form.name];
+  for (const form of PARSED.get(handle) ?? []) {
+    const call = (owner as Record<string, unknown>)[form.name];
     if (typeof call !== "function") continue;
-    calls[form.name] = (...given: unknown[]): unknown => {
+    (owner as Record<string, unknown>)[form.name] = (...given: unknown[]): unknown => {
       if (given.length > form.count) tryOr(undefined, () => warnOfSurplus(form, given));
       return Reflect.apply(call, owner, given);
     };
@@ -72,11 +69,11 @@ function warnOfSurplus(form: Form, given: readonly unknown[]): void {
   warnOnce("AYES_OPTION", `argument ${surplus + 1} of this call is ignored, because its form is ${form.text}`);
 }
 
-/** `map` and `forEach` pass an element, its index and the collection. Iterators and `Array.from` pass only a rising index. */
+/** `map` and `forEach` pass an element, its key and the collection. Streams pass a signal, and iterators only a rising index. */
 function isIteration(form: Form, given: readonly unknown[]): boolean {
-  const [index, last] = [given.at(-2), given.at(-1)];
-  if (given.length >= 3 && (last instanceof Map || last instanceof Set)) return last.has(index);
-  if (given.length >= 3 && typeof index === "number" && Object.is(Object(last)[index], given.at(-3))) return true;
+  const [key, last, object] = [given.at(-2) as string, given.at(-1), Object(given.at(-1))];
+  if (given.length >= 3) return object.has?.(key) ?? (key in object && Object.is(object[key], given.at(-3)));
+  if (object.signal) return /node:internal\/streams\/operators/.test(new Error().stack ?? "");
   if (given.length !== 2 || typeof last !== "number" || last > form.nextIndex) return false;
   form.nextIndex = Math.max(form.nextIndex, last + 1);
   return true;

@@ -1,6 +1,7 @@
 /** A deletion refuses a filter that it does not understand. Any other argument that has no effect gets a warning. */
 
 import { statSync } from "node:fs";
+import { Readable } from "node:stream";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
@@ -138,9 +139,16 @@ t.test("a call that is passed to map or forEach gets no warning", async (t) => {
   new Set(IDS).forEach(sessions.key);
   new Map([["first", "ann/1"]]).forEach(sessions.key);
   new Uint8Array(2).forEach(sessions.key);
+  new URLSearchParams({ first: "ann/1" }).forEach(sessions.key);
+  // lodash's mapValues and forEach call it like this for an object.
+  sessions.key("ann/1", "first", { first: "ann/1" });
+  await Readable.from(IDS).map(sessions.key).toArray();
+  await Readable.from(IDS).forEach(sessions.key);
   await app.transaction((t: Untyped) => Promise.all([["a"], ["b"]].map(t.read)));
   await app.outcome("none", undefined);
   t.same(warnings, []);
+  await app.outcome("none", { signal: new AbortController().signal });
+  t.match(warnings, [/app\.outcome\(txn\)/], "the same argument as that of a stream, but from the application");
 });
 
 t.test("a transaction function can destructure its argument", async (t) => {
