@@ -100,6 +100,7 @@ export class Attempt implements Transaction {
 
   read(keys: readonly Key[]): Promise<ReadResult[]> {
     this.#requireOpen();
+    if (!Object(keys)[Symbol.iterator]) throw new AyesError("invalid", `keys must be an array, not ${describe(keys)}`);
     return handled(this.#read([...keys].map((key) => checkKey(key))));
   }
 

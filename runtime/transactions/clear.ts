@@ -38,8 +38,8 @@ export async function clearIn(
   if (survey)
     await runSurvey(survey, query, async (page) => ({ outcome: "committed", value: await peek(page), attempts: 1 }));
   let deleted = 0;
-  const most = query.limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery | undefined = boundedBy(query); rest && deleted < most; ) {
+  const most = boundedBy(query).limit ?? Number.POSITIVE_INFINITY;
+  for (let rest: ScanQuery | undefined = query; rest && deleted < most; ) {
     const page = await clearPage(t, { ...rest, limit: Math.min(LIMITS.pageEntries, most - deleted) }, isMeant);
     deleted += page.deleted;
     rest = page.next;

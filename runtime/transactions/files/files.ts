@@ -138,8 +138,9 @@ export class ClusterFiles implements Files {
     }
   }
 
-  async release({ staged }: StagedContent): Promise<void> {
-    await this.#ground.traffic.dropUpload(staged);
+  async release(content: StagedContent): Promise<void> {
+    if (content == null) throw new AyesError("invalid", `files.release() takes the result of stage(), not ${content}`);
+    await this.#ground.traffic.dropUpload(content.staged);
   }
 
   /** Runs an operation that needs this file to exist. Rejects with `not-found` when it does not. */

@@ -175,6 +175,14 @@ t.test("null in place of the options causes no TypeError", async (t) => {
   await app.scanAll({}, null).next();
   await app.transaction(async (t: Untyped) => t.files.write("plain", await t.files.read("plain", null), null));
   await t.rejects(sessions.scan(null), { code: "invalid" });
+  await t.rejects(app.files.release(null), { code: "invalid" });
+  await t.rejects(app.nodes.add("n1", null), { code: "invalid" });
+  await t.rejects(app.nodes.replace("n9", null), { code: "no-such-node" });
+  for (const call of ["read", "clear"])
+    await t.rejects(
+      app.transaction((t: Untyped) => t[call](null)),
+      { code: "invalid" },
+    );
 });
 
 t.test("files.write names the option type, and takes the time of fs.stat", async (t) => {

@@ -127,9 +127,9 @@ export class NodeService implements Nodes {
     await this.#last;
   }
 
-  #addressIn(call: string, options: ReplaceOptions): MachineAddress | undefined {
+  #addressIn(call: string, options: ReplaceOptions | null): MachineAddress | undefined {
     warnOfOptions(call, options, REPLACE_RULES);
-    if (options.at === undefined || this.#options.parts.distance) return options.at;
+    if (options?.at === undefined || this.#options.parts.distance) return options?.at;
     throw new AyesError("invalid", "`at` does not apply, because all replicas of this cluster are on one machine", {
       next: "leave out `at`",
     });
