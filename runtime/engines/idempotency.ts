@@ -34,10 +34,10 @@ export function isFromHeader(options: unknown): boolean {
 export const GENERATED_ID = Symbol("generated id");
 
 /** A cluster and etcd answer every repetition of an aborted id with that abort, also when its cause has passed. */
-export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer): Answer {
+export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer, exception = ""): Answer {
   if (result.outcome !== "aborted" || ["id-reused", "repeated"].includes(result.why.code)) return result;
   const usual = (adviceAfterAbort(result.why) ?? "").replace(/^(it is safe to )?try again$/, "");
-  const next = sentences(usual, "a repeated id only returns its earlier outcome, so retry with a new id");
+  const next = sentences(usual, "a repeated id only returns its earlier outcome, so retry with a new id", exception);
   return { ...result, why: { ...inPastTense(result.why), next } };
 }
 

@@ -59,6 +59,8 @@ const OUTCOMES = {
   expired: { exit: EXIT.unknown, style: "yellow" },
 } as const satisfies Record<(OutcomeAnswer | Result)["outcome"], object>;
 
+const OF_HEADER = "if the id came from the header Idempotency-Key, repeat the request with the same key instead";
+
 export const TRANSACTION = {
   commands: {
     begin: {
@@ -177,7 +179,7 @@ export const TRANSACTION = {
     },
     outcome: {
       text: (view, { answer, prepared }) =>
-        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer)),
+        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer, OF_HEADER)),
       json: ({ answer }) => [answer],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },
