@@ -63,7 +63,7 @@ async function filesCall(
   prefix: string,
   call: Call,
   source: (plan: SourcePlan) => FileSource,
-  options: object = {},
+  options?: object,
 ): Promise<unknown> {
   const path = prefix + call.path;
   switch (call.call) {

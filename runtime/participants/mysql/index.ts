@@ -5,10 +5,11 @@ import { warnOfOptions } from "../../validation/options.js";
 import { refuseSchema } from "../database/layout.js";
 import { Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
-import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers/pools.js";
+import { driverPoolOf } from "./drivers/pools.js";
 import { MysqlParticipant } from "./participant.js";
+import type { ConnectionOf, MysqlPool } from "./pool-types.js";
 
-export type { MysqlPool } from "./drivers/pools.js";
+export type { MysqlPool } from "./pool-types.js";
 
 /**
  * Makes a MariaDB or MySQL database the deciding database of every transaction that uses it, even if it could prepare

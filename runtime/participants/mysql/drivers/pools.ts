@@ -11,18 +11,6 @@ import type { Abandoned } from "../../database/watchdog.js";
 import { GuardedConnection } from "./guarded-connection.js";
 import { copyOf, databaseOptionOf, MysqlWatchdog } from "./mysql-watchdog.js";
 
-/** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
-export type MysqlPool =
-  | { getConnection(): Promise<object> }
-  | { getConnection(take: (error: unknown, connection: object) => void): unknown; promise(): object };
-
-/** What the pool gives its own users. */
-export type ConnectionOf<Pool> = Pool extends { getConnection(): Promise<infer Connection> }
-  ? Connection
-  : Pool extends { getConnection(take: (error: unknown, connection: infer Connection) => void): unknown }
-    ? Connection
-    : never;
-
 export type DriverConnection = {
   /** A short random name that a connection keeps for as long as it lives. */
   readonly owner: string;
