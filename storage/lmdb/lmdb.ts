@@ -38,6 +38,7 @@ import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import { checkFolder, type LmdbOptions } from "./options.js";
 import { overlaid } from "./overlay.js";
+import { checkMainPage } from "./page-reader.js";
 import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
 import { Promised, preparedIn, Space } from "./space.js";
 import { DataFile, TablePages } from "./table-pages.js";
@@ -103,6 +104,7 @@ class LmdbStorage implements Storage {
     const found = this.#tables.root.get("progress");
     const mark = readMark(folder);
     checkProgress(folder, identity, found, { mark, sinceEpoch });
+    if (found) checkMainPage(folder);
     this.#file = new Following(folder, known ? stamp : stamped(folder));
     this.#progress = {
       ...UNBEGUN,

@@ -22,6 +22,19 @@ type Snapshot = { progress: Progress; data: TablePages; changes: TablePages };
 /** With pages of 4 KiB, the cache holds 8 MiB of the file. */
 const CACHED_PAGES = 2048;
 
+/** The records of the tables have no checksums, and a commit into their damaged page would overwrite them. Throws a `RangeError`. */
+export function checkMainPage(folder: string): void {
+  const reader = new PageReader(folder);
+  try {
+    reader.renew();
+  } catch (error) {
+    // The fence deals with another instance that commits.
+    if (!(error instanceof SnapshotOvertaken)) throw error;
+  } finally {
+    reader.close();
+  }
+}
+
 export class PageReader implements TableReader {
   readonly #file: DataFile;
   #meta: Meta | undefined;
