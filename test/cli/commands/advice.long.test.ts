@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { poll } from "../../../cli/terminal/polling.js";
 import { AyesError, type Result, type Store, type TransactOptions } from "../../../runtime/client.js";
-import { connect, leftInDoubt, open, serve, settled } from "../../fixture.js";
+import { connect, givenUpWhen, isHeld, leftInDoubt, open, serve, settled } from "../../fixture.js";
 import { inEtcd } from "../../runtime/jobs/shops.js";
 import { takeWarning } from "../../runtime/jobs/warnings.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
@@ -103,6 +103,20 @@ for (const [code, begin] of Object.entries(CAUSES)) {
     await settled(cluster);
   });
 }
+
+await t.test("an id that a crash of the coordinator has abandoned needs a new id", async (t) => {
+  await cluster.crash("c1", { at: "before-decision", restart: false });
+  await givenUpWhen(
+    () => isHeld(cluster, "c1"),
+    (how) => cluster.put("seat", 1, { ...how, id: "abandoned", protocol: "2pc", retry: false }),
+  );
+  await cluster.restart("c1");
+  await settled(cluster);
+  t.match(await ayes("outcome", "abandoned"), { out: /^aborted abandoned abandoned/, err: NEW_ID });
+  t.match(said(await cluster.put("seat", 1, { id: "abandoned" })), /new id/);
+  t.equal(said(await cluster.put("seat", 1, { id: "abandoned-2" })), "committed");
+  await settled(cluster);
+});
 
 const failedCheck = (store: Store, how: TransactOptions) =>
   store.put("checked", 1, { ...how, checks: [{ key: "ready", is: "exists" }] }).then(said);
