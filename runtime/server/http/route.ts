@@ -12,7 +12,7 @@ import { type HttpTraffic, noteRoute } from "./http-traffic.js";
 import { type Answer, ok, refusal } from "./protocol/answers.js";
 import { countingBody } from "./protocol/body.js";
 import type { Bodies } from "./protocol/body-stream.js";
-import { requireRoomToAnswer } from "./protocol/memory.js";
+import { admitResponse } from "./protocol/memory.js";
 import { requireImplied, type Target } from "./protocol/preconditions.js";
 import {
   isWrite,
@@ -159,6 +159,6 @@ function patternOf(path: string): string {
 
 export function send(request: Request, { status, body, headers }: Answer): Response {
   const text = JSON.stringify(body);
-  requireRoomToAnswer(text.length);
+  admitResponse(text.length);
   return request.body(text, status as ContentfulStatusCode, { ...HEADERS, ...headers });
 }

@@ -123,6 +123,12 @@ export function requireRoomToAnswer(bytes: number, isOfStream = false): void {
   if (bytes > HEAVY_BYTES) requireMemory(bytes, isOfStream ? STREAMS_BYTES : ANSWERS_BYTES);
 }
 
+/** The same for a response that is written at once. It counts as unread until the next sample, or a burst would take all memory. */
+export function admitResponse(bytes: number): void {
+  requireRoomToAnswer(bytes);
+  if (bytes > HEAVY_BYTES) unread += bytes;
+}
+
 function unreadBytes(): number {
   const now = performance.now();
   if (now - sampledAt < SAMPLE_MS) return unread;

@@ -6,6 +6,7 @@ import { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import {
+  admitResponse,
   countUnread,
   MEMORY_BYTES,
   requireMemory,
@@ -27,6 +28,22 @@ function unreadAnswer(bytes: number): Writable {
   countUnread(answer);
   return answer;
 }
+
+t.test("a burst of responses that nobody reads leaves room for small requests", async (t) => {
+  const answers: Writable[] = [];
+  const burst = () => {
+    while (answers.length < 100) {
+      admitResponse(4 * MIB);
+      answers.push(unreadAnswer(4 * MIB));
+    }
+  };
+  t.throws(burst, { code: "overloaded" });
+  // The unread bytes are summed up every 50 ms.
+  await sleep(60);
+  t.doesNotThrow(() => requireMemory(MIB));
+  await Promise.all(answers.map((answer) => once(answer.destroy(), "close")));
+  await sleep(60);
+});
 
 t.test("a backlog has some room while stalled streams have taken all of theirs", async (t) => {
   const [stalled, recording] = [new Share(), new Share()];
