@@ -48,6 +48,11 @@ t.test("an exchange that stops at any step leaves the old storage or the new", a
   const steps = new DiskSteps(root);
   const entries = { old: ["journal-1", "lmdb", "mark", "node.json"], new: ["lmdb", "mark", "node.json"] };
   const seen = new Set<string>();
+  // The name of the old storage has the time, which a fast machine repeats.
+  const { now } = Date;
+  const frozen = now();
+  Date.now = () => frozen;
+  t.teardown(() => void Object.assign(Date, { now }));
   for (let last = 1, isCut = true; isCut; last += 1) {
     const data = join(root, String(last));
     const folder = join(data, "nodes", "n2");

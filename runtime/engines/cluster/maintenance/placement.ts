@@ -107,7 +107,7 @@ function exchangeFolder(folder: string, became: Became): string | undefined {
 function exchangeEntries(folder: string, became: Became): string | undefined {
   const old = entriesOf(folder);
   const kept = join(folder, stamped(became));
-  if (old.length > 0) mkdirSync(kept, { mode: 0o700 });
+  if (old.length > 0 && !existsSync(kept)) mkdirSync(kept, { mode: 0o700 });
   handOver(kept);
   for (const name of old) {
     moveOld(join(folder, name), join(kept, name));
