@@ -26,7 +26,7 @@ export function requireHarmless(path: string): void {
   const link = statOf(lstatSync, path);
   if (!link?.isSymbolicLink() || link.uid === 0 || statOf(statSync, path)?.uid === link.uid) return;
   const finding = `${path} is a symbolic link of user ${link.uid}, who does not own its target, so root has not followed it`;
-  throw new Broken("not-writable", `${finding}. Remove the link, or run the command as that user`);
+  throw new Broken("not-writable", `${finding}. Run the command as that user, or remove the link if it is unwanted`);
 }
 
 /** The same for all in a node's folder that LMDB opens, or that holds further files. The folder itself may be any link. */

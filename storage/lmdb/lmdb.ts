@@ -183,6 +183,7 @@ class LmdbStorage implements Storage {
     } catch (error) {
       // The pages that another instance has overwritten are not damaged.
       this.#fence.check();
+      // Without a stamp, the next start checks every page.
       this.#file.stamp = undefined;
       this.#leaveMark();
       throw error;
@@ -320,6 +321,7 @@ class LmdbStorage implements Storage {
     const isDue = share !== NOTHING || this.frame > 0 || this.owes;
     const isOver = isDue && !this.#isCommitting && this.#fence.isCurrent();
     if (isOver) this.#write({ share, isLast: true });
+    // A mark without a run shows a clean close.
     this.#run = undefined;
     if (!this.#isCommitting && this.#fence.isCurrent()) this.#leaveMark();
     this.#journal.close(isOver);

@@ -297,7 +297,7 @@ export async function checkContents(
   const flawed = await those(found.flawed, async ({ content, flaw }) => {
     const now = await contentStatus(content.digest);
     if (now) return now.needed && !(now.here && flaw.is === "missing");
-    // Before it went down, the node may have removed a content that a later commit no longer needs.
+    // A node removes the contents that later commits do not need, so without its answer a new snapshot decides.
     again ??= live && flawedNow(examiner, live);
     return (await again)?.has(content.digest) ?? true;
   });
