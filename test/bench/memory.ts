@@ -42,6 +42,7 @@ const CASES: readonly Case[] = [
     work: puts(PUTS),
   },
   { name: "import, export and backup, as in 512 MB", most: 380, flags: SMALL, work: maintain },
+  { name: "60,000 puts, on this machine", most: 500, work: puts(PUTS) },
   { name: "400,000 puts with reads, on this machine", most: 500, work: puts(LEVELLED, 10) },
 ];
 

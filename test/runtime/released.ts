@@ -25,8 +25,8 @@ const RELEASES = {
 export type Release = keyof typeof RELEASES;
 /** The releases that run next to this checkout in the tests of rolling deployments. The older ones take turns. */
 export const ROLLING: readonly Release[] = [
-  ...sample<Release>(["0.4.0", "0.3.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"], { stride: 6 }),
-  "0.9.0",
+  ...sample<Release>(["0.4.0", "0.3.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"], { stride: 7 }),
+  "0.10.0",
 ];
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
