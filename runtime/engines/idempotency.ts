@@ -2,7 +2,8 @@
  * The idempotency record: what an engine stores for a call with an `id`, so that a repeated call is answered and not run again. The
  * record is written in the transaction that it describes. Keys, values and fingerprints are stored formats.
  *
- * - A transaction function stores its return value in a hidden key, in every engine.
+ * - A transaction function stores its return value in a hidden key, in every engine. `del` with `existed` runs as such a function, and adds
+ *   the fingerprint of its request, which releases up to 0.10.0 neither write nor read.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
  * - A retry under the HTTP header `Idempotency-Key` stores the hidden key of SQL in every engine (`contention/keyed-writes.ts`).
@@ -52,10 +53,16 @@ export const functionRecord = {
   keyOf: (id: string): string => hiddenKey(["answer", id]),
 
   /** Bytes are stored as they are, and JSON is wrapped, so that `undefined` can be stored too. */
-  encode(returned: unknown): Value {
+  encode(returned: unknown, deletion?: number): Value {
     if (returned === undefined) return {};
     const value = withTags(returned, "the return value of a transaction function with an id");
-    return value instanceof Uint8Array ? value : { value };
+    return value instanceof Uint8Array ? value : { value, ...(deletion !== undefined && { deletion }) };
+  },
+
+  /** Whether the record can be that of the deletion with this fingerprint. */
+  matches(stored: unknown, deletion: number): boolean {
+    const record = stored as { value?: unknown; deletion?: number };
+    return typeof record.value === "boolean" && (record.deletion ?? deletion) === deletion;
   },
 
   decode: (stored: unknown): unknown =>

@@ -5,7 +5,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
-import { functionRecord, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
+import { functionRecord, idReused, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
 import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { warnIfIgnored } from "../validation/options.js";
@@ -14,7 +14,8 @@ import { checkId } from "../validation/transactions.js";
 /** Answers are kept for longer than ids are taken, since the clocks of programs differ. */
 const MARGIN_MS = 60 * 60 * 1000;
 
-type Run = <T>(work: TransactionFunction<T>, options: FunctionOptions) => Promise<FunctionResult<T>>;
+type Work<T> = TransactionFunction<T>;
+type Run = <T>(work: Work<T>, options: FunctionOptions) => Promise<FunctionResult<T>>;
 /** What came of an attempt: the answer of an earlier call, or what the function returned. */
 type Found<T> = { earlier: ReadResult } | { isExpired: true } | { value: T };
 
@@ -22,12 +23,15 @@ export class Answers {
   /** The latest call with each id in this program. */
   readonly #running = new Map<string, Promise<unknown>>();
 
-  /** Runs a function, unless one with this id has committed. Calls with one id wait for each other. */
-  run<T>(run: Run, work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return options === undefined ? run(work, {}) : this.#run(run, work, options);
+  /**
+   * Runs a function, unless one with this id has committed. Calls with one id wait for each other. `deletion` is the fingerprint of the
+   * `del` that the function carries out. With it, the call fails with `id-reused` if another request has used the id.
+   */
+  run<T>(run: Run, work: Work<T>, options?: FunctionOptions, deletion?: number): Promise<FunctionResult<T>> {
+    return options === undefined ? run(work, {}) : this.#run(run, work, options, deletion);
   }
 
-  async #run<T>(run: Run, work: TransactionFunction<T>, options: FunctionOptions): Promise<FunctionResult<T>> {
+  async #run<T>(run: Run, work: Work<T>, options: FunctionOptions, deletion?: number): Promise<FunctionResult<T>> {
     warnIfIgnored("transaction, update or clear", options);
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
@@ -41,7 +45,7 @@ export class Answers {
     const earlier = this.#running.get(id);
     const ending = (async () => {
       await earlier?.catch(() => undefined);
-      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs) });
+      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs), deletion });
     })();
     this.#running.set(id, ending);
     try {
@@ -52,28 +56,29 @@ export class Answers {
   }
 }
 
-type Named = FunctionOptions & { id: string; keepMs: number };
+type Named = FunctionOptions & { id: string; keepMs: number; deletion: number | undefined };
 
-async function once<T>(run: Run, work: TransactionFunction<T>, { id, keepMs, ...options }: Named) {
+async function once<T>(run: Run, work: Work<T>, { id, keepMs, deletion, ...options }: Named) {
   const key = functionRecord.keyOf(id);
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
     if (!isFromHeader(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
-    const record = functionRecord.encode(await settledResult(t, work));
+    const record = functionRecord.encode(await settledResult(t, work), deletion);
     t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
     // The first call gets what a repeated call will get.
     return { value: functionRecord.decode(record) as T };
   }, options);
-  return resultOf(id, ended);
+  return resultOf(id, ended, deletion);
 }
 
-function resultOf<T>(id: string, ended: FunctionResult<Found<T>>): FunctionResult<T> {
+function resultOf<T>(id: string, ended: FunctionResult<Found<T>>, deletion?: number): FunctionResult<T> {
   if (ended.outcome !== "committed") return ended;
   const { value: found, attempts, ...rest } = ended;
   if ("value" in found) return { ...rest, value: found.value, attempts };
   if ("isExpired" in found) return { outcome: "unknown", txn: id, why: { code: "expired" }, attempts: 0 };
   const { value, version = id } = found.earlier;
+  if (deletion !== undefined && !functionRecord.matches(value, deletion)) throw idReused(id);
   return { outcome: "committed", txn: version, value: functionRecord.decode(value) as T, attempts: attempts - 1 };
 }
 

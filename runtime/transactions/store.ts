@@ -1,5 +1,6 @@
 /** Implements `Store` on any engine: reads, writes, transaction functions, collections, watches and jobs. */
 
+import { fingerprint } from "../../actors/data/hash.js";
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
@@ -51,7 +52,7 @@ import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
 import { warnIfIgnored } from "../validation/options.js";
-import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
+import { asArgument, checkChecks, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
@@ -203,15 +204,17 @@ export class EngineStore extends ReadMethods implements Store {
     const checked = checkKey(key);
     const { deadlineMs = DEFAULT_FUNCTION_MS } = options;
     const how = { ...options, deadlineMs };
-    return this.#writeOrder.run(checked, how, (rest) => this.#delSeen(shownKey(checked), rest));
+    return this.#writeOrder.run(checked, how, (rest) => this.#delSeen(checked, rest));
   }
 
-  async #delSeen(key: Key, { checks = [], retry, ...options }: TransactOptions): Promise<Result> {
+  async #delSeen(key: string, { checks = [], retry, ...options }: TransactOptions): Promise<Result> {
     const work = (t: Transaction) => {
       for (const check of checks) t.check(check);
-      return t.del(key, { existed: true });
+      return t.del(shownKey(key), { existed: true });
     };
-    const ended = await this.transaction(work, { ...options, ...(retry === false && { maxAttempts: 1 }) });
+    const deletion = options.id === undefined ? undefined : fingerprint([{ op: "del", key }], checkChecks([...checks]));
+    const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
+    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, deletion);
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
