@@ -27,7 +27,7 @@ t.test("beyond one machine", { skip: NO_ETCD || NO_POSTGRES }, async (t) => {
       .join("\n");
 
   await t.test("the transcript", async (t) => {
-    const page = textOf("docs/operations/beyond-one-machine.md");
+    const page = textOf("docs/operations/import-export.md");
     const commands = commandsIn(page.replaceAll(/etcd:\/\/10\S+/g, etcd.url()).replace(/postgres:\/\/\S+/, database));
     const printed = typeAll(folder, commands);
     t.ok(commands.length > 0);

@@ -19,7 +19,7 @@ t.test("the commands for an outage repeat the failed jobs, and leave the delayed
   ]);
   await mails.drain(() => Promise.reject(new Error("status 503")), { backoffMs: 3_600_000 });
 
-  const commands = [...textOf("docs/operations/incidents.md").matchAll(/^ayes (jobs .*)$/gm)];
+  const commands = [...textOf("docs/operations/jobs.md").matchAll(/^ayes (jobs .*)$/gm)];
   t.equal(commands.length, 5);
   for (const [, line = ""] of commands) {
     const words = [...line.matchAll(/'(.*?)'|\S+/g)].map(([word, quoted]) => quoted ?? word);

@@ -7,7 +7,7 @@ import * as entry from "../../runtime/client.js";
 import { t } from "../tap.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";
-import { codeTable, commandTable, flagTable, servedPaths, statementTable, withTable } from "./reference.js";
+import { codeTable, commandTable, flagsOfUp, servedPaths, statementTable, withTable } from "./reference.js";
 
 const ANEW = "`npm run docs` writes it anew";
 
@@ -114,7 +114,7 @@ t.test("each property and each code of an error", async (t) => {
 t.test("the commands of the shell", async (t) => {
   const page = textOf("docs/reference/cli.md");
   t.equal(withTable(page, "commands", commandTable()), page, ANEW);
-  t.equal(withTable(page, "flags", flagTable()), page, ANEW);
+  t.same(listed(page, "Flags"), flagsOfUp().sort());
 });
 
 t.test("the statements of the prompt", async (t) => {

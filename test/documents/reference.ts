@@ -1,4 +1,4 @@
-/** The parts of the documents that are made from the program: tables of commands, flags, statements, routes and error codes. */
+/** The parts of the documents that are made from the program: tables of commands, statements, routes and error codes. */
 
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
@@ -17,16 +17,10 @@ export function commandTable(): string {
   return ["| Purpose | Commands |", "|---|---|", ...rows].join("\n");
 }
 
-/** The flags of `ayes up`, as its help describes them. */
-export function flagTable(): string {
-  const program = createProgram(() => undefined);
-  const help = program.createHelp();
-  const flags =
-    program.commands.find((command) => command.name() === "up")?.options.filter(({ hidden }) => !hidden) ?? [];
-  return table(
-    "Flag",
-    flags.map((flag) => [flag.flags, help.optionDescription(flag)]),
-  );
+/** The flags that the help of `ayes up` shows. */
+export function flagsOfUp(): string[] {
+  const up = createProgram(() => undefined).commands.find((command) => command.name() === "up");
+  return up?.options.flatMap(({ hidden, long }) => (hidden || !long ? [] : [long])) ?? [];
 }
 
 /** Every statement, as `help` describes it. */

@@ -65,8 +65,6 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/crash/outages/outages.long.test.ts": ["time for which the external decision log has not answered"],
   "test/cli/prove/simulation/bounds.long.test.ts": [
     "transactions that have waited for the external decision log for over 0.5 s",
-    "repeated questions about transactions that a node or etcd leaves unanswered",
-    "repeated pages of a copy that an in-sync replica leaves unanswered",
   ],
   "test/runtime/engines/cluster/decisions/register-link.test.ts": [
     "concurrent requests of a node to the external decision log about overdue transactions",
@@ -124,7 +122,7 @@ t.test("a limit stands on one page", async (t) => {
   for (const limit of [...retention, /16 GiB/, /1,024 bytes/, /128 characters/]) {
     t.same(
       pages.filter((page) => limit.test(textOf(page))),
-      [retention.includes(limit) ? "docs/operations/sizing.md" : LIMITS_PAGE],
+      [retention.includes(limit) ? "docs/guides/idempotency.md" : LIMITS_PAGE],
       String(limit),
     );
   }

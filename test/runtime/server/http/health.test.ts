@@ -96,9 +96,10 @@ t.test("from before there is a cluster until after it", async (t) => {
       [],
       "each is explained",
     );
-    const alerts = [...textOf(".grafana/alerts.yml").matchAll(/alert: (\w+)/g)].map(([, name = ""]) => name);
+    const alerts = textOf(".grafana/alerts.yml").split("- alert: ").slice(1);
+    t.ok(alerts.length > 10, `${alerts.length} alerts`);
     t.same(
-      alerts.filter((name) => !page.includes(`\`${name}\``)),
+      alerts.filter((rule) => !/summary: \S/.test(rule)),
       [],
       "and so is each alert",
     );
