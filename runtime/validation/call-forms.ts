@@ -1,6 +1,7 @@
 /** The parameters of the public calls. JavaScript ignores a surplus argument, so a call that gets one warns and shows its form. */
 
 import { reasonOf } from "../api/errors.js";
+import type { Method } from "../async/handled-promises.js";
 import { warnOnce } from "../diagnostics/warnings.js";
 import { tryOr } from "../support/thrown-values.js";
 
@@ -54,26 +55,34 @@ export function withCheckedCalls<Owner extends object>(handle: string, owner: Ow
   for (const form of PARSED.get(handle) ?? []) {
     const call = (owner as Record<string, unknown>)[form.name];
     if (typeof call !== "function") continue;
-    (owner as Record<string, unknown>)[form.name] = (...given: unknown[]): unknown => {
-      if (given.length > form.count) tryOr(undefined, () => warnOfSurplus(form, given));
+    const checked = (...given: unknown[]): unknown => {
+      if (given.length > form.count) tryOr(undefined, () => warnOfSurplus(form, given, checked));
       return Reflect.apply(call, owner, given);
     };
+    (owner as Record<string, unknown>)[form.name] = checked;
   }
   return owner;
 }
 
-function warnOfSurplus(form: Form, given: readonly unknown[]): void {
+function warnOfSurplus(form: Form, given: readonly unknown[], call: Method): void {
   // Ayes itself passes a reason to `t.abort`.
   const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
-  if (surplus < 0 || isIteration(form, given)) return;
+  if (surplus < 0 || isIteration(form, given) || isCallback(call)) return;
   warnOnce("AYES_OPTION", `argument ${surplus + 1} of this call is ignored, because its form is ${form.text}`);
 }
 
-/** `map` and `forEach` pass an element, its key and the collection. Streams pass a signal, and iterators only a rising index. */
+/** Whether Node, a library or a `Promise` has called this running function. The application has then not written its arguments. */
+function isCallback(call: Method): boolean {
+  const trace = { stack: "" };
+  Error.captureStackTrace(trace, call);
+  const [, caller] = trace.stack.split("\n");
+  return caller === undefined || /^\s*at async |[ (]node:|node_modules/.test(caller);
+}
+
+/** `map` and `forEach` pass an element, its key and the collection. Iterators pass only a rising index. */
 function isIteration(form: Form, given: readonly unknown[]): boolean {
   const [key, last, object] = [given.at(-2) as string, given.at(-1), Object(given.at(-1))];
   if (given.length >= 3) return object.has?.(key) ?? (key in object && Object.is(object[key], given.at(-3)));
-  if (object.signal) return /node:internal\/streams\/operators/.test(new Error().stack ?? "");
   if (given.length !== 2 || typeof last !== "number" || last > form.nextIndex) return false;
   form.nextIndex = Math.max(form.nextIndex, last + 1);
   return true;

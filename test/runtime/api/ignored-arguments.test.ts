@@ -1,7 +1,9 @@
 /** A deletion refuses a filter that it does not understand. Any other argument that has no effect gets a warning. */
 
+import { EventEmitter } from "node:events";
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
+import { compileFunction } from "node:vm";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
@@ -149,6 +151,19 @@ t.test("a call that is passed to map or forEach gets no warning", async (t) => {
   t.same(warnings, []);
   await app.outcome("none", { signal: new AbortController().signal });
   t.match(warnings, [/app\.outcome\(txn\)/], "the same argument as that of a stream, but from the application");
+});
+
+t.test("a call that is passed as a listener, to then or to a library gets no warning", async (t) => {
+  warnings.length = 0;
+  const prints = app.queue("prints");
+  new EventEmitter().on("error", prints.pause).emit("error", new Error("no paper"));
+  t.equal(await prints.send(1).then(prints.isPaused), true);
+  const filename = "/shop/node_modules/scheduler/index.js";
+  await compileFunction("return task(new Date())", ["task"], { filename })(prints.resume);
+  await prints.drain((job: Untyped) => new EventEmitter().on("page", job.progress).emit("page", 1, 10));
+  t.same(warnings, []);
+  await prints.pause({ group: "ann" });
+  t.match(warnings, [/queue\.pause\(\)/], "the application has written this argument");
 });
 
 t.test("a transaction function can destructure its argument", async (t) => {
