@@ -3,6 +3,7 @@
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Log } from "../../runtime/api/log.js";
+import { tryOr } from "../../runtime/support/thrown-values.js";
 import { whyAway } from "../statements/families/status.js";
 import { embedded } from "../statements/link.js";
 import { ReplayNotices } from "../statements/replay-notices.js";
@@ -57,7 +58,8 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
     notices?.add(entry);
   };
   const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
-  const url = isScript && !hasNamedFolder ? clientSetting("url") : undefined;
+  // With --config, nothing else reads `.ayesrc`, so an error in that file must not stop the script.
+  const url = isScript && !hasNamedFolder ? tryOr(undefined, () => clientSetting("url")) : undefined;
   const local = `these statements run on the local cluster in ${flags.data ?? "ayes-data"}`;
   if (url) printWarning(`${local}, not at the URL from ${url.place}. To run them at that URL, use \`ayes exec\``);
   const link = embedded(cluster);

@@ -178,6 +178,14 @@ await t.test("a script that ignores the configured URL names the command that us
   t.match(await runAyes(folder, ["--execute", "get place"], { AYES_URL: "" }), { out: "here\n", err: /^$/ });
 });
 
+await t.test("a script with --config does not depend on the settings file that it replaces", async (t) => {
+  const project = temporaryFolder(t);
+  writeFileSync(`${project}/.ayesrc`, "export AYES_PORT=7500\n");
+  writeFileSync(`${project}/ayes.conf`, "replicas = 1\n");
+  const words = ["--config", "ayes.conf", "--execute", "keys"];
+  t.match(await runAyes(project, words, { AYES_URL: "" }), { code: 0 });
+});
+
 await t.test("other data for a failed job", async (t) => {
   const mails = cluster.queue("mails");
   await mails.send("wrong", { id: "m1" });
