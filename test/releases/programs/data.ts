@@ -88,6 +88,17 @@ export const DATA_PROGRAMS = {
     },
   },
 
+  "a burst of writes is larger than a node's backlog": {
+    async run({ ayes, see }) {
+      const app = await ayes.open({ ...QUIET, temporary: true, replicas: 1 });
+      const page = "x".repeat(1_000_000);
+      const writes = Array.from({ length: 3000 }, (_, index) => app.put(`page/${index}`, index < 50 ? page : "", SLOW));
+      see("the outcomes", [...new Set(await Promise.all(writes.map(outcomeOf)))]);
+      see("the keys", await app.count("page/", SLOW));
+      await app.close();
+    },
+  },
+
   "a log is pruned, restarted, exported and restored": {
     isCostly: true,
     async run(scene) {

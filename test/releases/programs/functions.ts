@@ -1,5 +1,6 @@
 /** Programs around the end of a transaction function. */
 
+import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { onPostgres, onSqlite, outcomeOf, type Program, QUIET, SLOW, type Untyped } from "../program.js";
 
@@ -30,6 +31,22 @@ export const FUNCTION_PROGRAMS = {
         }
         await app.close();
       }
+    },
+  },
+
+  "calls serve as callbacks in an application that treats warnings as errors": {
+    async run(scene) {
+      process.on("warning", (warning) => {
+        if (warning.name === "AyesWarning") throw warning;
+      });
+      const app: Untyped = (await onSqlite(scene)).app;
+      const prints = app.queue("prints");
+      const id = await prints.send("invoice");
+      scene.see("map", (await Promise.all([id].map(prints.get))).length);
+      scene.see("then", await prints.send("label").then(prints.isPaused));
+      const print = (job: Untyped) => new EventEmitter().on("page", job.progress).emit("page", 1, 10);
+      scene.see("a listener", await prints.drain(print));
+      await nextTurn();
     },
   },
 

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { deferred } from "../../../runtime/async/deferred.js";
-import { load, outcomeOf, type Program, QUIET, type Scene, SLOW, type Untyped } from "../program.js";
+import { load, onPostgres, outcomeOf, type Program, QUIET, type Scene, SLOW, type Untyped } from "../program.js";
 
 /** `own` runs a text in a transaction of the application, and keeps that transaction open until `work` has finished. */
 type Shared = { db: Untyped; own(text: string, work: () => Promise<void>): Promise<unknown> };
@@ -159,6 +159,21 @@ export const POOL_PROGRAMS = {
       await migrate(scene, "pg", pool, (text) => pool.query(text));
       const { db } = LIBRARIES["postgres.js"](scene, 1);
       await migrate(scene, "postgres", db, (text) => db.unsafe(text));
+    },
+  },
+
+  "a thousand calls wait for a pool of one connection": {
+    needs: ["postgres"],
+    async run(scene) {
+      const { app } = await onPostgres(scene, "select 1", { ...scene.postgres, max: 1 });
+      const calls = Array.from({ length: 250 }, (_, index) => [
+        app.put(`stock/${index}`, index, SLOW),
+        app.get(`stock/${index}`, SLOW),
+        app.scan({ prefix: `orders/${index}` }, SLOW),
+        app.transaction((t) => t.join("db").then(() => t.put(`orders/${index}`, true)), SLOW),
+      ]);
+      scene.see("the outcomes", [...new Set(await Promise.all(calls.flat().map(outcomeOf)))]);
+      scene.see("the keys", (await app.keys({ limit: 1000 }, SLOW)).keys.length);
     },
   },
 
