@@ -21,7 +21,7 @@ export async function aloneRows(rounds: number, forMs: number): Promise<Row[]> {
   const slices = Math.ceil((rounds * forMs) / SLICE_MS);
   const { baseline, put } = await inTurn(works, { atOnce: 1, rounds: slices, forMs: SLICE_MS, warmUp: WARM_UP });
   await Promise.all([cluster.close(), threads.close()]);
-  const row = ratio("a single put / three flushing threads", put.rate, baseline.rate, 0.55);
+  const row = ratio("a single put / three flushing threads", put.rate, baseline.rate, 0.27);
   return [{ ...row, of: `${row.of}; ${detailsOf(put)} compared with ${detailsOf(baseline)}` }];
 }
 

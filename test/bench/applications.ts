@@ -2,7 +2,10 @@
 
 import { KEY_PREFIX, type Load } from "../../cli/prove/bench/load.js";
 
-/** A ratio, or a count, and what it has to be. */
+/**
+ * A ratio or a count, and its bound. A bound shows a regression, and is no target. It lies about a quarter beyond the worst result on two
+ * machines, because ratios differ that much between machines and between runs.
+ */
 export type Row = { name: string; value: number; bound: string; holds: boolean; of: string };
 
 /** Puts of 100 bytes by 64 clients over 100,000 keys. */

@@ -1,6 +1,6 @@
 /**
  * `npm run bench` measures the figures of `docs/concepts/benchmarks.md`, which describes each part. `--part NAME` runs one part.
- * Without that option, the parts in `USUAL` run.
+ * Without that option, the parts in `USUAL` run. The exit code is 1 if a row fails.
  */
 
 import { parseArgs } from "node:util";
@@ -89,3 +89,4 @@ for (const [part, rows] of Object.entries({ ...USUAL, ...NAMED })) {
   if (!values.json) for (const row of parts[part]) console.log(lineOf(row));
 }
 if (values.json) console.log(JSON.stringify(parts));
+if (Object.values(parts).some((rows) => rows.some(({ holds }) => !holds))) process.exitCode = 1;

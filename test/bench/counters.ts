@@ -29,8 +29,8 @@ export async function counterRows(rounds: number, forMs: number): Promise<Row[]>
   const of = (all: readonly Rates[], name: keyof Rates) => median(all.map((rates) => rates[name]));
   const most = Math.max(...shared.map(({ mostAttempts }) => mostAttempts));
   return [
-    ratio("add to one key / to a key each", of(shared, "writes"), of(own, "writes"), 0.5),
-    ratio("functions that add to one key / to a key each", of(shared, "functions"), of(own, "functions"), 0.5),
+    ratio("add to one key / to a key each", of(shared, "writes"), of(own, "writes"), 0.8),
+    ratio("functions that add to one key / to a key each", of(shared, "functions"), of(own, "functions"), 0.75),
     { name: "functions that add to one key: most attempts", value: most, bound: "= 1", holds: most === 1, of: "" },
   ];
 }

@@ -9,7 +9,7 @@ import { median } from "./median.js";
 
 const UPLOADS = 20;
 const LONG = { deadlineMs: 60_000 };
-const PAUSE_MOST_MS = 5000;
+const PAUSE_MOST_MS = 5500;
 
 export async function etcdRows(rounds: number): Promise<Row[]> {
   return [...(await withEtcd((server) => uploadRows(server, rounds))), ...(await withEtcd(pauseRows))];

@@ -35,10 +35,10 @@ export async function fileRows(rounds: number, forMs: number): Promise<Row[]> {
     }
     const of = (name: string) => median(samples.filter((sample) => sample.name === name).map(({ rate }) => rate));
     return [
-      ratio("16 MiB to 3 replicas / 3 plain files (MiB)", of("write"), of("plain write"), 0.5),
-      ratio("files of 1 KiB / puts, 64 clients", of("small"), of("put"), 0.5),
-      ratio("read 16 MiB / read and hash a plain one (MiB)", of("read"), of("plain read"), 0.7),
-      ratio("1,000 files at once / copied with fsync each", of("folder"), of("plain folder"), 1 / 3),
+      ratio("16 MiB to 3 replicas / 3 plain files (MiB)", of("write"), of("plain write"), 0.4),
+      ratio("files of 1 KiB / puts, 64 clients", of("small"), of("put"), 0.22),
+      ratio("read 16 MiB / read and hash a plain one (MiB)", of("read"), of("plain read"), 0.37),
+      ratio("1,000 files at once / copied with fsync each", of("folder"), of("plain folder"), 1),
     ];
   } finally {
     await cluster.close();

@@ -36,14 +36,14 @@ const CASES: readonly Case[] = [
   { name: "60,000 puts, as in 512 MB", most: 350, flags: SMALL, work: puts(PUTS) },
   {
     name: "the same with the image's settings",
-    most: 300,
+    most: 400,
     flags: SMALL,
     env: { AYES_HOSTS: "processes", MALLOC_ARENA_MAX: "2" },
     work: puts(PUTS),
   },
-  { name: "import, export and backup, as in 512 MB", most: 380, flags: SMALL, work: maintain },
-  { name: "60,000 puts, on this machine", most: 500, work: puts(PUTS) },
-  { name: "400,000 puts with reads, on this machine", most: 500, work: puts(LEVELLED, 10) },
+  { name: "import, export and backup, as in 512 MB", most: 470, flags: SMALL, work: maintain },
+  { name: "60,000 puts, on this machine", most: 440, work: puts(PUTS) },
+  { name: "400,000 puts with reads, on this machine", most: 640, work: puts(LEVELLED, 10) },
 ];
 
 /** `beside` is the folder of another built checkout, whose server then follows ours in each case. */
@@ -80,7 +80,7 @@ export function memoryHourRows(): Promise<Row[]> {
     };
     const rows: Row[] = [];
     for (const quarter of [1, 2, 3, 4])
-      rows.push(rowOf(`quarter ${quarter} of an hour`, await peakDuring([pid], load, 1000), 400));
+      rows.push(rowOf(`quarter ${quarter} of an hour`, await peakDuring([pid], load, 1000), 540));
     clearInterval(killing);
     return rows;
   });

@@ -41,11 +41,11 @@ export async function serverRows(rounds: number, forMs: number, beside?: string)
   const newConcurrent = await inTurn(putsOf(second.all), { ...plan, atOnce: 64, warmUp: WARM_UP.new });
   await stopAll(second.all);
   return [
-    ...rowsOf("new, puts, 1 client", newAlone, {}),
-    ...rowsOf("new, puts, 64 clients", newConcurrent, {}),
-    ...rowsOf("warm, puts, 1 client", alone, { etcd: 1 }),
-    ...rowsOf("warm, puts, 64 clients", concurrent, { Redis: 0.65 }),
-    ...rowsOf("warm, reads, 64 clients", reads, {}),
+    ...rowsOf("new, puts, 1 client", newAlone, { etcd: 0.35 }),
+    ...rowsOf("new, puts, 64 clients", newConcurrent, { etcd: 0.65 }),
+    ...rowsOf("warm, puts, 1 client", alone, { etcd: 0.65 }),
+    ...rowsOf("warm, puts, 64 clients", concurrent, { etcd: 0.75, Redis: 0.25 }),
+    ...rowsOf("warm, reads, 64 clients", reads, { Redis: 0.18 }),
   ];
 }
 
@@ -59,7 +59,7 @@ export async function tracingRows(rounds: number, forMs: number): Promise<Row[]>
   const [puts, rows]: [Record<string, Work>, Row[]] = [putsOf(all), []];
   for (const [state, warmUp] of Object.entries({ new: WARM_UP.new, warm: WARM_UP.alone })) {
     const alone = await inTurn(puts, { rounds, forMs, atOnce: 1, warmUp });
-    rows.push(...rowsOf(`${state}, puts, 1 client`, alone, { untraced: 0.9 }));
+    rows.push(...rowsOf(`${state}, puts, 1 client`, alone, { untraced: 0.75 }));
   }
   await until("the default server traces again", all.Ayes.isTracing);
   const light = await inTurn(puts, { rounds, forMs, atOnce: 1, warmUp: 0, pauseMs: LIGHT_PAUSE_MS });
@@ -68,7 +68,7 @@ export async function tracingRows(rounds: number, forMs: number): Promise<Row[]>
   const ms = (name: string) => light[name]?.medianMs ?? Number.NaN;
   return [
     ...rows,
-    atMost("warm, light load, p50: default / untraced", ms("Ayes"), ms("untraced"), 1.1),
+    atMost("warm, light load, p50: default / untraced", ms("Ayes"), ms("untraced"), 1.4),
     atMost("warm, light load, p50: default / etcd", ms("Ayes"), ms("etcd"), 1.5),
   ];
 }

@@ -51,7 +51,7 @@ t.test("each section but that of the register", unless, async (t) => {
   const headings = [...PAGE.matchAll(/^## (.*)$/gm)].map(([, heading = ""]) => heading);
   const typed = headings.flatMap((heading) => [silent(LOSSES[heading] ?? "true"), ...section(`## ${heading}`)]);
   const ends = ["ayes put order milk", "ayes verify", "ayes get order"].map(silent);
-  const last = silent(`export AYES_TOKEN=$(cat ann.token); ${ends.map(({ command }) => command).join("; ")}`);
+  const last = silent(ends.map(({ command }) => command).join("; "));
   const all = [silent(BEGIN), ...typed, last];
   const printed = typeAll(folder, all);
   compare(t, all, printed);

@@ -10,8 +10,11 @@ import { contains, t } from "../tap.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
 const LIMITS_PAGE = "docs/reference/limits.md";
-/** The limits of a server, and those during an outage. */
-const limits = /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE))?.[0] ?? "";
+/** The limits of a server, those during an outage, and those of the internal queues. */
+const limits = [
+  /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE)),
+  /^## Internal queues$.*/ms.exec(textOf("runtime/README.md")),
+].join("");
 
 /** The test of each limit, by the name of its row. */
 const TESTS: Readonly<Record<string, readonly string[]>> = {
@@ -65,6 +68,8 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/crash/outages/outages.long.test.ts": ["time for which the external decision log has not answered"],
   "test/cli/prove/simulation/bounds.long.test.ts": [
     "transactions that have waited for the external decision log for over 0.5 s",
+    "repeated questions about transactions that a node or etcd leaves unanswered",
+    "repeated pages of a copy that an in-sync replica leaves unanswered",
   ],
   "test/runtime/engines/cluster/decisions/register-link.test.ts": [
     "concurrent requests of a node to the external decision log about overdue transactions",

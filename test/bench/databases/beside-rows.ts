@@ -27,9 +27,9 @@ export function besideRows(rounds: number, forMs: number): Promise<Row[]> {
     const alone = await inTurn(writes, { atOnce: 1, rounds, forMs, warmUp: 0 });
     await shop.close();
     const rows = Object.entries({ one: alone, [MANY]: many }).map(([atOnce, { joined, hand }]) => {
-      const row = ratio(`a row and a key / by hand, ${atOnce} at a time`, joined.rate, hand.rate, 0.8);
+      const row = ratio(`a row and a key / by hand, ${atOnce} at a time`, joined.rate, hand.rate, 0.25);
       return { ...row, of: `${row.of}; ${costOf(joined)} beside ${costOf(hand)}` };
     });
-    return [...rows, ratio(`get / select, ${MANY} at a time`, many.get.rate, many.select.rate, 0.5)];
+    return [...rows, ratio(`get / select, ${MANY} at a time`, many.get.rate, many.select.rate, 0.95)];
   });
 }

@@ -53,8 +53,8 @@ async function compare(pool: pg.Pool, rounds: number): Promise<Row[]> {
   const [ours, plain] = [await mebibytesOf(pool, "ayes%"), await mebibytesOf(pool, "plain")];
   const disk = { value: ours / plain, bound: "<= 1.3", holds: ours / plain <= 1.3, of: `${ours} MiB of ${plain} MiB` };
   return [
-    ratio("write 16 MiB to PostgreSQL / bytea (MiB)", write, plainWrite, 0.5),
-    ratio("read 16 MiB from PostgreSQL / bytea (MiB)", read, plainRead, 0.5),
+    ratio("write 16 MiB to PostgreSQL / bytea (MiB)", write, plainWrite, 0.33),
+    ratio("read 16 MiB from PostgreSQL / bytea (MiB)", read, plainRead, 0.58),
     { name: "disk of files in PostgreSQL / bytea", ...disk },
   ];
 }

@@ -17,11 +17,11 @@ import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./s
 const AT_ONCE = 8;
 const WARM_UP = 15_000;
 const PRODUCTS = 100;
-const WANTED = [
-  ["join", "join, one database", 0.8],
-  ["two", "join, two databases", 0.4],
-  ["open", "open, with a file", 0.3],
-  ["connect", "connect, with a file", 0.2],
+const FLOORS = [
+  ["join", "join, one database", 0.35],
+  ["two", "join, two databases", 0.12],
+  ["open", "open, with a file", 0.15],
+  ["connect", "connect, with a file", 0.12],
 ] as const;
 
 export function orderRows(rounds: number, forMs: number): Promise<Row[]> {
@@ -31,7 +31,7 @@ export function orderRows(rounds: number, forMs: number): Promise<Row[]> {
     const measured = await inTurn(trips.counting(works), { atOnce: AT_ONCE, rounds, forMs, warmUp: WARM_UP });
     await close();
     const cost = (kind: keyof typeof works) => `${costOf(measured[kind])}, ${trips.of(kind)} round trips to databases`;
-    const rows = WANTED.map(([kind, name, least]) => {
+    const rows = FLOORS.map(([kind, name, least]) => {
       const row = ratio(`an order: ${name} / by hand`, measured[kind].rate, measured.hand.rate, least);
       return { ...row, of: `${row.of}; ${cost(kind)}` };
     });

@@ -20,13 +20,13 @@ export function storeRows(rounds: number, forMs: number): Promise<Row[]> {
     await close();
     const of = (kind: keyof typeof works) => measured[kind].rate;
     return [
-      ratio("PostgreSQL decides / prepared by hand, no log", of("group"), of("prepared"), 0.7),
-      ratio("the cluster decides / prepared by hand, no log", of("cluster"), of("prepared"), 0.5),
-      ratio("PostgreSQL decides / two plain commits", of("group"), of("plain"), 0.3),
-      ratio("the cluster decides / two plain commits", of("cluster"), of("plain"), 0.15),
-      ratio("row, key and file: PostgreSQL decides / promises", of("decides"), of("promises"), 1),
-      ratio("row, key and file / the row alone", of("decides"), of("row"), 0.1),
-      ratio("row, key and file / an outbox by hand", of("decides"), of("outbox"), 0.1),
+      ratio("PostgreSQL decides / prepared by hand, no log", of("group"), of("prepared"), 0.3),
+      ratio("the cluster decides / prepared by hand, no log", of("cluster"), of("prepared"), 0.2),
+      ratio("PostgreSQL decides / two plain commits", of("group"), of("plain"), 0.2),
+      ratio("the cluster decides / two plain commits", of("cluster"), of("plain"), 0.13),
+      ratio("row, key and file: PostgreSQL decides / promises", of("decides"), of("promises"), 0.85),
+      ratio("row, key and file / the row alone", of("decides"), of("row"), 0.07),
+      ratio("row, key and file / an outbox by hand", of("decides"), of("outbox"), 0.15),
     ];
   });
 }

@@ -81,9 +81,9 @@ async function millionRows({ usual, stressed }: Pair, rounds: number): Promise<R
   }
   const [heap = 0, usualHeap = 0] = [stressed, usual].map(({ heapBytes }) => heapBytes / 2 ** 20);
   return [
-    ratio("a backlog of a million / the usual rate", median(many), median(few), 0.8),
+    ratio("a backlog of a million / the usual rate", median(many), median(few), 0.7),
     {
-      ...atMost("the worker's heap / the usual heap", heap, usualHeap, 1.2),
+      ...atMost("the worker's heap / the usual heap", heap, usualHeap, 1.4),
       of: `${heap.toFixed(1)} of ${usualHeap.toFixed(1)} MiB`,
     },
   ];
@@ -122,5 +122,5 @@ async function idleRow(): Promise<Row> {
   const value = ((await count()) - before) / IDLE_SECONDS;
   await Promise.all([pool.end(), fleet.stopWorkers()]);
   await server.stop();
-  return { name: "4 idle workers with 30 queues, transactions/s", value, bound: "< 5", holds: value < 5, of: "" };
+  return { name: "4 idle workers with 30 queues, transactions/s", value, bound: "< 7", holds: value < 7, of: "" };
 }

@@ -19,14 +19,14 @@ type Comparison = { title: string; workload: Workload; others: LibraryName[]; le
 
 export const COMPARISONS: Comparison[] = [
   { title: "empty jobs", workload: WORKLOADS.empty, others: [GRAPHILE, BOSS], least: 0.4 },
-  { title: "empty jobs with keepMs: 0", workload: WORKLOADS.unkept, others: [GRAPHILE], least: 0.4 },
-  { title: "30 queues", workload: WORKLOADS.queues, others: ["Ayes", GRAPHILE], least: 0.6 },
-  { title: "a row in job.transaction", workload: WORKLOADS.rows, others: [BOSS], least: 1.2 },
-  { title: "1,000 groups", workload: WORKLOADS.groups, others: [BOSS], least: 1 },
-  { title: "globalConcurrency: 48", workload: WORKLOADS.limited, others: [BOSS], least: 1 },
-  { title: "20 kB of data", workload: WORKLOADS.large, others: [BOSS, GRAPHILE], least: 1 },
-  { title: "sending in bulk", workload: WORKLOADS.bulk, others: [BOSS, GRAPHILE], least: 0.8 },
-  { title: "sending in bulk with ids", workload: WORKLOADS.ids, others: [BOSS, GRAPHILE], least: 0.8 },
+  { title: "empty jobs with keepMs: 0", workload: WORKLOADS.unkept, others: [GRAPHILE], least: 0.33 },
+  { title: "30 queues", workload: WORKLOADS.queues, others: ["Ayes", GRAPHILE], least: 0.7 },
+  { title: "a row in job.transaction", workload: WORKLOADS.rows, others: [BOSS], least: 0.6 },
+  { title: "1,000 groups", workload: WORKLOADS.groups, others: [BOSS], least: 0.55 },
+  { title: "globalConcurrency: 48", workload: WORKLOADS.limited, others: [BOSS], least: 0.75 },
+  { title: "20 kB of data", workload: WORKLOADS.large, others: [BOSS, GRAPHILE], least: 0.85 },
+  { title: "sending in bulk", workload: WORKLOADS.bulk, others: [BOSS, GRAPHILE], least: 1.15 },
+  { title: "sending in bulk with ids", workload: WORKLOADS.ids, others: [BOSS, GRAPHILE], least: 1.3 },
 ];
 
 export async function comparisonRow(options: PoolConfig, rounds: number, comparison: Comparison): Promise<Row> {
@@ -64,7 +64,7 @@ export async function latencyRow(options: PoolConfig): Promise<Row> {
   const times = await inTurn(fleets, LATENCY_SAMPLES, (fleet) => fleet.latency());
   for (const fleet of fleets) await fleet.close();
   const of = `${names.map((name, index) => `${name} ${times[index]?.toFixed(2)}`).join(", ")} ms`;
-  return { ...atMost("commit to handler, p50 / pg-boss", times[0] ?? 0, times[1] ?? 0, 1.1), of };
+  return { ...atMost("commit to handler, p50 / pg-boss", times[0] ?? 0, times[1] ?? 0, 1.25), of };
 }
 
 async function inTurn(

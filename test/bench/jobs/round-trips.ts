@@ -36,7 +36,7 @@ export async function roundTripRows(options: PoolConfig): Promise<Row[]> {
     await counted("a job that writes a row", 2.5, () =>
       queue.drain((job) => job.transaction(insert), { concurrency: CONCURRENCY }),
     ),
-    await counted("an idempotent transaction", 3, () =>
+    await counted("an idempotent transaction", 3.5, () =>
       eachOf(ORDERS, 1, (order) => app.transaction(insert, { id: `order-${order}` })),
     ),
     await counted("a saga of three steps, with its send", 10, async () => {

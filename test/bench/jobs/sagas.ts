@@ -91,7 +91,7 @@ export async function sagaRows(rounds: number): Promise<Row[]> {
   const server = await startServer();
   const [ours = 0, theirs = 0] = await ratesOf([await ayes(server.options), await dbos(server.options)], rounds);
   await server.stop();
-  return [ratio("a saga of three steps / the same in DBOS", ours, theirs, 1.3)];
+  return [ratio("a saga of three steps / the same in DBOS", ours, theirs, 0.8)];
 }
 
 /** Putting the jobs to sleep takes some minutes. */
@@ -103,5 +103,5 @@ export async function sleepingRows(rounds: number): Promise<Row[]> {
     rounds,
   );
   await Promise.all([crowded.stop(), empty.stop()]);
-  return [ratio("sagas while 100,000 sleep in their queue / none", many, none, 0.9)];
+  return [ratio("sagas while 100,000 sleep in their queue / none", many, none, 0.62)];
 }

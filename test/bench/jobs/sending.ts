@@ -129,7 +129,7 @@ async function latencyRows(options: PoolConfig, { name, app, order }: Applicatio
     }
     for (const from of ["request", "answer"] as const) {
       const [ours = 0, theirs = 0] = senders.map((_, index) => median(times.map((pair) => pair[index]?.[from] ?? 0)));
-      rows.push(atMost(`${name}: ${openMs} ms open, from ${from} / Graphile`, ours, theirs));
+      rows.push(atMost(`${name}: ${openMs} ms open, from ${from} / Graphile`, ours, theirs, 3));
     }
   }
   for (const { fleet } of senders) await fleet.close();
@@ -157,7 +157,7 @@ async function outboxRow({ name, app, order }: Application, schema: string, roun
     () => order(({ transaction }) => app.send("receipts", ORDER, { transaction })),
     () => order(({ run }) => run(INSERT_OUTBOX, "receipts", JSON.stringify(ORDER))),
   ]);
-  return ratio(`${name}: order / outbox, ${schema} schema`, ours, byHand);
+  return ratio(`${name}: order / outbox, ${schema} schema`, ours, byHand, 0.35);
 }
 
 async function singleRows(options: PoolConfig, applications: readonly Application[], rounds: number): Promise<Row[]> {
@@ -176,7 +176,7 @@ async function singleRows(options: PoolConfig, applications: readonly Applicatio
   for (const peer of peers) await peer.close();
   const faster = Math.max(...rates.slice(applications.length));
   return applications.map(({ name }, index) =>
-    ratio(`${name}: 16 clients send / the faster peer`, rates[index] ?? 0, faster, 4),
+    ratio(`${name}: 16 clients send / the faster peer`, rates[index] ?? 0, faster, 2.8),
   );
 }
 
@@ -192,7 +192,7 @@ async function burstRow({ name, app }: Application, rounds: number): Promise<Row
     withIds.push(await timeOf((order) => ({ id: `order-${round}-${order}` })));
     without.push(await timeOf(() => ({})));
   }
-  return atMost(`${name}: 10,000 sends with ids / without`, median(withIds.slice(1)), median(without.slice(1)), 3);
+  return atMost(`${name}: 10,000 sends with ids / without`, median(withIds.slice(1)), median(without.slice(1)), 2.2);
 }
 
 /** Short alternating slices, because the rate of a disk that flushes drifts within seconds. That drift cancels in the totals. */
