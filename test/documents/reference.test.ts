@@ -2,6 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { POINTS } from "../../runtime/api/cluster/crash-points.js";
 import { ERRORS } from "../../runtime/api/error-codes.js";
 import * as entry from "../../runtime/client.js";
 import { t } from "../tap.js";
@@ -94,6 +95,14 @@ t.test("each call has a section, with an example that uses the call", async (t) 
 
 t.test("each option has a row", async (t) => {
   for (const [head, types] of Object.entries(OPTIONS)) t.same(listed(API, head), types.flatMap(membersOf).sort(), head);
+});
+
+t.test("each crash point is listed", async (t) => {
+  const named = namesIn(sections.find(({ calls }) => calls.includes("crash"))?.text.split("| Node |")[1]);
+  t.same(
+    Object.keys(POINTS).filter((point) => !named.includes(point)),
+    [],
+  );
 });
 
 t.test("deprecated names appear only in the changelog", async (t) => {

@@ -47,7 +47,12 @@ export function hotKeyRows(rounds: number, forMs: number): Promise<Row[]> {
     for (const atOnce of [1, INSTANCES, 8 * INSTANCES]) {
       [calls, runs] = [0, 0];
       const measured = await inTurn({ ayes, hand }, { atOnce, rounds, forMs, warmUp: WARM_UP });
-      const row = ratio(`one key / select for update, ${atOnce} at a time`, measured.ayes.rate, measured.hand.rate, atOnce === INSTANCES ? 0.11 : 0.22);
+      const row = ratio(
+        `one key / select for update, ${atOnce} at a time`,
+        measured.ayes.rate,
+        measured.hand.rate,
+        atOnce === INSTANCES ? 0.11 : 0.22,
+      );
       rows.push({ ...row, of: `${row.of}; ${(runs / calls).toFixed(1)} runs for each commit` });
     }
     for (const { app, pool } of instances) await app.close().then(() => pool.end());
