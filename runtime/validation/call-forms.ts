@@ -39,6 +39,9 @@ const FORMS: Readonly<Record<string, string>> = {
   "t.folder()": "read(path) stat(path) exists(path) list(prefix) write(path, source) delete(path)",
 };
 
+/** Node's own code is at `node:`, Deno's at `ext:`, and Bun's at `internal:`, `native:` or `unknown`. */
+const FOREIGN_FRAME = /^\s*at async |[ (](node|ext|internal|native):|\(unknown\)|node_modules/;
+
 type Form = { name: string; text: string; count: number; nextIndex: number };
 
 const PARSED = new Map(Object.keys(FORMS).map((handle) => [handle, formsOf(handle)]));
@@ -76,7 +79,7 @@ function isCallback(call: Method): boolean {
   const trace = { stack: "" };
   Error.captureStackTrace(trace, call);
   const [, caller] = trace.stack.split("\n");
-  return caller === undefined || /^\s*at async |[ (]node:|node_modules/.test(caller);
+  return caller === undefined || FOREIGN_FRAME.test(caller);
 }
 
 /** `map` and `forEach` pass an element, its key and the collection. Iterators pass only a rising index. */

@@ -1,5 +1,6 @@
 /** Commits a row, a key and a job through `join`, `connect` or `open`. As a program, it uses the call that `ENTRY` names. */
 
+import { Readable } from "node:stream";
 import { connect, join, open, postgres } from "ayes";
 import { Pool } from "pg";
 
@@ -23,8 +24,16 @@ export async function check(entry: string): Promise<string> {
   await new Promise((resolve) => app.work(id, resolve));
   const { rows } = await pool.query("select item from orders where id = $1", [id]);
   const { value } = await app.get(id);
+  // A stream passes a surplus argument. Ayes tells that from a mistake by the stack, which each runtime formats in its own way.
+  const codes: unknown[] = [];
+  const collect = (warning: Error) => codes.push((warning as { code?: string }).code);
+  process.on("warning", collect);
+  const store: { queue(name: string): { get(id: string): unknown } } = app;
+  await Readable.from([id]).map(store.queue(id).get).toArray();
   await app.close();
+  process.off("warning", collect);
   await pool.end();
+  if (codes.includes("AYES_OPTION")) throw new Error("a callback has caused a warning");
   return `${rows[0]?.item} ${value}`;
 }
 
