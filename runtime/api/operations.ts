@@ -112,10 +112,7 @@ export type PutOptions = TransactOptions & {
 
 /** Options of `del()`. */
 export type DelOptions = TransactOptions & {
-  /**
-   * Reads the key first, and reports in the result whether it existed. Default: false. With this option, the deletion
-   * is not ordered with other writes that the application has not awaited.
-   */
+  /** Reads the key first, and reports in the result whether it existed. Default: false. */
   existed?: boolean;
 };
 

@@ -3,7 +3,7 @@
  * record is written in the transaction that it describes. Keys, values and fingerprints are stored formats.
  *
  * - A transaction function stores its return value in a hidden key, in every engine. `del` with `existed` runs as such a function, and adds
- *   the fingerprint of its request, which releases up to 0.10.0 neither write nor read.
+ *   the fingerprint of its key, which releases up to 0.10.0 neither write nor read.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
  * - A retry under the HTTP header `Idempotency-Key` stores the hidden key of SQL in every engine (`contention/keyed-writes.ts`).

@@ -52,7 +52,7 @@ import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
 import { warnIfIgnored } from "../validation/options.js";
-import { asArgument, checkChecks, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
+import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
@@ -212,7 +212,8 @@ export class EngineStore extends ReadMethods implements Store {
       for (const check of checks) t.check(check);
       return t.del(shownKey(key), { existed: true });
     };
-    const deletion = options.id === undefined ? undefined : fingerprint([{ op: "del", key }], checkChecks([...checks]));
+    // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
+    const deletion = fingerprint([{ op: "del", key }], []);
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
     const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, deletion);
     const { attempts: _, txn = newId(), ...result } = ended;

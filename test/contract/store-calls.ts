@@ -40,17 +40,15 @@ const PROMISES: Record<string, Subtest> = {
     t.match([await once(), await once()], [{ existed: true }, { existed: true }]);
   },
 
-  "del with `existed` refuses another request under its id": async (t, store) => {
+  "del with `existed` refuses another key under its id": async (t, store) => {
     const options = { existed: true, id: "delete a letter", checks: [{ key: ["closed"], is: "absent" }] } as const;
     await store.transact(["a", "b"].map((key) => ({ op: "put", key, value: 1 })));
     t.match(await store.del("a", options), { outcome: "committed", existed: true });
     await t.rejects(store.del("b", options), { code: "id-reused" }, "another key");
-    await t.rejects(store.del("a", { ...options, checks: [] }), { code: "id-reused" }, "other checks");
     await store.transaction(() => "an answer", { id: "of a function" });
     await t.rejects(store.del("b", { existed: true, id: "of a function" }), { code: "id-reused" });
     t.match(await store.get("b"), { value: 1 });
-    const reordered = { ...options, checks: [{ is: "absent", key: ["closed"] }], deadlineMs: 100_000 } as const;
-    t.match(await store.del("a", reordered), { outcome: "committed", existed: true }, "the same request");
+    t.match(await store.del("a", { ...options, checks: [] }), { existed: true }, "a retry with other checks");
     // Up to 0.10.0, such a deletion left the record of a function that has returned a boolean.
     await store.transaction(() => true, { id: "of an earlier release" });
     t.match(await store.del("a", { existed: true, id: "of an earlier release" }), { existed: true });
