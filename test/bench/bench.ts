@@ -1,5 +1,5 @@
 /**
- * `npm run bench` measures the figures of `docs/concepts/benchmarks.md`, which describes each part. `--part NAME` runs one part.
+ * `npm run bench` measures the figures of `docs/concepts/benchmarks.md`. `--part NAME` runs one part.
  * Without that option, the parts in `USUAL` run. The exit code is 1 if a row fails.
  */
 

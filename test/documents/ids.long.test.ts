@@ -111,7 +111,15 @@ const ROWS: Record<string, Row> = {
     t.equal(repetition.again.outcome, "committed");
     compare(t, saidIn(cell), repetition);
   }),
-  "A repetition after an abort": atOnce(async (t, cell, id) => compare(t, saidIn(cell), await repeatAbort(cell, id))),
+  "A repetition after an abort": atOnce(async (t, cell, id) => {
+    compare(t, saidIn(cell), await repeatAbort(cell, id));
+    if (!cell.text.includes("exception")) return;
+    const thrown = { id: `${id}/thrown` };
+    const error = new Error("out of stock");
+    const fail = (): Promise<never> => Promise.reject(error);
+    await t.rejects(cell.engine.app.transaction(fail, thrown), error);
+    compare(t, saidIn(cell), await repeat(cell, {}, thrown));
+  }),
   "Other content after a commit": atOnce(async (t, cell, id) =>
     compare(t, saidIn(cell), await repeat(cell, await commit(cell, { id }), { id, amount: 2 })),
   ),
