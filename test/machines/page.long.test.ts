@@ -39,7 +39,8 @@ const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scena
 t.test("a cluster on several machines", { skip }, async (t) => {
   const last = typed("A", "ayes start LAST 2PC SET balance 900", "committed  LAST");
   const page = setUp.replace(" --tell-delay-ms 8000", "") + textOf("docs/operations/machines.md");
-  const [before = "", after = ""] = page.split("## A participant crashes");
+  const [before = "", after = ""] = page.split("## Ports");
+  t.not(after, "", "the crash comes before the page changes an address");
   const start = commandsIn(setUp).filter(({ on, command }) => on === "C" && command.endsWith("&"));
   const crash = [
     typed("C", "kill -9 %1; wait", "..."),
