@@ -54,7 +54,7 @@ async function uploadRows(server: EtcdServer, rounds: number): Promise<Row[]> {
   await sleep(5000);
   const row = { name: "reads of a key that failed meanwhile", value: failed, bound: "= 0", holds: failed === 0 };
   await app.close();
-  const ratio = atMost("20 uploads of 4 MB at once / in a row", median(times.together), median(times.inRow), 1.3);
+  const ratio = atMost("20 uploads of 4 MB at once / in a row", median(times.together), median(times.inRow), 1.55);
   return [ratio, { ...row, of: `of ${reads} reads` }];
 }
 

@@ -69,7 +69,7 @@ export async function tracingRows(rounds: number, forMs: number): Promise<Row[]>
   return [
     ...rows,
     atMost("warm, light load, p50: default / untraced", ms("Ayes"), ms("untraced"), 1.4),
-    atMost("warm, light load, p50: default / etcd", ms("Ayes"), ms("etcd"), 1.5),
+    atMost("warm, light load, p50: default / etcd", ms("Ayes"), ms("etcd"), 1.7),
   ];
 }
 

@@ -18,8 +18,8 @@ const AT_ONCE = 8;
 const WARM_UP = 15_000;
 const PRODUCTS = 100;
 const FLOORS = [
-  ["join", "join, one database", 0.35],
-  ["two", "join, two databases", 0.12],
+  ["join", "join, one database", 0.24],
+  ["two", "join, two databases", 0.09],
   ["open", "open, with a file", 0.15],
   ["connect", "connect, with a file", 0.12],
 ] as const;

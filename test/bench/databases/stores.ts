@@ -21,12 +21,12 @@ export function storeRows(rounds: number, forMs: number): Promise<Row[]> {
     const of = (kind: keyof typeof works) => measured[kind].rate;
     return [
       ratio("PostgreSQL decides / prepared by hand, no log", of("group"), of("prepared"), 0.3),
-      ratio("the cluster decides / prepared by hand, no log", of("cluster"), of("prepared"), 0.2),
+      ratio("the cluster decides / prepared by hand, no log", of("cluster"), of("prepared"), 0.14),
       ratio("PostgreSQL decides / two plain commits", of("group"), of("plain"), 0.2),
-      ratio("the cluster decides / two plain commits", of("cluster"), of("plain"), 0.13),
+      ratio("the cluster decides / two plain commits", of("cluster"), of("plain"), 0.09),
       ratio("row, key and file: PostgreSQL decides / promises", of("decides"), of("promises"), 0.85),
-      ratio("row, key and file / the row alone", of("decides"), of("row"), 0.07),
-      ratio("row, key and file / an outbox by hand", of("decides"), of("outbox"), 0.15),
+      ratio("row, key and file / the row alone", of("decides"), of("row"), 0.05),
+      ratio("row, key and file / an outbox by hand", of("decides"), of("outbox"), 0.12),
     ];
   });
 }

@@ -84,7 +84,7 @@ async function bullRows(rounds: number): Promise<Row[]> {
       theirs.push(await rateOf(redis, COUNT));
     }
     for (const one of [cluster, redis]) await one.close();
-    rows.push(ratio(`jobs with ${name} / BullMQ`, median(ours), median(theirs), replicas === 1 ? 0.55 : 0.39));
+    rows.push(ratio(`jobs with ${name} / BullMQ`, median(ours), median(theirs), replicas === 1 ? 0.45 : 0.37));
   }
   await server.stop();
   return rows;

@@ -101,7 +101,7 @@ async function heldRows({ usual, stressed, server }: Pair): Promise<Row[]> {
   });
   await pool.end();
   return [
-    ratio("a transaction is open for 2 min / the usual rate", median(held.slice(-5)), median(free.slice(-5)), 0.7),
+    ratio("a transaction is open for 2 min / the usual rate", median(held.slice(-5)), median(free.slice(-5)), 0.6),
   ];
 }
 

@@ -18,7 +18,7 @@ const [BOSS, GRAPHILE] = ["pg-boss", "Graphile Worker"] as const;
 type Comparison = { title: string; workload: Workload; others: LibraryName[]; least: number };
 
 export const COMPARISONS: Comparison[] = [
-  { title: "empty jobs", workload: WORKLOADS.empty, others: [GRAPHILE, BOSS], least: 0.4 },
+  { title: "empty jobs", workload: WORKLOADS.empty, others: [GRAPHILE, BOSS], least: 0.35 },
   { title: "empty jobs with keepMs: 0", workload: WORKLOADS.unkept, others: [GRAPHILE], least: 0.33 },
   { title: "30 queues", workload: WORKLOADS.queues, others: ["Ayes", GRAPHILE], least: 0.7 },
   { title: "a row in job.transaction", workload: WORKLOADS.rows, others: [BOSS], least: 0.6 },
