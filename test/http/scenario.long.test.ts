@@ -65,11 +65,12 @@ const STEPS: Record<string, (t: Test, ask: Ask, name: string) => Promise<void>> 
     const first = cluster.put(name, "first", { id: `${name}-first` });
     const isWaiting = async () => (await cluster.ballots("n2")).length > 0 && (await cluster.locks()).length > 0;
     await until("the first write has locked the key", isWaiting);
-    await cluster.validate("n2", { rule: "always" });
     const second = await ask("PUT", `/v1/keys/${name}`, { query: { ...GENEROUS, id: `${name}-second` }, body: 2 });
     t.match(second, { status: 409, body: { error: { code: "conflict" } } });
     await cluster.castVote(`${name}-first`, "n2", true);
     t.match(await first, { outcome: "committed" });
+    // The rule changes last. Otherwise the second write could lock the key at n2, where the first has no lock before its vote.
+    await cluster.validate("n2", { rule: "always" });
   },
   async "repeats a transaction"(t, ask, name) {
     await cluster.put(name, 0);
