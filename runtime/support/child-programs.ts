@@ -35,6 +35,11 @@ export function killChild(child: ChildProcess): void {
   if (child.pid !== undefined) child.kill("SIGKILL");
 }
 
+/** Ends a child process of ours. `process.exit` waits for V8's background threads, and can deadlock there after the parent has died. */
+export function endAtOnce(): void {
+  process.kill(process.pid, "SIGKILL");
+}
+
 /** `process.cwd()` cannot answer this, because it returns a cached path. */
 export function hasWorkingFolder(): boolean {
   try {

@@ -10,6 +10,9 @@ import { programOf } from "../../../runtime/support/entry-files.js";
 import { signal } from "./nodes.js";
 
 const MAIN = fileURLToPath(programOf(new URL("../../main.js", import.meta.url)));
+/** A preload that ends the server when the torture test is killed. Its nodes then end too. */
+const END_WITH_PARENT =
+  'data:text/javascript,process.on("disconnect",()=>process.kill(process.pid,"SIGKILL"));process.channel.unref()';
 const AGAIN_MS = 200;
 const START_MS = 60_000;
 const STOP_MS = 20_000;
@@ -100,10 +103,10 @@ export class Server {
     if (detour !== undefined) words.push("--detour", detour);
     const env = childEnvironment();
     const file = openSync(log, "a");
-    const child = spawn(process.execPath, [...childFlags(), MAIN, ...words], {
+    const child = spawn(process.execPath, [...childFlags(), "--import", END_WITH_PARENT, MAIN, ...words], {
       detached: true,
       env,
-      stdio: ["ignore", "pipe", file],
+      stdio: ["ignore", "pipe", file, "ipc"],
     });
     closeSync(file);
     this.#child = child;

@@ -1,6 +1,7 @@
 /** The checkout saga of the demo, as a worker process runs it. At each point it waits for its parent, which may kill it there. */
 
 import type { Store, StoreTransaction, WorkOptions } from "../../../../runtime/client.js";
+import { endAtOnce } from "../../../../runtime/support/child-programs.js";
 
 /** A point that ends in "ing" lies within its step. */
 export const POINTS = [
@@ -87,7 +88,7 @@ function reporter(): (order: string, point: Point) => Promise<void> {
     waiting.get(answered)?.();
     waiting.delete(answered);
   });
-  process.on("disconnect", () => process.exit());
+  process.on("disconnect", endAtOnce);
   // The parent reports failed attempts in its own words.
   process.removeAllListeners("warning");
   return (order, point) =>

@@ -296,6 +296,6 @@ export function areNodesOpen(folder: string): boolean {
   if (folders.length === 0) return false;
   const program = fileURLToPath(programOf(ENTRY));
   const words = [...childFlags(), program, ...folders];
-  const { status } = spawnSync(process.execPath, words, { env: nodeEnvironment(), stdio: "ignore" });
-  return status === 1;
+  const { stdout } = spawnSync(process.execPath, words, { env: nodeEnvironment(), encoding: "utf8" });
+  return stdout?.includes("open") === true;
 }

@@ -3,7 +3,9 @@
  * ten seconds.
  */
 
+import { writeSync } from "node:fs";
 import { isOpenElsewhere } from "../../../../storage/lmdb/environment.js";
+import { endAtOnce } from "../../../support/child-programs.js";
 
-const isOpen = process.argv.slice(2).some(isOpenElsewhere);
-process.exit(isOpen ? 1 : 0);
+if (process.argv.slice(2).some(isOpenElsewhere)) writeSync(1, "open");
+endAtOnce();

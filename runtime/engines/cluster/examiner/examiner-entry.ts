@@ -1,4 +1,4 @@
-/** The process that examines one store, and copies it. A damaged page ends this process by a signal, and no other one. */
+/** The process that examines one store, and copies it. Its work takes neither the time nor the memory of the application. */
 
 import { setImmediate as breathe } from "node:timers/promises";
 import { Broken } from "../../../../actors/protocol.js";
@@ -14,6 +14,7 @@ import { Snapshot, type Target } from "../../../../storage/maintenance/snapshot.
 import { isOutOfSpace } from "../../../../storage/system.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { asAyesError } from "../../../api/errors.js";
+import { endAtOnce } from "../../../support/child-programs.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { type ContentExamination, examineContents, type Needed, neededBy } from "./content-examination.js";
 
@@ -150,7 +151,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => u
 process.on("disconnect", () => {
   // While a snapshot is open, the owner of the store cannot use its pages again.
   letGo();
-  process.exit();
+  endAtOnce();
 });
 process.on("message", (order: Order) => {
   void obey(order)
