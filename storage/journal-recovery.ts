@@ -20,13 +20,7 @@ export function recover(
   progress: Progress & { journal: JournalPlace },
   mark: Mark | undefined,
 ): Progress {
-  // A store that is refused stays as it is.
-  framesLeft(folder, progress.journal, mark);
-  const raised: Progress = { ...progress, commits: progress.commits + 1 };
-  transact(environment, () => {
-    requireNoCommitSince(folder, environment, progress);
-    environment.root.putSync("progress", raised);
-  });
+  const raised = raiseEpoch(folder, environment, progress, mark);
   const frames = framesLeft(folder, progress.journal, mark);
   const last = frames.at(-1);
   if (!last) return raised;
@@ -45,6 +39,23 @@ export function recover(
     environment.root.putSync("progress", taken);
   });
   return taken;
+}
+
+/** Stores the epoch that `progress` begins, which stops an earlier one. */
+export function raiseEpoch(
+  folder: string,
+  environment: Environment,
+  progress: Progress,
+  mark: Mark | undefined,
+): Progress {
+  // A store that is refused stays as it is.
+  if (progress.journal) framesLeft(folder, progress.journal, mark);
+  const raised: Progress = { ...progress, commits: progress.commits + 1 };
+  transact(environment, () => {
+    requireNoCommitSince(folder, environment, progress);
+    environment.root.putSync("progress", raised);
+  });
+  return raised;
 }
 
 /** The frames that the environment lacks. Throws `Broken` when some are missing or damaged. */

@@ -103,7 +103,7 @@ export function isOutOfSpace(error: unknown): boolean {
 export function readDurably(path: string): Buffer | undefined {
   let file: number;
   try {
-    file = openSync(path, process.platform === "win32" ? "r+" : "r");
+    file = openToFlush(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
@@ -115,6 +115,20 @@ export function readDurably(path: string): Buffer | undefined {
   } finally {
     closeSync(file);
   }
+}
+
+/** Flushes what another thread or process has written to a file. Unlike `flushFile`, it works on a read-only disk. */
+export function flushToRead(path: string): void {
+  const file = openToFlush(path);
+  try {
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
+function openToFlush(path: string): number {
+  return openSync(path, process.platform === "win32" ? "r+" : "r");
 }
 
 /** Makes durable which files a folder holds, and under which names. */

@@ -5,8 +5,9 @@ import type { Change, ChangeQuery, ChangesFound, Effect, Reach } from "../../act
 import { beyond, ChangeIndex, type ChangeRow, RETENTION } from "../changes.js";
 import { type Changed, decodeChanges, encodeChanges, openedRow, type Part } from "../codec.js";
 import type { Progress } from "../guard.js";
-import { allRows, type Table } from "./environment.js";
+import type { Table } from "./environment.js";
 import type { RowSlice } from "./redo.js";
+import type { TablePages } from "./table-pages.js";
 
 /** The row that a batch adds to the table, if it changes data, with its data rows. */
 export type Encoded = { row: ChangeRow | undefined; sealed: Buffer; rows: RowSlice[] };
@@ -25,19 +26,28 @@ export class ChangeTable {
   #high = 0;
   readonly #folder: string;
   readonly #table: Table<number>;
+  readonly #pages: () => TablePages;
   readonly #index: ChangeIndex;
   #next: number;
 
-  constructor(folder: string, table: Table<number>, { left, placed }: Progress, retained: number | undefined) {
+  /** `pages` returns the table at the last commit. */
+  constructor(
+    folder: string,
+    table: Table<number>,
+    pages: () => TablePages,
+    { left, placed }: Progress,
+    retained: number | undefined,
+  ) {
     this.#folder = folder;
     this.#table = table;
+    this.#pages = pages;
     this.#index = new ChangeIndex(left, { ...RETENTION, ...(retained !== undefined && { changes: retained }) });
     this.#next = placed + 1;
   }
 
   /** Reads the whole table once, at the start. Returns the data rows that are not in their place yet. */
   *unplaced(placed: number): Iterable<{ number: number; rows: RowSlice[] }> {
-    for (const { key: number, value } of allRows(this.#folder, this.#table)) {
+    for (const { key: number, value } of this.#pages().allRows()) {
       const { row, parts } = this.#changed(number, value);
       this.#take(row);
       if (number <= placed) continue;
@@ -75,6 +85,12 @@ export class ChangeTable {
     this.#high = Math.max(this.#high, row.high);
   }
 
+  /** To be called before `write`. New rows go to the end of the table. */
+  checkPages({ sealed, dropped }: Turnover): void {
+    const deletions = dropped.map(({ number }) => [number, undefined] as const);
+    this.#pages().checkBeforeWriting([...deletions, [this.#next, sealed]]);
+  }
+
   /** To be called within the transaction of the commit. */
   write({ row, sealed, dropped }: Turnover): void {
     for (const { number } of dropped) this.#table.removeSync(number);
@@ -110,7 +126,7 @@ export class ChangeTable {
   }
 
   #changesIn(number: number): Change[] {
-    const sealed = this.#taken.get(number) ?? this.#table.get(number);
+    const sealed = this.#taken.get(number) ?? this.#pages().row(number);
     const parts = this.#changed(number, sealed).parts();
     return parts
       .filter(({ position }) => position > 0)

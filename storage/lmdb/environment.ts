@@ -3,10 +3,8 @@
 import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import type { Database, RootDatabase, Transaction } from "lmdb";
+import type { Database, RootDatabase, RootDatabaseOptionsWithPath, Transaction } from "lmdb";
 import { Broken } from "../../actors/protocol.js";
-import type { Key, Stored } from "../../actors/transaction.js";
-import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
 import { requireHarmlessIn } from "../links.js";
 import { missingModule } from "../missing-module.js";
@@ -15,8 +13,6 @@ import { isOutOfSpace, removeSync } from "../system.js";
 import { PROGRESS_ROW } from "./progress-row.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
-/** The data, for reading only. */
-export type Rows = Database<Stored, Key>;
 
 export type Environment = {
   root: RootDatabase<Progress, string>;
@@ -25,30 +21,15 @@ export type Environment = {
   changes: Table<number>;
 };
 
-/** Opens the data for reading single rows. */
-export function rowsOf({ root }: Environment, { keyEncoder, encoder }: RowReading): Rows {
-  // The types do not know custom encoders. They count only when no encoding of the library is inherited.
-  const options = { name: "data", encoding: "own", keyEncoder, encoder, create: false };
-  return root.openDB<Stored, Key>(options as object as { name: string });
-}
-
 /** LMDB's record of a table, which says where its pages begin. Without a `transaction`, it is that of the last commit. */
-export function recordOf({ root }: Environment, name: keyof Counts, options: { transaction?: Moment } = {}): Buffer {
+export function recordOf(
+  { root }: Environment,
+  name: "data" | "changes",
+  options: { transaction?: Moment } = {},
+): Buffer {
   // The types know neither binary keys in this table nor the options.
   const table = root as object as { getBinary(key: Buffer, options: object): Buffer | undefined };
   return table.getBinary(Buffer.from(`${name}\0`), options) ?? Buffer.alloc(0);
-}
-
-/** Reads a whole table. A damaged page can hide or repeat rows, so their order and their number are checked. */
-export function* allRows(folder: string, table: Table<number>): Iterable<{ key: number; value: Buffer }> {
-  let [last, left] = [Number.NEGATIVE_INFINITY, countOf(table)];
-  for (const row of table.getRange({})) {
-    if (!(row.key > last)) throw new Broken("corrupt-log", `${folder}: row ${row.key} of a table is out of order`);
-    [last, left] = [row.key, left - 1];
-    yield row;
-  }
-  if (left !== 0)
-    throw new Broken("corrupt-log", `${folder}: a damaged page hides rows of the log or the change history`);
 }
 
 /** One moment of all tables, which later commits do not change. `done` frees its pages. */
@@ -62,12 +43,40 @@ export function fileOf(folder: string): string {
   return join(folder, "lmdb", "data.mdb");
 }
 
-/** The rights of new files, an option that the types do not know. */
-const OWNER_ONLY: object = { permissionsMode: 0o600 };
-const OWN_ENCODING: object = { encoding: "own", encoder: PROGRESS_ROW };
+/**
+ * The size of the pages of new files. LMDB would take that of the system, but it can fail to split a larger page, with
+ * `MDB_PAGE_FULL` (OpenLDAP ITS#9806). All replicas would meet the same failure at every start.
+ */
+export const PAGE_BYTES = 4096;
+
+function optionsFor(folder: string, access: Access): RootDatabaseOptionsWithPath {
+  // The types do not know these. Without `safeRestore`, the library would take its value from `LMDB_RESTORE`.
+  const untyped: object = { permissionsMode: 0o600, safeRestore: false, encoding: "own", encoder: PROGRESS_ROW };
+  return {
+    path: join(folder, "lmdb"),
+    noSubdir: false,
+    // Without overlappingSync nothing is visible before it is on disk, and a failed flush leaves nothing behind.
+    overlappingSync: false,
+    pageSize: PAGE_BYTES,
+    maxDbs: 4,
+    readOnly: access === "read",
+    ...untyped,
+  };
+}
 
 /** The library is loaded on first use, because an application that only connects may be bundled without native code. */
-function loadLibrary(): typeof import("lmdb") {
+function loadLibrary(): Library {
+  const library = requireLibrary();
+  // The library itself tells its two formats apart by this number.
+  if (library.version.patch >= 90) return library;
+  const detail =
+    'the package "lmdb" was built with LMDB_DATA_V1, for a format that Ayes does not use. Nothing was written';
+  throw new Broken("invalid", `${detail}. Unset that variable, and install the package again`);
+}
+
+type Library = typeof import("lmdb") & { version: { patch: number } };
+
+function requireLibrary(): Library {
   try {
     return createRequire(import.meta.url)("lmdb");
   } catch (error) {
@@ -78,7 +87,7 @@ function loadLibrary(): typeof import("lmdb") {
 }
 
 /** LMDB's two first pages, and its table of 126 readers. */
-const HEADER_BYTES = 2 * 4096;
+const HEADER_BYTES = 2 * PAGE_BYTES;
 const LOCK_BYTES = 3 * 4096;
 
 /** LMDB maps its lock file without writing it first, which ends the process with SIGBUS on a full disk. */
@@ -106,16 +115,7 @@ function prepareFiles(folder: string, access: Access): void {
 export function openEnvironment(folder: string, access: Access): Environment {
   const { open } = loadLibrary();
   prepareFiles(folder, access);
-  // Without overlappingSync nothing is visible before it is on disk, and a failed flush leaves nothing behind.
-  const root = open<Progress, string>({
-    path: join(folder, "lmdb"),
-    noSubdir: false,
-    overlappingSync: false,
-    maxDbs: 4,
-    readOnly: access === "read",
-    ...OWN_ENCODING,
-    ...OWNER_ONLY,
-  });
+  const root = open<Progress, string>(optionsFor(folder, access));
   // The types do not know `create`, which keeps a damaged table from being replaced by an empty one.
   const options = { encoding: "binary" as const, encoder: undefined, create: access === "create" };
   try {
@@ -132,10 +132,27 @@ export function openEnvironment(folder: string, access: Access): Environment {
   }
 }
 
-/** The present moment, and how many rows each table says it has. All of it belongs together within one synchronous run. */
-export function momentOf({ root, data, log, changes }: Environment): { moment: Moment; counts: Counts } {
-  const moment = root.useReadTransaction();
-  return { moment, counts: { data: countOf(data), log: countOf(log), changes: countOf(changes) } };
+/**
+ * Keeps LMDB from reusing the pages of the last commit and of later ones, until the returned function is called. It reads no
+ * table, and never waits for a writer. A process in which a node may start must ask for `write`, because all its threads share
+ * the flags of the first opener.
+ */
+export function pin(folder: string, access: Access): () => void {
+  const { openAsClass } = loadLibrary();
+  prepareFiles(folder, access);
+  // The constructor of this class would begin a write transaction.
+  const { prototype } = openAsClass(optionsFor(folder, access)) as object as { prototype: object };
+  const root: RootDatabase = Object.assign(Object.create(prototype), { isRoot: true });
+  try {
+    const moment = root.useReadTransaction();
+    return () => {
+      moment.done();
+      void root.close();
+    };
+  } catch (error) {
+    void root.close();
+    throw error;
+  }
 }
 
 /** The present moment, also when this thread has just read an earlier one. */
@@ -161,12 +178,6 @@ export function oldestReaderOf({ root }: Environment): number {
   return Math.min(lastTxnId, ...readers);
 }
 
-export type Counts = { data: number; log: number; changes: number };
-
-export function countOf<K extends Buffer | number>(table: Table<K>): number {
-  return (table.getStats() as { entryCount: number }).entryCount;
-}
-
 /** The bytes that the pages of a table take. */
 export function roomOf<K extends Buffer | number>(table: Table<K>): number {
   const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = table.getStats() as PageCounts;
@@ -174,11 +185,6 @@ export function roomOf<K extends Buffer | number>(table: Table<K>): number {
 }
 
 type PageCounts = Record<"pageSize" | "treeBranchPageCount" | "treeLeafPageCount" | "overflowPages", number>;
-
-/** The number of keys before this one. */
-export function countBefore(table: Table<Buffer>, key: Buffer): number {
-  return table.getKeysCount({ end: key });
-}
 
 export function bytesOf(folder: string): number {
   return statSync(fileOf(folder)).size;

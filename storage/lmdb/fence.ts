@@ -41,6 +41,12 @@ export class Fence {
 
 /** A start reads `progress` before it holds LMDB's write lock. So each of its transactions checks that no other process has committed since. */
 export function requireNoCommitSince(folder: string, { root }: Environment, { commits }: { commits: number }): void {
-  if ((root.get("progress")?.commits ?? commits) === commits) return;
-  throw new Broken("fenced", `${folder} was written by another instance of this node while this instance was starting`);
+  if ((root.get("progress")?.commits ?? commits) !== commits) throw fencedAtStart(folder);
+}
+
+export function fencedAtStart(folder: string): Broken {
+  return new Broken(
+    "fenced",
+    `${folder} was written by another instance of this node while this instance was starting`,
+  );
 }

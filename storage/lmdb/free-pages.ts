@@ -142,7 +142,7 @@ function countOf(freed: readonly Freed[]): number {
 }
 
 export function numberAt(bytes: Buffer, position: number): number {
-  return Number(bytes.readBigInt64LE(position));
+  return bytes.readInt32LE(position + 4) * 2 ** 32 + bytes.readUInt32LE(position);
 }
 
 function bytesAt(file: number, position: number, length: number): Buffer {

@@ -5,27 +5,26 @@
 
 import { FIRST_KEY, isOwnKey } from "../../actors/data/key-order.js";
 import type { Key } from "../../actors/transaction.js";
-import { countBefore, countOf, type Environment } from "./environment.js";
 import type { DataRow, Redo } from "./redo.js";
+import type { TablePages } from "./table-pages.js";
 
 /** With more keys written since the last count, the next one begins anew. */
 const WRITTEN_MOST = 32_768;
 
 export class KeyCount {
-  readonly #tables: Environment;
+  readonly #placed: () => TablePages;
   readonly #redo: Redo;
   #total: number | undefined;
   /** Whether the keys that were written since existed at the last count; undefined: if they are in their place. */
   #written = new Map<Key, boolean | undefined>();
 
-  constructor(tables: Environment, redo: Redo) {
-    this.#tables = tables;
+  /** `placed` returns the data at the last commit. */
+  constructor(placed: () => TablePages, redo: Redo) {
+    this.#placed = placed;
     this.#redo = redo;
   }
 
   get total(): number {
-    // Otherwise the library answers as of the beginning of this turn of the event loop.
-    this.#tables.root.resetReadTxn();
     this.#total = this.#total === undefined ? this.#countAll() : this.#total + this.#growth();
     this.#written = new Map();
     return this.#total;
@@ -61,8 +60,8 @@ export class KeyCount {
   }
 
   #countAll(): number {
-    const { data } = this.#tables;
-    let total = countOf(data) - countBefore(data, Buffer.from(FIRST_KEY));
+    const data = this.#placed();
+    let total = data.size - data.countBefore(FIRST_KEY);
     for (const [key, row] of this.#redo.waiting()) {
       if (!isOwnKey(key) && this.#isPlaced(key) !== (row !== undefined)) total += row === undefined ? -1 : 1;
     }
@@ -70,6 +69,6 @@ export class KeyCount {
   }
 
   #isPlaced(key: Key): boolean {
-    return this.#tables.data.doesExist(Buffer.from(key));
+    return this.#placed().has(key);
   }
 }

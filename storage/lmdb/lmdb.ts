@@ -6,7 +6,7 @@ import { COPIES } from "../../actors/disk-space.js";
 import { assert, Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
-import { encodeFrame, type Frame, RowReading } from "../codec.js";
+import { encodeFrame, type Frame, openedRow } from "../codec.js";
 import {
   checkProgress,
   FORMAT,
@@ -19,18 +19,10 @@ import {
 } from "../guard.js";
 import { FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
+import { convertLargePages } from "../large-pages.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
-import {
-  bytesOf,
-  type Environment,
-  openEnvironment,
-  type Rows,
-  recordOf,
-  roomOf,
-  rowsOf,
-  transact,
-} from "./environment.js";
+import { bytesOf, type Environment, openEnvironment, PAGE_BYTES, roomOf, transact } from "./environment.js";
 import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
 import { Fence, requireNoCommitSince } from "./fence.js";
@@ -38,11 +30,10 @@ import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import { checkFolder, type LmdbOptions } from "./options.js";
 import { overlaid } from "./overlay.js";
-import { checkMainPage } from "./page-reader.js";
-import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
+import { NOTHING, Redo, type Share } from "./redo.js";
 import { Promised, preparedIn, Space } from "./space.js";
-import { DataFile, TablePages } from "./table-pages.js";
-import { treeAt } from "./tree.js";
+import { DataFile, type Tables, tablesAt } from "./table-pages.js";
+import { soundMeta } from "./tree.js";
 import { Following, stamped, stampOfWhole } from "./untouched.js";
 
 /** Bytes that writes for the store's own sake leave free. */
@@ -57,7 +48,8 @@ const LEAST_KEPT_BYTES = 64 * 1024;
 export function openLmdb(options: LmdbOptions): Storage {
   const { folder, identity } = options;
   const known = checkFolder(options);
-  const opened = () => new LmdbStorage(options, known !== undefined);
+  if (known) guarded(folder, "cannot convert the storage", () => convertLargePages(options), refusalOf);
+  const opened = () => new LmdbStorage(options, known);
   const store = guarded(folder, "cannot open the storage", opened, refusalOf);
   // Before the first commit: an earlier version would miss what is in the journal, and could not read migrated rows.
   if (known !== FORMAT)
@@ -70,11 +62,9 @@ class LmdbStorage implements Storage {
   readonly epoch: number;
   readonly #folder: string;
   readonly #tables: Environment;
-  readonly #reading: RowReading;
-  readonly #rows: Rows;
   readonly #data: DataFile;
-  /** The checked pages of the data at the last commit. */
-  #pages: TablePages | undefined;
+  /** The tables at the last commit. The library only writes them, because a damaged page can make it end the process. */
+  #pages: Tables | undefined;
   readonly #mark: MarkWriter;
   readonly #redo = new Redo();
   readonly #keys: KeyCount;
@@ -95,16 +85,16 @@ class LmdbStorage implements Storage {
   #lean = false;
   #run: number | undefined;
 
-  constructor(options: LmdbOptions, known: boolean) {
+  /** `known` is the format of a store that exists. */
+  constructor(options: LmdbOptions, known: number | undefined) {
     const { folder, identity, sinceEpoch = 0, retainedChanges, others = [] } = options;
     this.#folder = folder;
     this.#run = options.run;
-    const stamp = known ? stampOfWhole(folder, options) : undefined;
+    const stamp = known ? stampOfWhole(options, known !== FORMAT) : undefined;
     this.#tables = openEnvironment(folder, known ? "write" : "create");
     const found = this.#tables.root.get("progress");
     const mark = readMark(folder);
     checkProgress(folder, identity, found, { mark, sinceEpoch });
-    if (found) checkMainPage(folder);
     this.#file = new Following(folder, known ? stamp : stamped(folder));
     this.#progress = {
       ...UNBEGUN,
@@ -113,19 +103,27 @@ class LmdbStorage implements Storage {
       epoch: (found?.epoch ?? 0) + 1,
     };
     this.epoch = this.#progress.epoch;
-    this.#reading = new RowReading(folder);
-    this.#keys = new KeyCount(this.#tables, this.#redo);
-    this.#rows = rowsOf(this.#tables, this.#reading);
+    this.#keys = new KeyCount(() => this.#placed.data, this.#redo);
     this.#data = new DataFile(folder);
     this.#mark = new MarkWriter(folder);
     const { journal, ...begun } = this.#progress;
     if (journal) this.#progress = this.#file.write(() => recover(folder, this.#tables, { ...begun, journal }, mark));
-    this.#log = new LogTable(folder, this.#tables.log);
-    this.#changes = new ChangeTable(folder, this.#tables.changes, this.#progress, retainedChanges);
+    this.#commits = this.#progress.commits;
+    this.#log = new LogTable(folder, this.#tables.log, () => this.#placed.log);
+    this.#changes = new ChangeTable(
+      folder,
+      this.#tables.changes,
+      () => this.#placed.changes,
+      this.#progress,
+      retainedChanges,
+    );
     this.#space = new Space(folder, this.#tables, others);
     this.#fence = new Fence(folder, this.#tables, this.epoch);
     this.#journal = new FolderJournal(folder, this.epoch, this.#space);
-    for (const { number, rows } of this.#changes.unplaced(this.#progress.placed)) this.#redo.add(number, rows);
+    this.#fence.ownCommit = this.#placed.commit;
+    this.#read(() => {
+      for (const { number, rows } of this.#changes.unplaced(this.#progress.placed)) this.#redo.add(number, rows);
+    });
     // What waits goes on waiting, and is put in its place beside later commits.
     const share = this.#redo.isOverdue ? this.#everything() : NOTHING;
     this.#transact(() => {
@@ -154,13 +152,13 @@ class LmdbStorage implements Storage {
   }
 
   get(key: Key): Stored | undefined {
-    if (!this.#redo.has(key)) return this.#read(() => this.#rows.get(key) ?? this.#placed.get(key));
+    if (!this.#redo.has(key)) return this.#read(() => this.#placed.data.get(key));
     const row = this.#redo.get(key);
-    return row && this.#reading.opened(key, row);
+    return row && openedRow(this.#folder, key, row);
   }
 
   changes(query: ChangeQuery): ChangesFound {
-    return this.#changes.select(query, this.reach);
+    return this.#read(() => this.#changes.select(query, this.reach));
   }
 
   keys(prefix: string, limit: number): Key[] {
@@ -168,12 +166,14 @@ class LmdbStorage implements Storage {
   }
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
-    const open = (key: Key, row: Uint8Array) => this.#reading.opened(key, row);
-    return this.#read(() => overlaid(this.#placed.range(range, reverse), this.#redo, { range, limit, reverse }, open));
+    const open = (key: Key, row: Uint8Array) => openedRow(this.#folder, key, row);
+    return this.#read(() =>
+      overlaid(this.#placed.data.range(range, reverse), this.#redo, { range, limit, reverse }, open),
+    );
   }
 
-  get #placed(): TablePages {
-    this.#pages ??= new TablePages(this.#data, treeAt(recordOf(this.#tables, "data"), 0));
+  get #placed(): Tables {
+    this.#pages ??= tablesAt(this.#data, soundMeta(this.#data.descriptor));
     return this.#pages;
   }
 
@@ -275,7 +275,7 @@ class LmdbStorage implements Storage {
   #append(records: readonly LogRecord[] = []): LogRows {
     const taken = this.#taken.records;
     this.#taken.records = [];
-    return this.#log.append(taken.length > 0 ? [...taken, ...records] : records);
+    return this.#read(() => this.#log.append(taken.length > 0 ? [...taken, ...records] : records));
   }
 
   /** Lets a batch take effect in memory. */
@@ -312,7 +312,7 @@ class LmdbStorage implements Storage {
   }
 
   stats(): StorageStats {
-    const { total: keys } = this.#keys;
+    const keys = this.#read(() => this.#keys.total);
     return { keys, logRecords: this.#log.size, logBytes: roomOf(this.#tables.log), bytes: bytesOf(this.#folder) };
   }
 
@@ -334,6 +334,8 @@ class LmdbStorage implements Storage {
 
   /** Runs one durable transaction. A throw inside rolls it back. */
   #transact(work: () => void): void {
+    // The library will read the file, so the checks before its writes must not use cached pages.
+    this.#pages = undefined;
     this.#file.write(() => {
       this.#fence.ownCommit = guarded(this.#folder, "a commit failed", () => transact(this.#tables, work));
       this.#space.keep();
@@ -403,6 +405,10 @@ class LmdbStorage implements Storage {
     if (this.#taken.records.length > 0) this.#append();
     this.#transact(() => {
       this.#fence.check();
+      this.#read(() => {
+        this.#log.checkPages();
+        this.#changes.checkPages(turnover);
+      });
       this.#log.write();
       this.#settle(share);
       this.#changes.write(turnover);
@@ -419,11 +425,11 @@ class LmdbStorage implements Storage {
 
   /** Puts rows in their place. */
   #settle({ rows, numbers }: Share): void {
+    this.#read(() => this.#placed.data.checkBeforeWriting(rows));
     this.#keys.placing(rows);
     for (const [key, row] of rows) {
-      if (row === undefined) this.#rows.removeSync(key);
-      // Written as the bytes that it is, and read as what they say.
-      else this.#rows.putSync(key, row as never);
+      if (row === undefined) this.#tables.data.removeSync(Buffer.from(key));
+      else this.#tables.data.putSync(Buffer.from(key), row as Buffer);
     }
     this.#progress = { ...this.#progress, placed: numbers.at(-1) ?? this.#progress.placed };
   }

@@ -4,7 +4,8 @@ import { Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import { decodeRecords, encodeRecords } from "../codec.js";
 import { LogIndex } from "../log-index.js";
-import { allRows, type Table } from "./environment.js";
+import type { Table } from "./environment.js";
+import type { TablePages } from "./table-pages.js";
 
 /** Rows that a commit writes to the log; `undefined`: one that leaves it. */
 export type LogRows = Map<number, Uint8Array | undefined>;
@@ -12,11 +13,14 @@ export type LogRows = Map<number, Uint8Array | undefined>;
 export class LogTable {
   readonly #folder: string;
   readonly #table: Table<number>;
+  readonly #pages: () => TablePages;
   readonly #index = new LogIndex();
   #waiting: LogRows = new Map();
   #isNoted = false;
 
-  constructor(folder: string, table: Table<number>) {
+  /** `pages` returns the table at the last commit. */
+  constructor(folder: string, table: Table<number>, pages: () => TablePages) {
+    this.#pages = pages;
     this.#folder = folder;
     this.#table = table;
   }
@@ -32,7 +36,7 @@ export class LogTable {
   }
 
   *replay(): Iterable<LogRecord> {
-    for (const { key: row, value } of laidOver(allRows(this.#folder, this.#table), this.#waiting)) {
+    for (const { key: row, value } of laidOver(this.#pages().allRows(), this.#waiting)) {
       const records = this.#read(row, value);
       if (!this.#isNoted) this.#index.note(row, records);
       yield* records;
@@ -51,6 +55,11 @@ export class LogTable {
     return rows;
   }
 
+  /** To be called before `write`. */
+  checkPages(): void {
+    this.#pages().checkBeforeWriting(this.#waiting);
+  }
+
   /** To be called within a transaction. */
   write(): void {
     writeLog(this.#table, this.#waiting);
@@ -62,7 +71,7 @@ export class LogTable {
   }
 
   #find(row: number): Uint8Array | undefined {
-    return this.#waiting.get(row) ?? this.#table.get(row);
+    return this.#waiting.get(row) ?? this.#pages().row(row);
   }
 
   #read(row: number, value: Uint8Array | undefined): LogRecord[] {

@@ -7,7 +7,6 @@ import { fileOf } from "./environment.js";
 import type { Trust } from "./untouched.js";
 
 export type LmdbOptions = Trust & {
-  folder: string;
   identity: Identity;
   /** Whether a store may be made where there is none. Otherwise a missing one is refused. */
   create: boolean;

@@ -9,31 +9,13 @@
 import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
 import { type Progress, readMark } from "../guard.js";
 import { hasCommitAfter, type Meta, newestMeta } from "./free-pages.js";
-import { PROGRESS_ROW } from "./progress-row.js";
-import { DataFile, TablePages } from "./table-pages.js";
-import { notRenewed, type TableReader } from "./table-reader.js";
-import { MAIN_AT, treeAt } from "./tree.js";
+import { DataFile, type TablePages, tablesAt } from "./table-pages.js";
+import { CACHED_PAGES, notRenewed, type TableReader } from "./table-reader.js";
 
 /** The store has committed since the reader was renewed. The read can be repeated after `renew`. */
 export class SnapshotOvertaken extends Error {}
 
 type Snapshot = { progress: Progress; data: TablePages; changes: TablePages };
-
-/** With pages of 4 KiB, the cache holds 8 MiB of the file. */
-const CACHED_PAGES = 2048;
-
-/** The records of the tables have no checksums, and a commit into their damaged page would overwrite them. Throws a `RangeError`. */
-export function checkMainPage(folder: string): void {
-  const reader = new PageReader(folder);
-  try {
-    reader.renew();
-  } catch (error) {
-    // The fence deals with another instance that commits.
-    if (!(error instanceof SnapshotOvertaken)) throw error;
-  } finally {
-    reader.close();
-  }
-}
 
 export class PageReader implements TableReader {
   readonly #file: DataFile;
@@ -54,13 +36,11 @@ export class PageReader implements TableReader {
     // A read can overlap the write of a meta page. A second read that agrees has seen the whole write.
     if (!meta || !newestMeta(file.descriptor)?.first.equals(meta.first)) return undefined;
     this.#meta = meta;
-    const main = new TablePages(file, treeAt(meta.first, MAIN_AT));
-    const recordOf = (name: string): Buffer => main.find(name) ?? Buffer.alloc(0);
-    const progress = PROGRESS_ROW.decode(recordOf("progress"));
+    const { progress, data, changes } = tablesAt(file, meta, CACHED_PAGES);
+    if (!progress) throw new RangeError('the row "progress" is missing');
     // A meta page can be read before it is on disk. The owner writes the mark afterwards.
     if (progress.commits > (readMark(file.folder)?.commits ?? 0)) return undefined;
-    const data = new TablePages(file, treeAt(recordOf("data\0"), 0), CACHED_PAGES);
-    this.#snapshot = { progress, data, changes: new TablePages(file, treeAt(recordOf("changes\0"), 0)) };
+    this.#snapshot = { progress, data, changes };
     return progress;
   }
 

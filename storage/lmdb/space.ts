@@ -71,7 +71,7 @@ export class Space {
   constructor(folder: string, environment: Environment, others: readonly string[]) {
     this.#folder = folder;
     this.#environment = environment;
-    this.#sharers = 1 + others.filter((other) => sharesDisk(folder, other)).length;
+    this.#sharers = sharersOf(folder, others);
     // Appended bytes never replace others, whichever process writes at the same time.
     this.#file = openSync(fileOf(folder), "a+");
     this.#end = statSync(fileOf(folder)).size;
@@ -238,6 +238,11 @@ function sumOf(numbers: readonly number[]): number {
 export function isFull(folder: string): boolean {
   const { bavail, bsize, files, ffree } = statfsSync(folder);
   return bavail * bsize < STEP_BYTES || (files > 0 && ffree === 0);
+}
+
+/** The number of nodes on the disk of this node. */
+export function sharersOf(folder: string, others: readonly string[]): number {
+  return 1 + others.filter((other) => sharesDisk(folder, other)).length;
 }
 
 /** A folder that is still to be made will be beside this one. */

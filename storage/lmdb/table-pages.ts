@@ -1,65 +1,77 @@
 /**
- * Reads a table from the pages of the data file, and checks each page on the way. LMDB's pages have no checksums, so the library
- * takes a damaged one for a page with fewer keys.
+ * Reads a table from the pages of the data file. LMDB's pages have no checksums, so the library takes a damaged one for a page
+ * with fewer keys, or ends the process with a signal.
  *
- * A page must be well-formed, in order, and within the bounds that its parent gives it. Damage can then hide a key only by turning
- * it into another key at the same place, which the row's checksum shows. So a search checks the row on each side of what it returns.
+ * A row that is found is proved by its checksum. For any other answer, each page on the way must be well-formed, in order, and
+ * within the bounds that its parent gives it. Damage can then hide a key only by turning it into another key at the same place,
+ * which the row's checksum shows. So a search checks the row on each side of what it returns.
  */
 
 import { closeSync, openSync, readSync } from "node:fs";
-import { partitionIndex } from "../../actors/collections/partition-point.js";
+import { Broken } from "../../actors/protocol.js";
 import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
 import { openedRow } from "../codec.js";
+import type { Progress } from "../guard.js";
 import { fileOf } from "./environment.js";
-import { HEAD_BYTES, newestMeta, numberAt } from "./free-pages.js";
+import { HEAD_BYTES, type Meta, NODE_BYTES, numberAt } from "./free-pages.js";
+import { PROGRESS_ROW } from "./progress-row.js";
 import {
   APART,
-  APART_PAGE,
   BRANCH,
   byBytes,
   type Cell,
   cellAt,
   cellsOf,
+  checkApart,
   checkHead,
   checkOrder,
   childOf,
   demand,
   LEAF,
+  MAIN_AT,
   NO_ROOT,
   numberOf,
   type Place,
+  shortAt,
   type Tree,
+  treeAt,
 } from "./tree.js";
 
-/** Negative for a cell before the wanted key, zero for that key, and positive for a later cell. */
-type Probe = (cell: Cell) => number;
-/** A checked page. Leaves have the height 1. `sound` marks the rows whose checksums were right. */
-type Page = Place & { bytes: Buffer; count: number; height: number; children: Page[]; sound: boolean[] };
+/** Gets the place of a key. Returns a negative number if that key is before the wanted one, zero for the wanted one. */
+type Probe = (page: Buffer, key: number, data: number) => number;
+/** Leaves have the height 1. `sound` marks the rows whose checksums were right, and is missing until the page is checked. */
+type Page = Place & {
+  bytes: Buffer;
+  height: number;
+  parent: Page | undefined;
+  index: number;
+  children: (Page | undefined)[];
+  sound: boolean[] | undefined;
+};
+
+/** A full cache takes in the leaf of only every 16th read of a single row, because a new buffer costs as much as the read. */
+const ADMIT_EVERY = 16;
+/** LMDB merges or refills a leaf that is less than a quarter full. */
+const LEAST_FILL = 0.25;
 
 export class DataFile {
   readonly folder: string;
   readonly descriptor: number;
-  readonly #afterRead: ((bytes: Buffer) => void) | undefined;
-  #pageSize: number | undefined;
+  readonly #afterRead: (() => void) | undefined;
 
   /** `afterRead` throws if the bytes that were just read may belong to a later commit. */
-  constructor(folder: string, afterRead?: (bytes: Buffer) => void) {
+  constructor(folder: string, afterRead?: () => void) {
     this.folder = folder;
     this.descriptor = openSync(fileOf(folder), "r");
     this.#afterRead = afterRead;
   }
 
-  get pageSize(): number {
-    this.#pageSize ??= newestMeta(this.descriptor)?.pageSize;
-    return this.#pageSize ?? 0;
-  }
-
-  read(page: number, length: number): Buffer {
-    demand(page >= 0 && Number.isSafeInteger(page * this.pageSize), "the number of a page");
-    const bytes = Buffer.allocUnsafeSlow(length);
-    const read = readSync(this.descriptor, bytes, 0, length, page * this.pageSize);
-    this.#afterRead?.(bytes);
-    demand(read === length, "the end of the file");
+  /** Fills `bytes` from the beginning of a page. */
+  read(page: number, { pageSize }: Meta, bytes: Buffer): Buffer {
+    demand(page >= 0 && Number.isSafeInteger(page * pageSize), "the number of a page");
+    const read = readSync(this.descriptor, bytes, 0, bytes.length, page * pageSize);
+    this.#afterRead?.();
+    demand(read === bytes.length, "the end of the file");
     return bytes;
   }
 
@@ -68,36 +80,70 @@ export class DataFile {
   }
 }
 
+/** The tables of one commit, and LMDB's number for it. */
+export type Tables = Record<"data" | "log" | "changes", TablePages> & {
+  commit: number;
+  progress: Progress | undefined;
+};
+
+/** `cachedMost` applies to the data. Damage throws a `RangeError` or a `SyntaxError`. */
+export function tablesAt(file: DataFile, meta: Meta, cachedMost?: number): Tables {
+  const rows = new TablePages(file, meta, treeAt(meta.first, MAIN_AT)).cellsFrom(Buffer.alloc(0));
+  const main = new Map(Array.from(rows, ({ cell, value }) => [keyOf(cell).toString(), value]));
+  const tableOf = (name: string, most?: number): TablePages => {
+    const record = main.get(`${name}\0`);
+    if (!record) throw new RangeError(`the ${name} table is damaged`);
+    return new TablePages(file, meta, treeAt(record, 0), most);
+  };
+  const row = main.get("progress");
+  const progress = row && PROGRESS_ROW.decode(row);
+  const [data, log, changes] = [tableOf("data", cachedMost), tableOf("log"), tableOf("changes")];
+  return { commit: meta.commit, progress, data, log, changes };
+}
+
 /** One table at one commit. Damage throws `Broken` or a `RangeError`. */
 export class TablePages {
+  /** The number of rows, from a counter without a checksum. */
+  readonly size: number;
   readonly #file: DataFile;
+  readonly #meta: Meta;
   readonly #tree: Tree;
   readonly #cachedMost: number;
   #root: Page | undefined;
-  #cached = 0;
+  #branches = 0;
+  /** A ring of the cached leaves. The oldest one is replaced first. */
+  #leaves: Page[] = [];
+  #admitted = 0;
+  #misses = 0;
+  #scratch: Buffer | undefined;
 
-  /** With pages of 4 KiB, the default cache holds 1 MiB of the file. */
-  constructor(file: DataFile, tree: Tree, cachedMost = 256) {
+  /** The cache holds up to `cachedMost` leaves, and as many branch pages. */
+  constructor(file: DataFile, meta: Meta, tree: Tree, cachedMost = 256) {
+    this.size = tree.entries;
     this.#file = file;
+    this.#meta = meta;
     this.#tree = tree;
     this.#cachedMost = cachedMost;
   }
 
-  /** Returns the bytes of a row. Unlike `get`, it does not prove that a missing row is absent. */
-  find(key: string): Buffer | undefined {
-    const probe = probeFor(key);
-    const leaf = this.#leafOf(probe);
-    const cell = leaf && cellIn(leaf, firstFrom(leaf, probe));
-    return cell && probe(cell) === 0 ? this.#valueOf(cell) : undefined;
+  /** Whether this is also the table of a later commit. Each change of a table writes a root page with a new commit number. */
+  isAlso({ root }: Tree): boolean {
+    const bytes = root === this.#tree.root ? this.#root?.bytes : undefined;
+    return bytes?.equals(this.#file.read(root, this.#meta, Buffer.allocUnsafe(bytes.length))) === true;
+  }
+
+  /** Unlike `get`, it proves nothing. */
+  has(key: Key): boolean {
+    return this.#find(key) !== undefined;
   }
 
   get(key: Key): Stored | undefined {
+    const cell = this.#find(key);
+    if (cell) return openedRow(this.#file.folder, key, this.#valueOf(cell));
     const probe = probeFor(key);
     const leaf = this.#leafOf(probe);
     if (!leaf) return undefined;
-    const index = firstFrom(leaf, probe);
-    const cell = cellIn(leaf, index);
-    if (cell && probe(cell) === 0) return openedRow(this.#file.folder, key, this.#valueOf(cell));
+    const index = firstFrom(leaf.bytes, probe);
     this.#checkBeside(leaf, index, false);
     this.#checkBeside(leaf, index - 1, true);
     return undefined;
@@ -107,113 +153,238 @@ export class TablePages {
     const [low, high] = [probeFor(start), end === undefined ? () => -1 : probeFor(end)];
     const leaf = this.#leafOf(reverse ? high : low);
     if (!leaf) return;
-    const first = firstFrom(leaf, reverse ? high : low) - Number(reverse);
+    const first = firstFrom(leaf.bytes, reverse ? high : low) - Number(reverse);
     this.#checkBeside(leaf, reverse ? first + 1 : first - 1, !reverse);
     for (const { page, index, cell } of this.#walk(leaf, first, reverse)) {
-      if (reverse ? low(cell) < 0 : high(cell) >= 0) return this.#checkRow(page, index);
+      if (reverse ? probed(low, cell) < 0 : probed(high, cell) >= 0) return this.#checkRow(page, index);
       const key = cell.page.toString("utf8", cell.key, cell.data);
       yield { key, value: openedRow(this.#file.folder, key, this.#valueOf(cell)) };
     }
   }
 
-  /** Yields the rows of a table whose keys are numbers. The caller checks their checksums, and that no number is missing. */
+  /** Returns a row of a table whose keys are numbers. The caller checks its checksum, and knows whether it must exist. */
+  row(number: number): Buffer | undefined {
+    const cell = this.#find(number);
+    return cell && this.#valueOf(cell);
+  }
+
+  /** Yields the rows of such a table. The caller checks their checksums, and that no number is missing. */
   *rowsFrom(start: number): Iterable<{ key: number; value: Buffer }> {
-    for (const { cell, value } of this.cellsFrom((cell) => numberOf(cell) - start))
-      yield { key: numberOf(cell), value };
+    for (const { cell, value } of this.cellsFrom(start)) yield { key: numberOf(cell), value };
+  }
+
+  /** Yields all rows of such a table, and checks their number. */
+  *allRows(): Iterable<{ key: number; value: Buffer }> {
+    let left = this.size;
+    for (const row of this.rowsFrom(0)) {
+      left -= 1;
+      yield row;
+    }
+    if (left !== 0)
+      throw new Broken(
+        "corrupt-log",
+        `${this.#file.folder}: a damaged page hides rows of the log or the change history`,
+      );
   }
 
   /** Yields the rows from a key on. The caller checks their checksums. */
-  *cellsFrom(start: Buffer | Probe): Iterable<{ cell: Cell; value: Buffer }> {
-    const probe = Buffer.isBuffer(start) ? probeFor(start) : start;
+  *cellsFrom(start: Buffer | number): Iterable<{ cell: Cell; value: Buffer }> {
+    const probe = probeFor(start);
     const leaf = this.#leafOf(probe);
     if (!leaf) return;
-    for (const { cell } of this.#walk(leaf, firstFrom(leaf, probe), false)) yield { cell, value: this.#valueOf(cell) };
+    for (const { cell } of this.#walk(leaf, firstFrom(leaf.bytes, probe), false))
+      yield { cell, value: this.#valueOf(cell) };
+  }
+
+  /** The number of rows before this key. */
+  countBefore(key: Key): number {
+    const probe = probeFor(key);
+    let leaf = this.#leafOf(probe);
+    let count = leaf ? firstFrom(leaf.bytes, probe) : 0;
+    for (leaf &&= this.#leafAfter(leaf, true); leaf; leaf = this.#leafAfter(leaf, true)) count += countIn(leaf.bytes);
+    return count;
+  }
+
+  /** Checks each page that the library can read when it writes these rows. A row without bytes is a deletion. */
+  checkBeforeWriting(rows: Iterable<readonly [Key | number, Uint8Array | undefined]>): void {
+    let widened: Page | undefined;
+    for (const [key, row] of rows) {
+      const probe = probeFor(key);
+      const leaf = this.#leafOf(probe);
+      if (!leaf) return;
+      const cell = cellFor(leaf.bytes, probe);
+      if (cell?.flags === APART) this.#apart(cell, 0);
+      if (row || !cell || leaf === widened) continue;
+      widened = leaf;
+      for (const reverse of [true, false]) this.#checkNeighbors(leaf, reverse);
+    }
+  }
+
+  /** After deletions, a leaf takes the rows of its neighbors until it is full enough. */
+  #checkNeighbors(leaf: Page, reverse: boolean): void {
+    let needed = LEAST_FILL * this.#meta.pageSize;
+    for (let next = this.#leafAfter(leaf, reverse); next; next = this.#leafAfter(next, reverse)) {
+      needed -= next.bytes.length - HEAD_BYTES - shortAt(next.bytes, 22);
+      if (needed <= 0) return;
+    }
+  }
+
+  /** Checks no page. The cell is valid until the next call. */
+  #find(key: Key | number): Cell | undefined {
+    const probe = probeFor(key);
+    let page = this.#top();
+    while (page && !page.isLeaf) {
+      const index = childFor(page.bytes, probe);
+      const isPassing = page.height === 2 && !page.children[index] && this.#leaves.length >= this.#cachedMost;
+      if (isPassing && ++this.#misses % ADMIT_EVERY !== 0) {
+        this.#scratch ??= Buffer.allocUnsafeSlow(this.#meta.pageSize);
+        return cellFor(this.#read(childOf(cellAt(page.bytes, index, false)), true, this.#scratch), probe);
+      }
+      page = this.#child(page, index);
+    }
+    return page && cellFor(page.bytes, probe);
   }
 
   /** Checks the row at this index, or the nearest row of the next leaf if the index lies outside of this one. */
   #checkBeside(leaf: Page, index: number, reverse: boolean): void {
-    if (index >= 0 && index < leaf.count) return this.#checkRow(leaf, index);
+    if (index >= 0 && index < countIn(leaf.bytes)) return this.#checkRow(leaf, index);
     const next = this.#leafAfter(leaf, reverse);
-    if (next) this.#checkRow(next, reverse ? next.count - 1 : 0);
+    if (next) this.#checkRow(next, reverse ? countIn(next.bytes) - 1 : 0);
   }
 
-  #checkRow(leaf: Page, index: number): void {
-    if (leaf.sound[index]) return;
-    const cell = cellAt(leaf.bytes, index, true);
+  #checkRow({ bytes, sound = [] }: Page, index: number): void {
+    if (sound[index]) return;
+    const cell = cellAt(bytes, index, true);
     openedRow(this.#file.folder, cell.page.toString("utf8", cell.key, cell.data), this.#valueOf(cell));
-    leaf.sound[index] = true;
+    sound[index] = true;
   }
 
   *#walk(leaf: Page, first: number, reverse: boolean): Generator<{ page: Page; index: number; cell: Cell }> {
     const step = reverse ? -1 : 1;
     for (let page: Page | undefined = leaf; page; page = this.#leafAfter(page, reverse)) {
-      const begin = page === leaf ? first : reverse ? page.count - 1 : 0;
-      for (let index = begin; index >= 0 && index < page.count; index += step)
+      const count = countIn(page.bytes);
+      const begin = page === leaf ? first : reverse ? count - 1 : 0;
+      for (let index = begin; index >= 0 && index < count; index += step)
         yield { page, index, cell: cellAt(page.bytes, index, true) };
     }
   }
 
   /** The bounds of a leaf are keys of its parents, so a search for a bound leads to the next leaf. */
   #leafAfter({ low, high }: Page, reverse: boolean): Page | undefined {
-    if (reverse) return low && this.#leafOf((cell) => (byBytes(cell, low) < 0 ? -1 : 1));
-    return high && this.#leafOf((cell) => byBytes(cell, high));
+    const bound = reverse ? low : high;
+    if (!bound) return undefined;
+    const probe = probeFor(keyOf(bound));
+    return this.#leafOf(reverse ? (page, key, data) => (probe(page, key, data) < 0 ? -1 : 1) : probe);
   }
 
+  /** Checks each page on the way. */
   #leafOf(probe: Probe): Page | undefined {
+    for (let page = this.#top(); page; page = this.#child(page, childFor(page.bytes, probe))) {
+      if (!page.sound) checkOrder(cellsOf(page.bytes, page.isLeaf), byBytes, page);
+      page.sound ??= [];
+      if (page.isLeaf) return page;
+    }
+    return undefined;
+  }
+
+  #top(): Page | undefined {
     const { root, depth } = this.#tree;
     if (root === NO_ROOT) return undefined;
-    if (this.#cached >= this.#cachedMost) [this.#root, this.#cached] = [undefined, 0];
-    this.#root ??= this.#load(root, depth, undefined, undefined);
-    let page = this.#root;
-    while (!page.isLeaf) {
-      const { bytes, count, height, low, high, children } = page;
-      const keyAt = (index: number): Cell => cellAt(bytes, index, false);
-      // The key of a branch's first cell has no meaning.
-      const index = partitionIndex(count, (at) => probe(keyAt(at)) <= 0, 1) - 1;
-      children[index] ??= this.#load(
-        childOf(keyAt(index)),
-        height - 1,
-        index === 0 ? low : keyAt(index),
-        index === count - 1 ? high : keyAt(index + 1),
-      );
-      page = children[index];
-    }
+    if (this.#branches > this.#cachedMost) [this.#root, this.#branches, this.#leaves] = [undefined, 0, []];
+    this.#root ??= this.#load(root, depth, undefined, 0);
+    return this.#root;
+  }
+
+  #child(parent: Page, index: number): Page {
+    const cached = parent.children[index];
+    if (cached) return cached;
+    const page = this.#load(childOf(cellAt(parent.bytes, index, false)), parent.height - 1, parent, index);
+    parent.children[index] = page;
+    if (page.isLeaf) this.#admit(page);
+    else this.#branches += 1;
     return page;
   }
 
-  #load(number: number, height: number, low: Place["low"], high: Place["high"]): Page {
+  #admit(leaf: Page): void {
+    const slot = this.#leaves.length < this.#cachedMost ? this.#leaves.length : this.#admitted++ % this.#cachedMost;
+    const oldest = this.#leaves[slot];
+    if (oldest?.parent) oldest.parent.children[oldest.index] = undefined;
+    this.#leaves[slot] = leaf;
+  }
+
+  #load(number: number, height: number, parent: Page | undefined, index: number): Page {
     const isLeaf = height <= 1;
-    const bytes = this.#file.read(number, this.#file.pageSize);
-    checkHead(bytes, number, isLeaf ? LEAF : BRANCH);
-    const cells = cellsOf(bytes, isLeaf);
-    const page = { bytes, count: cells.length, height, isLeaf, low, high, children: [], sound: [] };
-    checkOrder(cells, byBytes, page);
-    this.#cached += 1;
-    return page;
+    const bytes = this.#read(number, isLeaf, Buffer.allocUnsafeSlow(this.#meta.pageSize));
+    const low = parent && index > 0 ? cellAt(parent.bytes, index, false) : parent?.low;
+    const high = parent && index + 1 < countIn(parent.bytes) ? cellAt(parent.bytes, index + 1, false) : parent?.high;
+    const children = isLeaf ? [] : new Array<Page | undefined>(countIn(bytes));
+    return { bytes, height, isLeaf, low, high, parent, index, children, sound: undefined };
   }
 
-  #valueOf({ page, data, size, flags }: Cell): Buffer {
-    if (flags !== APART) return page.subarray(data, data + size);
-    const [first, count] = [numberAt(page, data), numberAt(page, data + 16)];
-    demand(HEAD_BYTES + size <= count * this.#file.pageSize, "the length of a value");
-    const bytes = this.#file.read(first, HEAD_BYTES + size);
-    checkHead(bytes, first, APART_PAGE);
-    demand(bytes.readUInt32LE(20) === count, "the length of a value");
+  #read(number: number, isLeaf: boolean, bytes: Buffer): Buffer {
+    checkHead(this.#file.read(number, this.#meta, bytes), number, isLeaf ? LEAF : BRANCH, this.#meta.commit);
+    return bytes;
+  }
+
+  #valueOf(cell: Cell): Buffer {
+    return cell.flags === APART ? this.#apart(cell, cell.size) : cell.page.subarray(cell.data, cell.data + cell.size);
+  }
+
+  /** Reads the first bytes of a value that has its own pages. */
+  #apart(cell: Cell, length: number): Buffer {
+    const { page, data, size } = cell;
+    demand(size < numberAt(page, data + 16) * this.#meta.pageSize, "the length of a value");
+    const bytes = this.#file.read(numberAt(page, data), this.#meta, Buffer.allocUnsafeSlow(HEAD_BYTES + length));
+    checkApart(cell, bytes, this.#meta);
     return bytes.subarray(HEAD_BYTES);
   }
 }
 
-function probeFor(key: string | Buffer): Probe {
-  const page = Buffer.from(key);
-  const wanted: Cell = { page, node: 0, key: 0, data: page.length, size: 0, flags: 0 };
-  return (cell) => byBytes(cell, wanted);
+export function keyOf({ page, key, data }: Cell): Buffer {
+  return page.subarray(key, data);
 }
 
-function cellIn({ bytes, count }: Page, index: number): Cell | undefined {
-  return index < count ? cellAt(bytes, index, true) : undefined;
+function probeFor(key: Key | Buffer | number): Probe {
+  if (typeof key === "number") return (page, begin, end) => numberOf({ page, key: begin, data: end }) - key;
+  const wanted = typeof key === "string" ? Buffer.from(key) : key;
+  const { length } = wanted;
+  return (page, begin, end) => {
+    const shared = Math.min(end - begin, length);
+    for (let index = 0; index < shared; index += 1) {
+      const difference = (page[begin + index] ?? 0) - (wanted[index] as number);
+      if (difference !== 0) return difference;
+    }
+    return end - begin - length;
+  };
 }
 
-/** The index of the first row of a leaf that is not before the wanted key. */
-function firstFrom({ bytes, count }: Page, probe: Probe): number {
-  return partitionIndex(count, (index) => probe(cellAt(bytes, index, true)) < 0);
+function probed(probe: Probe, { page, key, data }: Cell): number {
+  return probe(page, key, data);
+}
+
+function countIn(page: Buffer): number {
+  return shortAt(page, 20) >> 1;
+}
+
+/** The index of the first cell whose probe gives at least `least`. Every read runs this, so it creates no cells. */
+function firstFrom(page: Buffer, probe: Probe, first = 0, least = 0): number {
+  let low = first;
+  for (let high = countIn(page); low < high; ) {
+    const middle = (low + high) >> 1;
+    const key = HEAD_BYTES + shortAt(page, HEAD_BYTES + 2 * middle) + NODE_BYTES;
+    if (probe(page, key, key + shortAt(page, key - 2)) < least) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The key of a branch's first cell has no meaning. */
+function childFor(branch: Buffer, probe: Probe): number {
+  return firstFrom(branch, probe, 1, 1) - 1;
+}
+
+function cellFor(leaf: Buffer, probe: Probe): Cell | undefined {
+  const index = firstFrom(leaf, probe);
+  const cell = index < countIn(leaf) ? cellAt(leaf, index, true) : undefined;
+  return cell && probed(probe, cell) === 0 ? cell : undefined;
 }

@@ -1,19 +1,10 @@
 /** Reads one snapshot of a store's tables after another, while the store's owner commits in another thread. */
 
 import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
-import { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
-import {
-  type Environment,
-  type Moment,
-  openEnvironment,
-  presentOf,
-  type Rows,
-  recordOf,
-  rowsOf,
-} from "./environment.js";
+import { type Environment, type Moment, openEnvironment, presentOf, recordOf } from "./environment.js";
 import { DataFile, TablePages } from "./table-pages.js";
-import { treeAt } from "./tree.js";
+import { soundMeta, treeAt } from "./tree.js";
 
 export interface TableReader {
   /** Moves to the latest durable commit. Returns undefined if that cannot be done right now. */
@@ -26,26 +17,27 @@ export interface TableReader {
   close(): void;
 }
 
+/** A reader caches up to 8 MiB of leaves, and as many branch pages. */
+export const CACHED_PAGES = 2048;
+
 export function notRenewed(): never {
   throw new Error("a reader reads only what it has renewed");
 }
 
 /**
- * Reads through the library, which shares the environment of one file among all threads of a process. The first opener chooses
- * the flags, so this reader opens the environment as its owner does, but never writes. The library only finds single rows, whose
- * checksums prove them. Absent keys and ranges are read from checked pages, which the snapshot keeps from being overwritten.
+ * Takes its snapshots from the library, which keeps their pages from being overwritten. The library shares the environment of one
+ * file among all threads of a process. The first opener chooses the flags, so this reader opens the environment as its owner
+ * does, but never writes.
  */
 export class NativeReader implements TableReader {
   readonly #tables: Environment;
-  readonly #rows: Rows;
   readonly #file: DataFile;
   #moment: Moment | undefined;
-  #commits: number | undefined;
-  #pages: { data?: TablePages; changes?: TablePages } = {};
+  #commits = 0;
+  readonly #pages: Partial<Record<"data" | "changes", { table: TablePages; commits: number }>> = {};
 
   constructor(folder: string) {
     this.#tables = openEnvironment(folder, "write");
-    this.#rows = rowsOf(this.#tables, new RowReading(folder));
     this.#file = new DataFile(folder);
   }
 
@@ -54,7 +46,7 @@ export class NativeReader implements TableReader {
     this.#moment = presentOf(this.#tables);
     const progress = this.#tables.root.get("progress", { transaction: this.#moment });
     if (!progress) throw new RangeError('the row "progress" is missing');
-    if (progress.commits !== this.#commits) [this.#commits, this.#pages] = [progress.commits, {}];
+    this.#commits = progress.commits;
     return progress;
   }
 
@@ -63,7 +55,7 @@ export class NativeReader implements TableReader {
   }
 
   get(key: Key): Stored | undefined {
-    return this.#rows.get(key, { transaction: this.#moment ?? notRenewed() }) ?? this.#pagesOf("data").get(key);
+    return this.#pagesOf("data").get(key);
   }
 
   range(range: KeyRange, reverse: boolean): Iterable<{ key: Key; value: Stored }> {
@@ -85,7 +77,13 @@ export class NativeReader implements TableReader {
 
   #pagesOf(name: "data" | "changes"): TablePages {
     const transaction = this.#moment ?? notRenewed();
-    this.#pages[name] ??= new TablePages(this.#file, treeAt(recordOf(this.#tables, name, { transaction }), 0));
-    return this.#pages[name];
+    const known = this.#pages[name];
+    if (known && known.commits === this.#commits) return known.table;
+    const tree = treeAt(recordOf(this.#tables, name, { transaction }), 0);
+    const table = known?.table.isAlso(tree)
+      ? known.table
+      : new TablePages(this.#file, soundMeta(this.#file.descriptor), tree, name === "data" ? CACHED_PAGES : undefined);
+    this.#pages[name] = { table, commits: this.#commits };
+    return table;
   }
 }

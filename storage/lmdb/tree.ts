@@ -11,6 +11,7 @@ import zlib from "node:zlib";
 import { Broken } from "../../actors/protocol.js";
 import { continued } from "../codec.js";
 import { fileOf } from "./environment.js";
+import { fencedAtStart } from "./fence.js";
 import { HEAD_BYTES, type Meta, NODE_BYTES, newestMeta, numberAt, runsIn } from "./free-pages.js";
 
 /** A tree, as its record in the file says. */
@@ -20,7 +21,7 @@ export type Cell = { page: Buffer } & Record<"node" | "key" | "data" | "size" | 
 type Bound = Cell | undefined;
 type Order = (left: Cell, right: Cell) => number;
 
-export const TABLES = ["data", "log", "changes"];
+export const TABLES = ["data", "log", "changes"] as const;
 const METAS = 2;
 /** Offsets in the first pages: how much of the address space the file takes, and the records of two trees. */
 const MAP_AT = 40;
@@ -28,13 +29,16 @@ const FREE_AT = 48;
 export const MAIN_AT = 96;
 const TREE_BYTES = 48;
 const MAP_MOST = 2 ** 46;
-const PAGE_MOST = 65_536;
+const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536];
 /** The flag of a tree whose keys are whole numbers. */
 const NUMBERED = 8;
+/** LMDB stores this flag next to `NUMBERED` if it has created the file with `LMDB_RESTORE=safe`. It has no effect. */
+const SAFE_RESTORE = 0x800;
 export const NO_ROOT = -1;
 const DEPTH_MOST = 32;
 /** Kinds of pages. */
-export const [BRANCH, LEAF, APART_PAGE] = [1, 2, 4] as const;
+export const [BRANCH, LEAF] = [1, 2] as const;
+const APART_PAGE = 4;
 /** What a row holds in place of its value: where that is, or a table. */
 export const [APART, SUBTREE] = [1, 2] as const;
 const APART_BYTES = 24;
@@ -51,14 +55,19 @@ export const byBytes: Order = (left, right) => {
 };
 const byNumber: Order = (left, right) => numberAt(left.page, left.key) - numberAt(right.page, right.key);
 
+/** `structure` leaves out the rows of the data, which `table-pages.ts` checks when they are used. They are most of a large file. */
+export type Extent = "all" | "structure";
+
 /** Throws `Broken` at the first damage. */
-export function checkTrees(folder: string): void {
+export function checkTrees(folder: string, extent: Extent): void {
   const file = openSync(fileOf(folder), "r");
+  let meta: Meta | undefined;
   try {
-    const meta = newestMeta(file);
-    if (!meta) throw new RangeError("the meta pages of the data file are damaged");
-    new Trees(file, meta).check();
+    meta = soundMeta(file);
+    new Trees(file, meta).check(extent);
   } catch (error) {
+    // LMDB reuses the pages of a commit from the second commit after it.
+    if (meta && (newestMeta(file)?.commit ?? 0) > meta.commit) throw fencedAtStart(folder);
     if (error instanceof Broken) throw new Broken(error.code, `${folder}: ${error.message}`);
     throw asDamage(folder, error);
   } finally {
@@ -66,10 +75,27 @@ export function checkTrees(folder: string): void {
   }
 }
 
+/** Returns the last commit, if LMDB can open the file with it. Throws a `RangeError` otherwise. */
+export function soundMeta(file: number): Meta {
+  const meta = newestMeta(file);
+  if (!meta) throw new RangeError("the meta pages of the data file are damaged");
+  const { first, pages, pageSize } = meta;
+  // A read can overlap the write of a meta page. A second read that agrees has seen the whole write.
+  if (!newestMeta(file)?.first.equals(first)) return soundMeta(file);
+  const room = numberAt(first, MAP_AT);
+  const isPossible = PAGE_SIZES.includes(pageSize) && first.readUInt32LE(FREE_AT) === pageSize;
+  const hasFlags = (first.readUInt16LE(FREE_AT + 4) & ~SAFE_RESTORE) === NUMBERED && treeAt(first, MAIN_AT).flags === 0;
+  demand(isPossible && hasFlags && pages >= METAS && room >= pages * pageSize && room < MAP_MOST, "the first page");
+  return meta;
+}
+
 /** A failed check means damage. So does `EIO`, with which a bad sector or a file system with checksums answers a read. */
+export function isPageDamage(error: unknown): error is Error {
+  return error instanceof RangeError || (error as NodeJS.ErrnoException).code === "EIO";
+}
+
 export function asDamage(folder: string, error: unknown): unknown {
-  const isDamage = error instanceof RangeError || (error as NodeJS.ErrnoException).code === "EIO";
-  return isDamage ? new Broken("damaged-store", `${folder}: ${(error as Error).message}`) : error;
+  return isPageDamage(error) ? new Broken("damaged-store", `${folder}: ${error.message}`) : error;
 }
 
 class Trees {
@@ -86,11 +112,8 @@ class Trees {
     this.#taken = new Uint8Array(meta.pages).fill(1, 0, METAS);
   }
 
-  check(): void {
-    const { first, pages, pageSize } = this.#meta;
-    const room = numberAt(first, MAP_AT);
-    const isPossible = pageSize <= PAGE_MOST && first.readUInt16LE(FREE_AT + 4) === NUMBERED;
-    demand(isPossible && room >= pages * pageSize && room < MAP_MOST, "the first page");
+  check(extent: Extent): void {
+    const { first } = this.#meta;
     const tables = new Map<string, Tree>();
     this.#checkTree(treeAt(first, MAIN_AT), byBytes, ({ page, key, data, size, flags }) => {
       demand(flags !== SUBTREE || size === TREE_BYTES, "the record of a table");
@@ -99,31 +122,37 @@ class Trees {
     for (const name of TABLES) {
       const tree = tables.get(name);
       if (tree?.flags !== 0) throw new RangeError(`the ${name} table is damaged`);
-      this.#checkTree(tree, byBytes, (cell) => this.#checkRow(name, cell));
+      // A start reads the rows of the other tables itself, and verifies their checksums.
+      if (extent === "all") this.#checkTree(tree, byBytes, (cell) => this.#checkRow(name, cell));
+      else this.#checkTree(tree, byBytes, name === "data" ? undefined : () => undefined);
     }
     this.#checkTree(treeAt(first, FREE_AT), byNumber, (cell) => this.#checkFree(cell));
   }
 
-  #checkTree(tree: Tree, order: Order, onRow: (cell: Cell) => void): void {
+  /** Without `onRow`, the leaves are counted but not read. */
+  #checkTree(tree: Tree, order: Order, onRow: ((cell: Cell) => void) | undefined): void {
     const found = { branches: 0, leaves: 0, apart: 0, entries: 0 };
+    const checkLeaf = (number: number, level: number, low: Bound, high: Bound): void => {
+      found.leaves += 1;
+      if (!onRow) return this.#take(number, 1);
+      const cells = cellsOf(this.#read(number, level, LEAF), true);
+      found.entries += cells.length;
+      found.apart += this.#checkRows(cells, onRow);
+      checkOrder(cells, order, { isLeaf: true, low, high });
+    };
     const checkBelow = (number: number, level: number, low: Bound, high: Bound): void => {
       demand(level < tree.depth && level < DEPTH_MOST, "the depth of a table");
-      const isLeaf = level === tree.depth - 1;
-      const cells = cellsOf(this.#read(number, level, isLeaf ? LEAF : BRANCH), isLeaf);
-      if (isLeaf) {
-        found.leaves += 1;
-        found.entries += cells.length;
-        found.apart += this.#checkRows(cells, onRow);
-      }
-      checkOrder(cells, order, { isLeaf, low, high });
-      if (isLeaf) return;
+      if (level === tree.depth - 1) return checkLeaf(number, level, low, high);
+      const cells = cellsOf(this.#read(number, level, BRANCH), false);
+      checkOrder(cells, order, { isLeaf: false, low, high });
       found.branches += 1;
       for (const [index, cell] of cells.entries()) {
         checkBelow(childOf(cell), level + 1, index === 0 ? low : cell, cells[index + 1] ?? high);
       }
     };
     if (tree.root !== NO_ROOT) checkBelow(tree.root, 0, undefined, undefined);
-    const { branches, leaves, apart, entries } = found;
+    const { branches, leaves } = found;
+    const { apart, entries } = onRow ? found : tree;
     demand(entries === tree.entries, `a table with ${entries} rows instead of ${tree.entries}`);
     demand(branches === tree.branches && leaves === tree.leaves && apart === tree.apart, "the size of a table");
   }
@@ -153,24 +182,16 @@ class Trees {
     this.#levels[level] ??= Buffer.alloc(pageSize);
     const page = this.#levels[level];
     demand(readSync(this.#file, page, 0, pageSize, number * pageSize) === pageSize, "the end of the file");
-    this.#checkHead(page, number, kind);
+    checkHead(page, number, kind, this.#meta.commit);
     return page;
   }
 
-  #checkHead(page: Buffer, number: number, kind: number): void {
-    checkHead(page, number, kind);
-    demand(numberAt(page, 8) <= this.#meta.commit, "the header of a page");
-  }
-
   /** Takes the pages of a value, if it has its own. Returns how many. */
-  #takeApart({ page, data, flags }: Cell): number {
-    if (flags !== APART) return 0;
-    const [first, count] = [numberAt(page, data), numberAt(page, data + 16)];
-    demand(numberAt(page, data + 8) <= this.#meta.commit, "the location of a value");
+  #takeApart(cell: Cell): number {
+    if (cell.flags !== APART) return 0;
+    const [first, count] = [numberAt(cell.page, cell.data), numberAt(cell.page, cell.data + 16)];
     this.#take(first, count);
-    const head = this.#bytesAt(first, HEAD_BYTES);
-    this.#checkHead(head, first, APART_PAGE);
-    demand(head.readUInt32LE(20) === count, "the length of a value");
+    checkApart(cell, this.#bytesAt(first, HEAD_BYTES), this.#meta);
     return count;
   }
 
@@ -182,8 +203,6 @@ class Trees {
 
   /** The bytes of a value that has its own pages. */
   #apart({ page, data, size }: Cell): Buffer {
-    const room = numberAt(page, data + 16) * this.#meta.pageSize;
-    demand(HEAD_BYTES + size <= room, "the length of a value");
     return this.#bytesAt(numberAt(page, data), HEAD_BYTES + size).subarray(HEAD_BYTES);
   }
 
@@ -213,8 +232,18 @@ export function demand(isRight: boolean, what: string): void {
   if (!isRight) throw new RangeError(`${what} is damaged`);
 }
 
-export function checkHead(page: Buffer, number: number, kind: number): void {
-  demand(numberAt(page, 0) === number && page.readUInt32LE(16) === kind * 65_536, "the header of a page");
+/** LMDB takes a page of a later `commit` for one of its own transaction, and writes into its read-only map. */
+export function checkHead(page: Buffer, number: number, kind: number, commit: number): void {
+  const isRight = numberAt(page, 0) === number && page.readUInt32LE(16) === kind * 65_536;
+  demand(isRight && numberAt(page, 8) >= 0 && numberAt(page, 8) <= commit, "the header of a page");
+}
+
+/** Checks a row whose value has its own pages. `head` is the beginning of those pages. */
+export function checkApart({ page, data, size }: Cell, head: Buffer, { commit, pageSize }: Meta): void {
+  const [first, written, count] = [numberAt(page, data), numberAt(page, data + 8), numberAt(page, data + 16)];
+  demand(written >= 0 && written <= commit, "the location of a value");
+  checkHead(head, first, APART_PAGE, commit);
+  demand(head.readUInt32LE(20) === count && HEAD_BYTES + size <= count * pageSize, "the length of a value");
 }
 
 export function treeAt(bytes: Buffer, at: number): Tree {
@@ -258,7 +287,7 @@ export function cellAt(page: Buffer, index: number, isLeaf: boolean): Cell {
   return { page, node, key, data: key + shortAt(page, node + 6), size, flags: shortAt(page, node + 4) };
 }
 
-function shortAt(page: Buffer, at: number): number {
+export function shortAt(page: Buffer, at: number): number {
   return (page[at] ?? 0) | ((page[at + 1] ?? 0) << 8);
 }
 
@@ -280,10 +309,12 @@ export function childOf({ page, node, flags }: Cell): number {
   return page.readUInt32LE(node) + flags * 2 ** 32;
 }
 
+const packed = Buffer.alloc(9);
+
 /** The number of a row. Its bytes are those of a float, moved by half a byte, without zeros at their end. */
-export function numberOf({ page, key, data }: Cell): number {
-  const packed = Buffer.alloc(12);
-  page.copy(packed, 0, key, Math.min(data, key + 9));
+export function numberOf({ page, key, data }: Pick<Cell, "page" | "key" | "data">): number {
+  for (let index = 0; index < packed.length; index += 1)
+    packed[index] = key + index < data ? (page[key + index] ?? 0) : 0;
   const [high, low] = [packed.readUInt32BE(0), packed.readUInt32BE(4)];
   packed.writeInt32BE((high << 4) | (low >>> 28), 0);
   packed.writeInt32BE((low << 4) | (packed.readUInt8(8) >>> 4), 4);

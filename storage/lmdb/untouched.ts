@@ -5,22 +5,28 @@
 
 import { type BigIntStats, statSync, utimesSync } from "node:fs";
 import { type Mark, MarkWriter, readMark } from "../guard.js";
-import { fileOf } from "./environment.js";
+import { bytesOf, fileOf } from "./environment.js";
 import { checkTrees } from "./tree.js";
 
 /** Number, size and times of a file. */
 export type Stamp = string;
 export type Trust = {
+  folder: string;
   /** Whether to trust the rows even if others have written the file. Otherwise all are checked then. */
   scrubbed?: boolean;
-  /** Runs that check, which does not use the library yet. */
+  /** Runs a check, which does not use the library yet. */
   aside?: (check: () => void) => void;
   /** A positive number for the run of the process that supervises the node. */
   run?: number | undefined;
+  /** Gets the steps of a start that can take long. `says` continues a sentence that begins with the node's name. */
+  report?: (entry: StartEntry) => void;
 };
+export type StartEntry = { level: "info" | "warn"; event: string; says: string; bytes: number };
 
 /** A part of a millisecond. No clock of a file system has it. */
 const FRACTION_MS = 0.347;
+/** No run has this number. */
+const CRASHED = 0;
 
 /**
  * Gives the file a time that no write gives it: the clock for writes stands still for some milliseconds. Undefined where
@@ -47,27 +53,47 @@ export function isUntouched(folder: string): boolean {
 }
 
 /**
- * Checks a store that is about to be opened, unless it is untouched. `aside` runs the check, which takes long. A `scrubbed` store is
- * opened as it is, and nothing vouches for it.
- *
- * A disk damages a file without changing its stamp, and a damaged page can end the whole process. So a store that another `run` has
- * left open is always checked. The mark names this run before the library reads the first page.
+ * Checks a store that is about to be opened. If it is untouched or `scrubbed`, the rows of its data are left out. Nothing then vouches
+ * for a `scrubbed` store. `isOutdated`: the library is about to read the whole store, to migrate it.
  */
-export function stampOfWhole(folder: string, { scrubbed, run, aside = (check) => check() }: Trust): Stamp | undefined {
-  const last = readMark(folder)?.run;
-  if (last === undefined || last === run) {
-    if (last !== run) amendMark(folder, { run });
-    if (isUntouched(folder)) return presentStamp(folder);
-    if (scrubbed) return undefined;
+export function stampOfWhole(trust: Trust, isOutdated: boolean): Stamp | undefined {
+  const { folder, aside = (check) => check(), report } = trust;
+  const reason = isOutdated ? "it has an earlier format" : reasonToCheck(trust);
+  if (reason === undefined) {
+    const stamp = isUntouched(folder) ? presentStamp(folder) : undefined;
+    aside(() => checkTrees(folder, "structure"));
+    return stamp;
   }
   const stamp = stamped(folder);
-  aside(() => checkTrees(folder));
+  const bytes = bytesOf(folder);
+  const says = `checks all ${mebibytes(bytes)} of its storage before it starts, because ${reason}`;
+  report?.({ level: "info", event: "storage-check", says, bytes });
+  aside(() => checkTrees(folder, "all"));
   return stamp;
 }
 
-/** Makes the next start check the store, because no run has the number 0. Nobody may have the store open. */
+/**
+ * A disk damages a file without changing its stamp, and the damage may be what has ended a process. So a store that another `run` has
+ * left open is always checked. The mark names this run before the library reads the first page.
+ */
+function reasonToCheck({ folder, scrubbed, run }: Trust): string | undefined {
+  const mark = readMark(folder);
+  if (mark?.run === CRASHED) return "its process has crashed with a signal";
+  if (mark?.run !== undefined && mark.run !== run) return "the last process ended without closing it";
+  if (mark?.run !== run) amendMark(folder, { run });
+  if (scrubbed || isUntouched(folder)) return undefined;
+  return mark?.file === undefined
+    ? "a read has failed, or nothing shows that its file is unchanged"
+    : "its file was copied or changed while the node was down";
+}
+
+export function mebibytes(bytes: number): string {
+  return `${Math.ceil(bytes / 2 ** 20)} MiB`;
+}
+
+/** Makes the next start check the store. Nobody may have the store open. */
 export function requestCheck(folder: string): void {
-  amendMark(folder, { run: 0 });
+  amendMark(folder, { run: CRASHED });
 }
 
 /** Notes that all rows were right in the file with this stamp, or without one that they have to be looked at. Nobody may have the store open. */

@@ -37,9 +37,7 @@ const STRIDE = 1000;
 export function* examine(snapshot: Snapshot): Generator<number, Examination> {
   const damages: Damage[] = [];
   const found = (damage: Damage) => {
-    // A damaged page ends the whole moment. That other tables cannot be read in it either says nothing about them.
-    const follows = damages.length > 0 && damage.message.includes("MDB_BAD_TXN");
-    if (damages.length < DAMAGES_MOST && !follows) damages.push(damage);
+    if (damages.length < DAMAGES_MOST) damages.push(damage);
   };
   const digest = new Array<number>(PARTS).fill(0);
   const log = new LogSummary();

@@ -20,21 +20,20 @@ import {
   UNBEGUN,
 } from "../guard.js";
 import { framesOf, type JournalPlace } from "../journal.js";
-import {
-  type Counts,
-  type Environment,
-  fileOf,
-  isDamage,
-  type Moment,
-  momentOf,
-  openEnvironment,
-} from "../lmdb/environment.js";
+import { fileOf, isDamage } from "../lmdb/environment.js";
 import { laidOver } from "../lmdb/log-table.js";
+import { DataFile, type Tables, tablesAt } from "../lmdb/table-pages.js";
+import { isPageDamage, soundMeta } from "../lmdb/tree.js";
+import { flushToRead } from "../system.js";
 import { checkVerdict } from "../verdict.js";
+import { ownPin, type Pin } from "./pins.js";
 import { type Found, soundRows } from "./scrub.js";
 
-/** A store, and the last incarnation that is known from elsewhere. `mayBeStale` ignores the verdict that it is not current. */
-export type Target = { folder: string; identity: Identity; sinceEpoch: number; mayBeStale?: boolean };
+/**
+ * A store, and the last incarnation that is known from elsewhere. `mayBeStale` ignores the verdict that it is not current.
+ * `pinned` is the `inode` of a `Pin` that another process holds for this reader.
+ */
+export type Target = { folder: string; identity: Identity; sinceEpoch: number; mayBeStale?: boolean; pinned?: string };
 
 export type SealedRow = { key: Buffer; value: Buffer };
 export type LogRow = { key: number; value: Buffer; records: LogRecord[] };
@@ -43,9 +42,10 @@ export type LogRow = { key: number; value: Buffer; records: LogRecord[] };
 const LOOKS = 100;
 
 export class Snapshot {
-  readonly #environment: Environment;
-  #moment: Moment;
-  #counts: Counts;
+  readonly #file: DataFile;
+  readonly #pin: Pin | undefined;
+  /** The tables without the frames of the journal. */
+  readonly tables: Tables;
   /** What the journal adds to the environment. */
   readonly #late = { log: new Map<number, Buffer | undefined>(), changes: new Map<number, Buffer>() };
   readonly progress: Progress;
@@ -60,13 +60,12 @@ export class Snapshot {
     checkFile(folder, fileOf(folder), true);
     // Read before the moment: while the owner commits, the mark follows the store.
     const mark = readMark(folder);
-    this.#environment = readable(folder, () => openEnvironment(folder, "read"));
+    this.#file = readable(folder, () => new DataFile(folder));
     try {
+      this.#pin = readable(folder, () => ownPin(this.#file, target.pinned));
       for (let looks = 1, last = ""; ; looks += 1) {
-        const { moment, counts } = readable(folder, () => momentOf(this.#environment));
-        this.#moment = moment;
-        this.#counts = counts;
-        const found = readable(folder, () => this.#environment.root.get("progress"));
+        this.tables = readable(folder, () => durableTables(this.#file, mark));
+        const found = this.tables.progress;
         checkProgress(folder, identity, found, { mark, sinceEpoch: target.sinceEpoch });
         const progress = found ?? { ...identity, ...UNBEGUN };
         try {
@@ -79,19 +78,17 @@ export class Snapshot {
         }
         if (looks === LOOKS)
           throw new Broken("overloaded", `${folder} was written faster than its journal could be read. Try again`);
-        moment.done();
-        this.#environment.root.resetReadTxn();
       }
     } catch (error) {
-      this.#environment.root.close();
+      this.close();
       throw error;
     }
   }
 
   /** About how many rows there are. */
   get size(): number {
-    const { data, log, changes } = this.#counts;
-    return data + log + changes + this.#late.changes.size;
+    const { data, log, changes } = this.tables;
+    return data.size + log.size + changes.size + this.#late.changes.size;
   }
 
   /** Reads the journal behind this moment. Throws `Broken` also when its owner has gone on since. */
@@ -111,7 +108,7 @@ export class Snapshot {
   /** The committed data, sealed: rows in their place, then those that wait for it; each in order. */
   *data(found: Found): Iterable<SealedRow> {
     const waiting = this.#waiting(found);
-    for (const row of soundRows(this.#environment, "data", this.#look("data", found))) {
+    for (const row of soundRows(this.tables.data, "data", found)) {
       if (!waiting.has(row.key.toString())) yield row;
     }
     const late = [...waiting].sort(([left], [right]) => (left < right ? -1 : 1));
@@ -120,7 +117,7 @@ export class Snapshot {
 
   /** The log, oldest row first; with `held`, only rows that contain these bytes. */
   *log(found: Found, held?: Buffer): Iterable<LogRow> {
-    const rows = soundRows(this.#environment, "log", this.#look("log", found));
+    const rows = soundRows(this.tables.log, "log", found);
     for (const { key, value } of laidOver(rows, this.#late.log)) {
       if (held && !value.includes(held)) continue;
       const records = decodeRecords(String(key), value);
@@ -130,26 +127,25 @@ export class Snapshot {
 
   /** The rows of changes, sealed, oldest first. */
   *changes(found: Found): Iterable<{ key: number; value: Buffer }> {
-    const rows = soundRows(this.#environment, "changes", this.#look("changes", found));
-    yield* laidOver(rows, this.#late.changes);
+    yield* laidOver(soundRows(this.tables.changes, "changes", found), this.#late.changes);
   }
 
   /** The rows of changes after this one, oldest first; undefined when some of them were dropped. */
   changesSince(number: number): Iterable<{ key: number; value: Buffer }> | undefined {
     if (this.firstChange > number + 1) return undefined;
-    const rows = this.#environment.changes.getRange({ transaction: this.#moment, start: number + 1 });
+    const rows = this.tables.changes.rowsFrom(number + 1);
     return laidOver(rows, new Map([...this.#late.changes].filter(([late]) => late > number)));
   }
 
   /** The oldest row of changes that is kept, or the number of the next one. */
   get firstChange(): number {
-    const [first] = this.#environment.changes.getKeys({ transaction: this.#moment, limit: 1 });
-    return first ?? this.progress.placed + 1;
+    const [first] = this.tables.changes.rowsFrom(0);
+    return first?.key ?? this.progress.placed + 1;
   }
 
   close(): void {
-    this.#moment.done();
-    this.#environment.root.close();
+    this.#pin?.release();
+    this.#file.close();
   }
 
   #waiting(found: Found): Map<Key, Uint8Array | undefined> {
@@ -160,10 +156,13 @@ export class Snapshot {
     }
     return waiting;
   }
+}
 
-  #look(table: keyof Counts, found: Found): { moment: Moment; count: number; found: Found } {
-    return { moment: this.#moment, count: this.#counts[table], found };
-  }
+function durableTables(file: DataFile, mark: Mark | undefined): Tables {
+  const tables = tablesAt(file, soundMeta(file.descriptor));
+  // A meta page can be read before it is on disk. The owner writes the mark afterwards.
+  if (mark && (tables.progress?.commits ?? 0) > mark.commits) flushToRead(fileOf(file.folder));
+  return tables;
 }
 
 function readable<T>(folder: string, work: () => T): T {
@@ -171,6 +170,6 @@ function readable<T>(folder: string, work: () => T): T {
     return work();
   } catch (error) {
     const message = `${folder}: cannot open the storage: ${error instanceof Error ? error.message : error}`;
-    throw new Broken(isDamage(error) ? "damaged-store" : refusalOf(error), message);
+    throw new Broken(isDamage(error) || isPageDamage(error) ? "damaged-store" : refusalOf(error), message);
   }
 }

@@ -1,4 +1,4 @@
-/** After a disk has flipped one bit, a read, a scan, a count and the log give the right answer or an error. */
+/** After a disk has flipped one bit, a read, a scan, a count and the log give the right answer or an error. Nothing ends the process. */
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -10,9 +10,9 @@ import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const FLIPPER = fileURLToPath(new URL("./flipper.js", import.meta.url));
-const FLIPS = rounds(150, 3000);
+const FLIPS = rounds(300, 6000);
 
-t.test("no flip gives a wrong answer", { skip: skipOnWindows("removal of open files") }, async (t) => {
+t.test("no flip gives a wrong answer or a signal", { skip: skipOnWindows("removal of open files") }, async (t) => {
   const top = temporaryFolder(t);
   const verdicts: { errors: number; wrong: string[] }[] = [];
   while (verdicts.length < FLIPS) {
@@ -21,7 +21,7 @@ t.test("no flip gives a wrong answer", { skip: skipOnWindows("removal of open fi
     const { stdout, stderr, status, signal } = spawnSync(process.execPath, words, { encoding: "utf8" });
     if (status) throw new Error(stderr);
     verdicts.push(...(stdout.match(/^\{.*/gm) ?? []).map((line) => JSON.parse(line)));
-    if (signal) verdicts.push({ errors: 1, wrong: [] });
+    if (signal) verdicts.push({ errors: 1, wrong: [`flip ${verdicts.length}: ${signal}`] });
   }
   t.match(verdicts[0], { errors: 0 }, "the whole store gives no error");
   t.same(

@@ -1,6 +1,6 @@
 /**
- * Flips one bit in a copy of a store, and compares the answers of its owner and its readers with a `Map`. It prints a line for each
- * flip. It is a program of its own, because the library can end the process with a signal.
+ * Flips one bit in a copy of a store, and compares the answers of its owner and its readers with a `Map`. It then writes into every
+ * part of the store, and prints a line for each flip. It is a program of its own, so that a signal ends only this process.
  */
 
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
@@ -49,17 +49,28 @@ function fill(folder: string): void {
 /** Headers, pointers and the row `progress` take few bytes, so each kind of place is drawn equally often. */
 function placesIn(bytes: Buffer): number[][] {
   const span = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
-  const kinds: [number[], number[], number[], number[], number[]] = [[], [], [], [], []];
-  const [headers, pointers, rows, branches, progress] = kinds;
+  const [headers, pointers, rows, nodes, branches, progress] = [
+    span(0, 0),
+    span(0, 0),
+    span(0, 0),
+    span(0, 0),
+    span(0, 0),
+    span(0, 0),
+  ];
   for (let at = 2 * PAGE; at < bytes.length; at += PAGE) {
     const [kind = 0, lower = 0, upper = 0] = [18, 20, 22].map((offset) => bytes.readUInt16LE(at + offset));
-    if (bytes.readUInt32LE(at) !== at / PAGE || (kind !== 1 && kind !== 2)) continue;
-    headers.push(...span(at + 18, at + 24));
+    if (bytes.readUInt32LE(at) !== at / PAGE) continue;
+    headers.push(...span(at, at + 24));
+    if (kind !== 1 && kind !== 2) continue;
+    for (let pointer = at + 24; pointer < at + 24 + lower; pointer += 2) {
+      const node = at + 24 + bytes.readUInt16LE(pointer);
+      nodes.push(...span(node, node + 8));
+    }
     pointers.push(...span(at + 24, at + 24 + lower));
     const isMain = bytes.subarray(at, at + PAGE).includes("progress");
     (isMain ? progress : kind === 1 ? branches : rows).push(...span(at + 24 + upper, at + PAGE));
   }
-  return kinds;
+  return [headers, pointers, rows, nodes, branches, progress, [...span(0, 160), ...span(PAGE, PAGE + 160)]];
 }
 
 function* questionsFor(
@@ -78,6 +89,17 @@ function* questionsFor(
   yield ["count", () => reader.scan({}, 1000).length, entries.length];
 }
 
+/** Deletes a run of keys, so that leaves merge with neighbors that nothing writes, and puts some others. */
+function rewrite(owner: Storage, random: Random) {
+  const first = random.whole(0, 600);
+  const deletions = Array.from({ length: 200 }, (_, index) => put(keyOf(first + index), undefined, "t3"));
+  const puts = [100, 301, 500].map((step) => put(keyOf((first + 200 + step) % 800), "x".repeat(900), "t3"));
+  owner.commit({ records: [], writes: [...deletions, ...puts] });
+  owner.stats();
+  owner.close();
+  return { errors: 0, wrong: [] };
+}
+
 function judge(folder: string, random: Random) {
   const verdict = { errors: 0, wrong: [] as string[] };
   const ask = (who: string, [what, answer, right]: [string, () => unknown, unknown]) => {
@@ -90,6 +112,8 @@ function judge(folder: string, random: Random) {
   try {
     const owner = opened(folder);
     const log = Array.from(owner.replay());
+    // A write that comes first meets the damage before any read has.
+    if (random.chance(0.5)) return rewrite(owner, random);
     ask("owner", ["log", () => [log, owner.reach], [records, reach]]);
     for (const question of questionsFor(owner, random)) ask("owner", question);
     for (const [who, tables] of [["native", undefined] as const, ["pages", new PageReader(folder)] as const]) {

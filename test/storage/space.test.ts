@@ -69,8 +69,8 @@ t.test("a reader that was killed holds no pages for long", async (t) => {
   const storage = opened(folder);
   t.teardown(() => storage.close());
   const environment = new URL("../../storage/lmdb/environment.js", import.meta.url).href;
-  const program = `import(${JSON.stringify(environment)}).then(({ openEnvironment, momentOf }) => {
-    momentOf(openEnvironment(${JSON.stringify(folder)}, "read"));
+  const program = `import(${JSON.stringify(environment)}).then(({ pin }) => {
+    globalThis.release = pin(${JSON.stringify(folder)}, "read");
     console.log("reads");
     setInterval(() => undefined, 1000);
   });`;

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
-import { isUntouched, requestCheck } from "../../storage/lmdb/untouched.js";
+import { isUntouched, requestCheck, type StartEntry } from "../../storage/lmdb/untouched.js";
 import type { Storage } from "../../storage/storage.js";
 import { put } from "../contract/records.js";
 import { type Test, t } from "../tap.js";
@@ -56,7 +56,7 @@ t.test("a write beside the running node is noticed at the next start, whatever t
   const { folder, storage: first } = filled(t);
   first.close();
   const storage = opened(folder);
-  harm(folder);
+  harm(folder, "key-77".length + 8);
   for (const value of ["1", "2"]) {
     storage.commit({ records: [], writes: [put("other", value)] });
     storage.settle();
@@ -75,6 +75,53 @@ t.test("a file that is put in its place is looked at, and once that was right it
   t.notOk(isUntouched(folder));
   opened(folder).close();
   t.ok(isUntouched(folder));
+  t.end();
+});
+
+t.test("a start that checks all rows reports why, and how much", (t) => {
+  const { folder, storage } = filled(t);
+  storage.close();
+  const start = (run: number) => {
+    const entries: StartEntry[] = [];
+    const identity = { cluster: "abc", node: "n1" };
+    const storage = openLmdb({ folder, identity, create: false, run, report: (entry) => entries.push(entry) });
+    Array.from(storage.replay());
+    return { storage, entries };
+  };
+  const checks = (run: number, says: RegExp) => {
+    const bytes = statSync(fileOf(folder)).size;
+    const { storage, entries } = start(run);
+    t.match(entries, [{ level: "info", event: "storage-check", says, bytes }]);
+    storage.close();
+  };
+  const first = start(1);
+  t.same(first.entries, [], "after a clean close");
+  const restarted = start(1);
+  t.same(restarted.entries, [], "after a kill of only the node");
+  checks(2, /^checks all 1 MiB .* because the last process ended without closing it$/);
+  for (const { storage } of [first, restarted]) storage.close();
+  requestCheck(folder);
+  checks(3, /crashed with a signal/);
+  writeFileSync(fileOf(folder), readFileSync(fileOf(folder)));
+  checks(4, /copied or changed/);
+  t.end();
+});
+
+t.test("LMDB_RESTORE leaves no trace in a new file, and a file with its flag opens", (t) => {
+  const FLAGS_AT = 52;
+  process.env.LMDB_RESTORE = "safe";
+  const { folder, storage } = filled(t);
+  delete process.env.LMDB_RESTORE;
+  storage.close();
+  const bytes = readFileSync(fileOf(folder));
+  for (const at of [FLAGS_AT, 4096 + FLAGS_AT]) {
+    t.equal(bytes.readUInt16LE(at), 8);
+    bytes.writeUInt16LE(0x808, at);
+  }
+  writeFileSync(fileOf(folder), bytes);
+  const again = opened(folder);
+  t.equal(again.get("key-77")?.value, '"77"');
+  again.close();
   t.end();
 });
 

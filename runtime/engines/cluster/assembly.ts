@@ -93,7 +93,7 @@ export class Assembly {
   readonly #outdated: OutdatedCoordinator;
   readonly #expiryClock = new ExpiryClock();
   readonly #expirer: Expirer;
-  readonly #examiners = new Examiners();
+  readonly #examiners: Examiners;
   readonly #scrub: Scrub;
   readonly #autoRepair: AutoRepair;
   readonly #barrier = new Barrier();
@@ -128,9 +128,9 @@ export class Assembly {
   readonly turns = new TurnService();
 
   constructor(parts: Parts, whole: Whole) {
-    this.#parts = parts;
-    this.#whole = whole;
+    [this.#parts, this.#whole] = [parts, whole];
     const { folder, shape, options } = parts;
+    this.#examiners = new Examiners(parts.sockets === "");
     this.monitor = new Monitor(folder, options.log, this.tally, () => this.#look());
     this.#transport = this.#transportOf(parts);
     this.router = this.#routerOf(parts);

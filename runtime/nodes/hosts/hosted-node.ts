@@ -14,6 +14,7 @@ import type { LogRecord } from "../../../actors/record.js";
 import type { Address, Key, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Link, Vouching } from "../../../actors/vouching/vouching.js";
 import { FolderContents } from "../../../storage/contents/contents.js";
+import type { LmdbOptions } from "../../../storage/lmdb/options.js";
 import type { Storage } from "../../../storage/storage.js";
 import { writeVerdict } from "../../../storage/verdict.js";
 import type { CrashPlan, CrashPoint, Moment } from "../../api/cluster/crash-points.js";
@@ -47,7 +48,7 @@ import { JournalReporter } from "./journal-reporter.js";
 export type HostServices = {
   /** Memory, or an open file, for `FlushSign`. */
   flushSign: SharedArrayBuffer | number;
-  openStorage(spec: NodeSpec): Storage;
+  openStorage(options: LmdbOptions): Storage;
   /** The transport, ready to be reached. */
   openTransport(deliver: Deliver, epoch: number): Promise<Transport> | Transport;
   /** Makes the control reachable for the supervisor. */

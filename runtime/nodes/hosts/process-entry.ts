@@ -1,8 +1,9 @@
 /** The entry of a node's process. */
 
 import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { endAtOnce } from "../../support/child-programs.js";
 import { exposeControl } from "../control.js";
-import { type NodeSpec, storageOptionsOf } from "../node-spec.js";
+import type { NodeSpec } from "../node-spec.js";
 import { SocketTransport } from "../transport/socket.js";
 import type { Notice } from "./host.js";
 import { runNode } from "./start-and-replay.js";
@@ -24,7 +25,7 @@ async function main(spec: NodeSpec): Promise<void> {
   const { cluster, self, sockets, detour } = spec;
   await runNode(spec, {
     flushSign: FLUSH_SIGN,
-    openStorage: () => openLmdb(storageOptionsOf(spec)),
+    openStorage: openLmdb,
     openTransport: async (deliver, epoch) => {
       const transport = new SocketTransport({ folder: sockets, cluster, self, epoch, detour }, deliver);
       await transport.listen();
@@ -42,7 +43,7 @@ async function main(spec: NodeSpec): Promise<void> {
     },
     notify: send,
     // Waits for no socket: what was written to it is in the kernel.
-    die: () => process.kill(process.pid, "SIGKILL"),
+    die: endAtOnce,
     exit: (code) => setTimeout(() => process.exit(code), LINGER_MS),
     link: () => undefined,
   });
@@ -51,7 +52,7 @@ async function main(spec: NodeSpec): Promise<void> {
 // Ctrl-C reaches every process of the terminal, and a service manager may signal all of them. The supervisor decides
 // what happens then.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
-process.on("disconnect", () => process.exit());
+process.on("disconnect", endAtOnce);
 process.once("message", (message: PipeMessage) => {
   if ("spec" in message) void main(message.spec);
 });

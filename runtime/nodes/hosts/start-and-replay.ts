@@ -5,7 +5,7 @@ import { Vouching } from "../../../actors/vouching/vouching.js";
 import { LogTail } from "../instrumentation/log-tail.js";
 import { NodeMeter } from "../instrumentation/node-meter.js";
 import { TimedNode } from "../instrumentation/phases.js";
-import { type NodeSpec, ROUTER } from "../node-spec.js";
+import { type NodeSpec, ROUTER, storageOptionsOf } from "../node-spec.js";
 import { Signals, SignalWriter } from "../state/signals.js";
 import { fail, HostedNode, type HostServices } from "./hosted-node.js";
 import { replayReport } from "./replay-report.js";
@@ -14,7 +14,11 @@ import { replayReport } from "./replay-report.js";
 export async function runNode(spec: NodeSpec, host: HostServices): Promise<void> {
   try {
     const meter = new NodeMeter(spec.self, host.flushSign, (entry) => host.notify({ notice: "log", entry }));
-    const storage = host.openStorage(spec);
+    const storage = host.openStorage({
+      ...storageOptionsOf(spec),
+      report: (entry) =>
+        host.notify({ notice: "log", entry: { ...entry, says: `${spec.self} ${entry.says}`, node: spec.self } }),
+    });
     meter.progress.watch(storage);
     const { self, coordinators, replicas, founders, settings, validator } = spec;
     const nodes = [...new Set([...coordinators, ...replicas])];

@@ -4,7 +4,7 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { openLmdb } from "../../../storage/lmdb/lmdb.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { exposeControl } from "../control.js";
-import { type NodeSpec, storageOptionsOf } from "../node-spec.js";
+import type { NodeSpec } from "../node-spec.js";
 import { PortTransport } from "../transport/transport.js";
 import type { Notice } from "./host.js";
 import { runNode } from "./start-and-replay.js";
@@ -27,10 +27,10 @@ async function main({ spec, control, gate, flushSign, slots }: ThreadData): Prom
   const exit = (code: number) => setTimeout(() => process.exit(code), LINGER_MS);
   await runNode(spec, {
     flushSign,
-    openStorage: () => {
+    openStorage: (options) => {
       const writeGate = new WriteGate(gate, slots && new StorageSlots(slots));
       const aside = (check: () => void) => writeGate.leave(check);
-      return new GatedStorage(writeGate, () => openLmdb({ ...storageOptionsOf(spec), aside }));
+      return new GatedStorage(writeGate, () => openLmdb({ ...options, aside }));
     },
     openTransport: (deliver) => new PortTransport(deliver),
     serve: (node) => {

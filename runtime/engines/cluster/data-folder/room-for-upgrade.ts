@@ -3,10 +3,9 @@
 import { statfsSync, statSync } from "node:fs";
 import { EXPIRIES } from "../../../../actors/data/expiry.js";
 import { hasOlderFormat } from "../../../../storage/guard.js";
-import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { fileOf, PAGE_BYTES } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
 import { PageReader } from "../../../../storage/lmdb/page-reader.js";
-import { PAGE_BYTES } from "../../../../storage/lmdb/redo.js";
 import { AyesError } from "../../../api/errors.js";
 
 const MIB = 1024 * 1024;

@@ -1,10 +1,11 @@
-/** Examines stores through processes of their own, so that a damaged page is an answer and not the end of the program. */
+/** Examines stores through processes of their own, so that reading all rows does not hold up the application. */
 
 import { fork } from "node:child_process";
 import type { Key, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { unpacked } from "../../../../storage/codec.js";
 import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { StoreHistory, Wanted } from "../../../../storage/maintenance/history.js";
+import { type Pin, pinForReader } from "../../../../storage/maintenance/pins.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
@@ -13,7 +14,7 @@ import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
 import { LACK } from "../../../nodes/supervisor/restart-policy.js";
 import { childFlags, crashOf, hasAnyField, killChild, nodeEnvironment } from "../../../support/child-programs.js";
 import { programOf } from "../../../support/entry-files.js";
-import { messageOf } from "../../../support/thrown-values.js";
+import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { storedSpecsOf } from "../data-folder/specs.js";
 import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
 
@@ -58,6 +59,45 @@ export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
     close: (isIdle) => {
       if (isIdle && child.connected) child.disconnect();
       else killChild(child);
+    },
+  };
+};
+
+/** Starts an examiner for nodes that run in threads of this process, and pins each store while the examiner reads it. */
+const examineThreads: StartExaminer = (events) => {
+  let pin: Pin | undefined;
+  let isLastOrder = false;
+  const release = (): void => {
+    pin?.release();
+    pin = undefined;
+  };
+  const pinned = (target: Target): Target => {
+    release();
+    // No node can run on a store that cannot be pinned, and the examiner reports what is wrong with it.
+    pin = tryOr(undefined, () => pinForReader(target.folder));
+    return pin ? { ...target, pinned: pin.inode } : target;
+  };
+  const channel = examineHere({
+    ...events,
+    hear: (message) => {
+      if (isLastOrder && ("done" in message || "failed" in message)) release();
+      events.hear(message);
+    },
+    exit: (error) => {
+      release();
+      events.exit(error);
+    },
+  });
+  return {
+    send: (order) => {
+      isLastOrder = "scrub" in order || "compact" in order;
+      if ("contents" in order) release();
+      if ("open" in order) return channel.send({ open: pinned(order.open) });
+      channel.send("scrub" in order ? { ...order, scrub: pinned(order.scrub) } : order);
+    },
+    close: (isIdle) => {
+      release();
+      channel.close(isIdle);
     },
   };
 };
@@ -202,14 +242,20 @@ export class Examiner {
 /** The examiners of one cluster, which end with it. */
 export class Examiners {
   readonly #running = new Set<Examiner>();
+  readonly #here: StartExaminer;
   #isClosed = false;
+
+  /** `hasThreads`: whether the nodes on this machine run in threads of this process. */
+  constructor(hasThreads: boolean) {
+    this.#here = hasThreads ? examineThreads : examineHere;
+  }
 
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
   /** Throws `closed` after `close`. */
-  start(how?: StartExaminer): Examiner {
+  start(how: StartExaminer = this.#here): Examiner {
     if (this.#isClosed) throw new AyesError("closed");
     const examiner = new Examiner(how);
     this.#running.add(examiner);

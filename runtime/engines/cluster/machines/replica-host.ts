@@ -57,7 +57,7 @@ export class Post {
   readonly #neighbours: Neighbours;
   readonly #offers = new Map<Line, Offer>();
   readonly supervisor: Supervisor;
-  readonly examiners = new Examiners();
+  readonly examiners = new Examiners(true);
   /** Of the cluster that it belongs to. */
   reads: OwnReads | undefined;
   #enrolment: Enrolment | undefined;

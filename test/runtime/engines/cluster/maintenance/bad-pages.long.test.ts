@@ -8,15 +8,13 @@ import type { Cluster } from "../../../../../runtime/client.js";
 import { fileOf } from "../../../../../storage/lmdb/environment.js";
 import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
 import { open } from "../../../../fixture.js";
-import { skipOnWindows } from "../../../../requirements.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
 
 const KEY = "stock/1250";
-/** Offsets from the key: its last byte, and the upper half of its value's length, which makes the library read beyond the file. */
+/** Offsets from the key: its last byte, and the upper half of its value's length, which would make the library read beyond the file. */
 const [IN_KEY, IN_LENGTH] = [9, -5];
 const LIBRARY = new URL("../../../../../runtime/client.js", import.meta.url).href;
-const withSignals = { skip: skipOnWindows("signals") };
 
 const whole = temporaryFolder(t);
 t.before(async () => {
@@ -70,18 +68,27 @@ t.test("an ordinary restart of a node reads no rows, and a start after a clean c
   }
 });
 
-t.test("after the page has ended the application, the next start gives the replica up", withSignals, async (t) => {
-  const data = await damaged(t, IN_LENGTH);
-  const program = `const app = await (await import(${JSON.stringify(LIBRARY)})).open({ data: ${JSON.stringify(data)} });
-    await app.get("${KEY}", { replica: "n1" }).catch(() => {}); await app.close();`;
-  const { signal } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: data });
-  t.match(signal, /SIGSEGV|SIGBUS/);
-  await using app = await open({ data });
-  t.match(await n1(app), { state: "gave-up", reason: /damaged/ });
-  t.match(await app.get(KEY), { value: 10 });
-});
+const USES = {
+  "a read": `await app.get("${KEY}", { replica: "n1", deadlineMs: 2000 }).catch(() => {});`,
+  "a write into its page": `await app.put("${KEY}a", 1);`,
+  "deletions in the pages before it": `await app.transact(Array.from({ length: 200 }, (_, n) => ({ op: "del", key: "stock/" + (1000 + n) })));`,
+};
+for (const [name, use] of Object.entries(USES)) {
+  t.test(`the application survives ${name} after a clean close`, async (t) => {
+    const data = await damaged(t, IN_LENGTH);
+    const program = `const app = await (await import(${JSON.stringify(LIBRARY)})).open({ data: ${JSON.stringify(data)} });
+      ${use} await app.status(); await app.close();`;
+    const ended = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: data });
+    t.match(ended, { signal: null, status: 0 });
+    await using app = await open({ data });
+    await app.get(KEY, { replica: "n1", deadlineMs: 2000 }).catch(() => undefined);
+    await isIn(app, "gave-up");
+    t.match(await n1(app), { reason: /damaged/ });
+    t.match(await app.get(KEY), { value: 10 });
+  });
+}
 
-t.test("after the page has ended a node's process, its next start gives it up", withSignals, async (t) => {
+t.test("a node in a process gives up for the same reason", async (t) => {
   await using app = await open({ data: await damaged(t, IN_LENGTH), hosts: "processes" });
   await t.rejects(app.get(KEY, { replica: "n1", deadlineMs: 2000 }), { message: /n1/ });
   await isIn(app, "gave-up");

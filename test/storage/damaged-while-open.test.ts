@@ -1,0 +1,62 @@
+/** The disk damages a page after the start has checked it. The next use of that page gives an error, and the next start too. */
+
+import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
+import { fileOf } from "../../storage/lmdb/environment.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import type { Storage } from "../../storage/storage.js";
+import { concluded, prepared, put } from "../contract/records.js";
+import { t } from "../tap.js";
+import { temporaryFolder } from "./folder.js";
+
+function opened(folder: string): Storage {
+  const storage = openLmdb({ folder, identity: { cluster: "abc", node: "n1" }, create: true });
+  Array.from(storage.replay());
+  return storage;
+}
+
+/** Gives the last row of each leaf with this text a length far beyond the file, which LMDB would copy. */
+function damageLeavesWith(folder: string, text: string): number {
+  const [bytes, file] = [readFileSync(fileOf(folder)), openSync(fileOf(folder), "r+")];
+  let count = 0;
+  for (let at = 2 * 4096; at < bytes.length; at += 4096) {
+    if (bytes[at + 18] !== 2 || !bytes.subarray(at, at + 4096).includes(text)) continue;
+    count += writeSync(
+      file,
+      Buffer.of(0x40),
+      0,
+      1,
+      at + 24 + bytes.readUInt16LE(at + 22 + bytes.readUInt16LE(at + 20)) + 3,
+    );
+  }
+  closeSync(file);
+  return count;
+}
+
+const USES: Record<string, { text: string; use(storage: Storage): unknown }> = {
+  "a read of the data": { text: "only-in-data", use: (storage) => storage.get("a") },
+  "a write of the data": {
+    text: "only-in-data",
+    use: (storage) => [storage.commit({ records: [], writes: [put("a", "2")] }), storage.close()],
+  },
+  "a checkpoint of the log": {
+    text: "only-in-log",
+    use: (storage) => [storage.commit({ records: [concluded("only-in-log")], writes: [] }), storage.settle()],
+  },
+  "a checkpoint of the change history": {
+    text: "only-in-data",
+    use: (storage) => [storage.commit({ records: [], writes: [put("b", "2")] }), storage.settle()],
+  },
+};
+
+for (const [name, { text, use }] of Object.entries(USES)) {
+  t.test(name, async (t) => {
+    const folder = temporaryFolder(t);
+    const first = opened(folder);
+    first.commit({ records: [prepared("only-in-log")], writes: [put("0", "1"), put("a", '"only-in-data"')] });
+    first.close();
+    const storage = opened(folder);
+    t.ok(damageLeavesWith(folder, text) > 0);
+    t.throws(() => use(storage), { code: /^(damaged-store|corrupt-)/ });
+    t.throws(() => opened(folder), { code: /^(damaged-store|corrupt-)/ });
+  });
+}
