@@ -37,6 +37,9 @@ import {
 /** A report of the failure detector. */
 export type PeerEvent = { node: NodeId; up: boolean; epoch: number };
 
+/** UP8. The rounds for which a copy waits for an answer. Its last steps hold up all writes, so the wait needs a limit. */
+const COPY_ROUNDS = 20;
+
 export class Membership {
   readonly #founders: Founders;
   readonly #positions: Positions;
@@ -267,8 +270,9 @@ export class Membership {
     // A replica that has to catch up has failed, whatever the failure detector has reported so far.
     const shrunk = this.#shrink(this.#up.filter((member) => member !== source));
     if (this.#sponsor?.newcomer === source) {
-      // The newcomer has started again, and so does the copy; unless the question only comes late.
-      if (env.now - this.#heardAt < env.settings.resendAfterMs) return shrunk;
+      // UP8. The report of a restart has already ended the copy, so this newcomer is only waiting for the next message.
+      const isRejected = this.#sponsor.isReady && local.isQuiet();
+      if (env.now - this.#heardAt < (isRejected ? 1 : COPY_ROUNDS) * env.settings.resendAfterMs) return shrunk;
       this.#dismiss();
     }
     const others = this.#applicants.filter(({ node }) => node !== source);

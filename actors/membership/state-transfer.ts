@@ -78,6 +78,8 @@ export class Sponsor {
   readonly #ended = new Map<TxnId, number>();
   #told: Position | undefined;
   #last: Message | undefined;
+  /** How many keys the request had that the last rows answered. */
+  #wantedKeys = 0;
 
   constructor({ node, since }: Applicant, step: number) {
     this.newcomer = node;
@@ -123,6 +125,9 @@ export class Sponsor {
   onWant({ step, keys }: Want, local: LocalTransactions, env: Env): Outgoing[] {
     if (step !== this.#step || this.#waits || this.isReady) return [];
     if (keys.length === 0) return this.goOn(local, env);
+    // UP8. If a repeated request got an answer too, each repetition on a slow link would start another stream of rows.
+    if (this.#last?.kind === "rows" && keys.length >= this.#wantedKeys) return [];
+    this.#wantedKeys = keys.length;
     return this.#say({ kind: "rows", step, entries: entriesOf(keys, env) });
   }
 
