@@ -52,7 +52,8 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/engines/cluster/reads/many-watches.long.test.ts": ["watches"],
   "test/runtime/engines/cluster/routing/overload.long.test.ts": [
     "concurrent transactions and reads",
-    "requests to a node that does not respond",
+    "reads and lookups of outcomes that a node has not read",
+    "reads that wait for room at one node",
   ],
   "test/runtime/engines/cluster/routing/admission.test.ts": ["transactions that the nodes work on at a time"],
   "test/runtime/server/http/read-bursts.long.test.ts": [

@@ -56,6 +56,10 @@ export class Commits implements RouterListener {
     return this.counter.size;
   }
 
+  get deadlines(): Millis[] {
+    return this.counter.deadlines;
+  }
+
   onMessage(body: Message, source: NodeId): void {
     if (body.kind === "vote") this.counter.hear(source, body);
   }

@@ -1,5 +1,6 @@
 /** A database that cannot prepare decides (STORE1 to STORE4). The commit point is the commit of that database. */
 
+import type { Why } from "../../../api/errors.js";
 import type { Result } from "../../../api/operations.js";
 import { notBegun } from "../../../encoding/results.js";
 import { COUNTER } from "./reported-outcomes.js";
@@ -9,15 +10,9 @@ import { type Client, countedOf, resultFor, type Write } from "./write.js";
 export async function commitWithDecidingDatabase(client: Client, write: Write): Promise<Result> {
   const { router, counter, claims, reported } = client;
   // The database commits only after every replica has prepared, so a missing replica is a certain abort.
-  const down = router.members.replicas.find((node) => !router.isUp(node) || router.overload(node));
-  if (down !== undefined) {
-    const why = {
-      code: "unavailable" as const,
-      node: down,
-      detail: `${down} is ${router.isUp(down) ? "not responding" : "down"}`,
-    };
-    return { ...(await notBegun(write.txn, why)), outcome: "aborted", why };
-  }
+  const node = router.members.replicas.find((replica) => !router.isUp(replica));
+  const why: Why | undefined = node ? { code: "unavailable", node, detail: `${node} is down` } : router.overload();
+  if (why) return { ...(await notBegun(write.txn, why)), outcome: "aborted", why };
 
   // 1. Ask every replica to prepare.
   const coordinator = router.coordinators.homeOf(write.txn);

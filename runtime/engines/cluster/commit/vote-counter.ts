@@ -80,6 +80,10 @@ export class VoteCounter {
     return this.#open.size;
   }
 
+  get deadlines(): Millis[] {
+    return [...this.#open.values()].map(({ until }) => until);
+  }
+
   /** Runs a transaction. `settler` is the coordinator of its id. */
   count(request: Counted, settler: NodeId): Promise<End | "read"> {
     return new Promise((resolve) => this.run(request, settler, resolve));

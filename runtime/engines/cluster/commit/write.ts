@@ -54,7 +54,7 @@ export function countedOf({ txn, operations, checks, deadline, date, decider }: 
 /** The result of a write that this node cannot take now, or undefined if it can. */
 export function refusalAt({ router }: Client, { txn }: Write, node: NodeId): Promise<Result> | undefined {
   if (!router.isUp(node)) return notBegun(txn, { code: "unavailable", node, detail: `coordinator ${node} is down` });
-  const overload = router.overload(node);
+  const overload = router.overload();
   return overload && notBegun(txn, overload);
 }
 

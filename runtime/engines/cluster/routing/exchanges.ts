@@ -1,7 +1,7 @@
 /** The requests to nodes that wait for an answer. Each has a number, which the answers repeat, and a deadline. */
 
 import { PassingMap } from "../../../../actors/collections/passing-map.js";
-import type { Answer, Ask, Begin, Follow, Message, Read } from "../../../../actors/message.js";
+import type { Answer, Ask, Begin, Follow, Read } from "../../../../actors/message.js";
 import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Outbox, Responders } from "./outbox.js";
 
@@ -44,7 +44,9 @@ export class Exchange {
 
   /** Asks a node without watching it. */
   sendCopy(node: NodeId, request: Request): void {
-    this.#exchanges.outbox.post(node, { request: this.#number, ...request } as Message);
+    const body = { request: this.#number, ...request };
+    if (body.kind === "begin") this.#exchanges.outbox.post(node, body);
+    else this.#exchanges.outbox.query(node, body);
   }
 
   next(): ExchangeEvent | Promise<ExchangeEvent> {
@@ -88,6 +90,10 @@ export class Exchanges {
     return this.#open.size;
   }
 
+  get deadlines(): Millis[] {
+    return [...this.#open.values()].map(({ until }) => until);
+  }
+
   begin(until: Millis): Exchange {
     this.#last += 1;
     const exchange = new Exchange(this, this.#last, until + GRACE_MS);
@@ -98,6 +104,7 @@ export class Exchanges {
 
   remove(number: number): void {
     this.#open.delete(number);
+    this.outbox.withdraw(number);
   }
 
   onAnswer(answer: Answer, source: NodeId): void {
@@ -116,7 +123,7 @@ export class Exchanges {
     for (const [number, exchange] of this.#open) {
       const { node, until, askedAt } = exchange;
       if (now >= until) {
-        this.#open.delete(number);
+        this.remove(number);
         exchange.notify({ kind: "timeout" });
       } else if (node !== undefined && this.responders.isQuiet(node, askedAt)) exchange.notify({ kind: "silence" });
     }

@@ -3,10 +3,10 @@
  * event loop leave as one envelope for each node.
  */
 
-import type { Message } from "../../../../actors/message.js";
+import type { Answer, Message } from "../../../../actors/message.js";
 import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Transport } from "../../../nodes/transport/transport.js";
-import { Backlogs } from "./backlogs.js";
+import { BACKLOG_BYTES, Backlogs, bytesOf, type Query } from "./backlogs.js";
 
 export type OutboxOptions = {
   address: string;
@@ -17,37 +17,91 @@ export type OutboxOptions = {
   flushMsOf(node: NodeId): Millis;
 };
 
-/**
- * A node is deaf when it was sent so many questions, and has said nothing in so many looks since. Looks are counted,
- * not time: this program may have stood still.
- */
-const UNHEARD_MOST = 1000;
-const SILENT_LOOKS = 100;
-/** A read counts once more for so many keys, so that large reads reach the limit at about 32 MiB. */
-const KEYS_A_QUESTION = 32;
+/** The queries for one node that wait for room in its backlog, by their request numbers. */
+type Held = { queries: Map<number, Query>; bytes: number };
 
-type Unheard = { count: number; looks: number };
+const HELD_BYTES = 2 * BACKLOG_BYTES;
 
 export class Outbox {
   readonly backlogs: Backlogs;
+  /** Reads and lookups of outcomes have their own backlogs, so that neither they nor the writes can starve the others. */
+  readonly #queries: Backlogs;
+  readonly #held = new Map<NodeId, Held>();
   readonly #options: OutboxOptions;
-  /** Questions to each node since its last message. */
-  readonly #unheard = new Map<NodeId, Unheard>();
   #batches = new Map<NodeId, Message[]>();
   #seq = 0;
 
   constructor(options: OutboxOptions) {
     this.#options = options;
-    this.backlogs = new Backlogs((node, probe) => this.#queue(node, probe), options.flushMsOf);
+    const probe = (node: NodeId, body: Message): void => this.#queue(node, body);
+    this.backlogs = new Backlogs(probe, options.flushMsOf);
+    this.#queries = new Backlogs(probe, () => 0, "queries");
   }
 
   post(node: NodeId, body: Message): void {
-    const unheard = this.#unheard.get(node) ?? { count: 0, looks: 0 };
-    if (unheard.count === 0) this.#unheard.set(node, unheard);
-    unheard.count += 1 + (body.kind === "read" ? Math.floor(body.keys.length / KEYS_A_QUESTION) : 0);
     this.#queue(node, body);
     if (body.kind === "prepare") this.backlogs.add([node], body);
     else if (body.kind === "begin") this.backlogs.add(this.#options.reached(node), body);
+  }
+
+  /** Sends a query as soon as the node has room for it. Until then, `withdraw` can take the query back. */
+  query(node: NodeId, query: Query): void {
+    if (this.#queries.full.has(node)) {
+      this.#unhold(node, query.request);
+      const held = this.#held.get(node) ?? { queries: new Map(), bytes: 0 };
+      this.#held.set(node, held);
+      held.queries.set(query.request, query);
+      held.bytes += bytesOf(query);
+    } else {
+      this.#queue(node, query);
+      this.#queries.add([node], query);
+    }
+  }
+
+  /** Whether further reads for this node must be refused. */
+  isCrowded(node: NodeId): boolean {
+    return (this.#held.get(node)?.bytes ?? 0) >= HELD_BYTES;
+  }
+
+  /** To be called when nobody waits for the answer to a request any more. */
+  withdraw(request: number): void {
+    if (this.#held.size > 0) for (const node of this.#held.keys()) this.#unhold(node, request);
+  }
+
+  onAnswer(answer: Answer, node: NodeId): void {
+    this.backlogs.onAnswer(answer, node);
+    this.#queries.onAnswer(answer, node);
+    this.#sendHeld(node);
+  }
+
+  /** A node that ends loses its mailbox, and so also the queries that wait for that mailbox. */
+  onPeer(node: NodeId, isUp: boolean): void {
+    this.backlogs.clear(node);
+    this.#queries.clear(node);
+    if (isUp) this.#sendHeld(node);
+    else this.#held.delete(node);
+  }
+
+  tick(ms: Millis): void {
+    this.backlogs.tick(ms);
+    this.#queries.tick(ms);
+  }
+
+  #sendHeld(node: NodeId): void {
+    for (const query of this.#held.get(node)?.queries.values() ?? []) {
+      if (this.#queries.full.has(node)) return;
+      this.#unhold(node, query.request);
+      this.query(node, query);
+    }
+  }
+
+  #unhold(node: NodeId, request: number): void {
+    const held = this.#held.get(node);
+    const query = held?.queries.get(request);
+    if (!held || !query) return;
+    held.queries.delete(request);
+    held.bytes -= bytesOf(query);
+    if (held.queries.size === 0) this.#held.delete(node);
   }
 
   #queue(node: NodeId, body: Message): void {
@@ -55,26 +109,6 @@ export class Outbox {
     const batch = this.#batches.get(node);
     if (batch) batch.push(body);
     else this.#batches.set(node, [body]);
-  }
-
-  /** To be called when a node has sent something, or has started again. */
-  heard(node: NodeId): void {
-    this.#unheard.delete(node);
-  }
-
-  /** To be called every 50 ms. */
-  look(): void {
-    for (const [node, unheard] of this.#unheard) {
-      if (unheard.count < UNHEARD_MOST) continue;
-      unheard.looks += 1;
-      // A node that runs answers a probe, although all its requests may be waiting.
-      if (unheard.looks === SILENT_LOOKS / 2) this.backlogs.probe(node);
-    }
-  }
-
-  /** Whether questions to this node had better be refused: they would only pile up. */
-  isDeaf(node: NodeId): boolean {
-    return (this.#unheard.get(node)?.looks ?? 0) >= SILENT_LOOKS;
   }
 
   #flush(): void {

@@ -76,7 +76,11 @@ export class Reads {
     if (named === undefined) {
       // A random replica answers each read.
       const live = this.#router.liveReplicas();
-      const chosen = live[Math.floor(Math.random() * live.length)];
+      const random = live[Math.floor(Math.random() * live.length)];
+      const chosen =
+        random && this.#router.overload(random)
+          ? (live.find((node) => !this.#router.overload(node)) ?? random)
+          : random;
       if (chosen === undefined) throw new AyesError("unavailable", "no replica is up");
       return chosen;
     }

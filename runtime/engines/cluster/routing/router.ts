@@ -40,6 +40,8 @@ export type RouterListener = {
   onSweep?(now: Millis): void;
   /** The number of requests that wait in this part. They count for the router's limit. */
   readonly size?: number;
+  /** When those requests time out. */
+  readonly deadlines?: readonly Millis[];
 };
 
 /** The router refuses a request at once while this many are waiting. */
@@ -107,12 +109,13 @@ export class Router {
 
   /** Whether a node is up and has not stopped answering. */
   isReady(node: NodeId): boolean {
-    return this.#up.has(node) && !this.#outbox.isDeaf(node) && !this.backlogs.full.has(node);
+    return this.#up.has(node) && !this.backlogs.full.has(node);
   }
 
-  /** Why a request to this node must be refused: it would only wait behind many others. */
-  overload(node: NodeId): Why | undefined {
-    if (this.#outbox.isDeaf(node)) return { code: "overloaded", node, detail: `${node} is not responding` };
+  /** Why a request must be refused: it would only wait behind many others. A read passes the node that it is for. */
+  overload(node?: NodeId): Why | undefined {
+    if (node !== undefined && this.#outbox.isCrowded(node))
+      return { code: "overloaded", node, detail: `${node} has not answered the earlier reads yet` };
     return this.waiting >= LIMIT ? { code: "overloaded" } : undefined;
   }
 
@@ -135,13 +138,19 @@ export class Router {
     return waiting;
   }
 
+  /** For how much longer the most patient of those requests will wait. */
+  get patienceMs(): Millis {
+    const deadlines = [this.#exchanges, ...this.#listeners].flatMap((part) => part.deadlines ?? []);
+    return deadlines.reduce((latest, until) => Math.max(latest, until), 0) - this.clock.now();
+  }
+
   receive(envelope: Envelope): void {
     const { source, bodies } = envelope;
     this.#heard(source);
     this.diskLag.hear(envelope);
     for (const body of bodies) {
       if (body.kind === "outcome") this.#noteOutcome(body);
-      else if (body.kind === "values") this.backlogs.onAnswer(body, source);
+      else if (body.kind === "values") this.#outbox.onAnswer(body, source);
       const isAnswer = body.kind === "outcome" || body.kind === "values" || body.kind === "changes";
       if (isAnswer) this.#exchanges.onAnswer(body, source);
       else for (const listener of this.#listeners) listener.onMessage?.(body, source);
@@ -156,14 +165,13 @@ export class Router {
 
   /** A node that was paused needs a moment for its first answer. Requests wait for it instead of being refused at once. */
   resumed(node: NodeId): void {
-    this.#outbox.heard(node);
     this.backlogs.restartWait(node);
   }
 
   /** Takes a report of the failure detector. */
   peer(node: NodeId, isUp: boolean, epoch = 0): void {
     this.#heard(node);
-    this.backlogs.clear(node);
+    this.#outbox.onPeer(node, isUp);
     if (isUp) {
       // From now on the process lives until `close`, because a call may wait while all nodes are down.
       this.#sweeper.ref();
@@ -186,17 +194,13 @@ export class Router {
   }
 
   #heard(node: NodeId): void {
-    this.#outbox.heard(node);
     this.responders.heard(node);
     this.#missed.delete(node);
   }
 
   #sweep(): void {
     // The clock stands still while a person steps through transactions, and no node counts as unresponsive then.
-    if (this.clock.now() !== this.#sweptAt) {
-      this.#outbox.look();
-      this.backlogs.tick(SWEEP_MS);
-    }
+    if (this.clock.now() !== this.#sweptAt) this.#outbox.tick(SWEEP_MS);
     this.#sweptAt = this.clock.now();
     this.responders.look();
     // Where disks are slow, every deadline is extended by two flushes.

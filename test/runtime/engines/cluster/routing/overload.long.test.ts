@@ -1,8 +1,9 @@
-/** Too much at once is refused at once: by the router as a whole, and for a node that takes nothing any more. */
+/** Too much at once is refused at once: by the router as a whole, and when many bytes wait for one node. */
 
-import { until } from "../../../../../cli/terminal/polling.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { PATIENCE_MS } from "../../../../../cli/terminal/polling.js";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
-import { defaultDeadlines } from "../../../../fixture.js";
+import { defaultDeadlines, GENEROUS, open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
 const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, chaos: true, hosts: "processes" });
@@ -26,18 +27,33 @@ t.test("more questions than may be under way", async (t) => {
   t.match(await cluster.get("a"), { value: 1 });
 });
 
-t.test("a node that takes nothing is not sent ever more", async (t) => {
+t.test("reads wait for a replica that stalls, and only those beyond the limit in bytes are refused", async (t) => {
+  // Each read counts for about 1 MB. 32 MiB are sent, and 64 MiB can wait.
+  const keys = Array.from({ length: 1000 }, (_, n) => String(n).padEnd(1000, "k"));
+  const read = (times: number, deadlineMs: number) =>
+    Promise.all(Array.from({ length: times }, () => codeOf(cluster.read(keys, { replica: "n1", deadlineMs }))));
   await cluster.pause("n1");
-  const ask = (times: number) =>
-    Promise.all(Array.from({ length: times }, () => codeOf(cluster.get("a", { replica: "n1", deadlineMs: 1 }))));
-  const first = ask(1500);
-  // What it had said before it was paused may come only now, and then the count begins anew: it is asked on and on.
-  await until("it is taken for deaf", async () => (await ask(300)).includes("overloaded"));
-  const later = await ask(1500);
-  t.equal(later.filter((code) => code === "overloaded").length, 1500);
-  await t.rejects(cluster.get("a", { replica: "n1" }), /n1 is not responding/);
-  t.equal(await codeOf(cluster.get("a", { replica: "n2" })), "answered", "others are asked");
-  t.same(new Set(await first), new Set(["timeout"]));
+  const hasty = await read(120, 1);
+  t.same(new Set(hasty.slice(0, 80)), new Set(["timeout"]));
+  t.same(new Set(hasty.slice(100)), new Set(["overloaded"]));
+  const patient = read(70, PATIENCE_MS);
+  await t.rejects(cluster.get("a", { replica: "n1" }), /n1 has not answered the earlier reads/);
+  t.equal(await codeOf(cluster.get("a", GENEROUS)), "answered", "a read that names no replica asks another one");
   await cluster.resume("n1");
-  await until("it is asked again", async () => (await codeOf(cluster.get("a", { replica: "n1" }))) === "answered");
+  const codes = await patient;
+  t.same(new Set(codes.slice(0, 60)), new Set(["answered"]), "the reads that have timed out have left nothing behind");
+  t.equal(codes.at(-1), "overloaded");
+});
+
+t.test("a frozen coordinator stops no plain write, however many other writes have timed out", async (t) => {
+  await using own = await open({ temporary: true, replicas: 2, hosts: "processes" });
+  const pid = Number(nodeOf(await own.status(), "c1").pid);
+  process.kill(pid, "SIGSTOP");
+  try {
+    const led = Array.from({ length: 1100 }, (_, n) => own.put(`led/${n}`, n, { id: `led-${n}`, deadlineMs: 8000 }));
+    t.equal((await Promise.all(led)).filter(({ outcome }) => outcome === "committed").length, 0);
+    t.match(await own.put("plain", 1), { outcome: "committed" });
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
 });
