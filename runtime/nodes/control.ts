@@ -25,6 +25,7 @@ import { Waiters } from "../async/wake-up.js";
 import type { Measured } from "./instrumentation/node-meter.js";
 import type { HeldAtNode } from "./instrumentation/stepper.js";
 import type { TraceFilter } from "./instrumentation/trace-filter.js";
+import { type Activity, activityOf } from "./state/activity.js";
 import type { ContentStatus, LackPage } from "./state/node-contents.js";
 import { excuseOf, type FlushSignReader, isHung } from "./state/slow-disks.js";
 import type { LinkFaults } from "./transport/transport.js";
@@ -178,9 +179,9 @@ export class RemoteControl {
     return Math.max(beganAt, endedAt);
   }
 
-  /** A number that changes while the node reads its storage. */
-  get work(): number {
-    return this.#flushSign?.read().work ?? 0;
+  /** `pid` is set if the node has its own process. */
+  activity(pid: number | undefined): Activity {
+    return activityOf(this.#flushSign?.read().task ?? 0, pid);
   }
 
   get hasExited(): boolean {

@@ -7,7 +7,6 @@ const BACKLOGS = "test/runtime/engines/cluster/routing/backlogs.long.test.js";
 const LONG_TURNS = "test/runtime/nodes/supervisor/long-turns.long.test.js";
 const GOLDEN = "test/golden/golden.test.js";
 const ROUTER = "runtime/engines/cluster/routing/router.js";
-const PROGRESS = "runtime/nodes/state/progress.js";
 
 const NO_BACKOFF: Patch = { file: "actors/transactions.js", find: "backoff?.limit(output, turn) ?? ", put: "" };
 const NO_WINDOW: Patch = {
@@ -42,7 +41,7 @@ export const BOUND_MUTANTS: readonly Mutant[] = [
   }),
   bound("a node that only waits for a vote confirms nothing", BACKLOGS, "more than a backlog of writes can wait", {
     file: ROUTER,
-    find: "this.backlogs.onAnswer(body, source);",
+    find: "this.#outbox.onAnswer(body, source);",
     put: "{}",
   }),
   {
@@ -51,9 +50,19 @@ export const BOUND_MUTANTS: readonly Mutant[] = [
     patches: [{ file: "runtime/network/congestion.js", find: "!hasData(body)", put: `body.txn === "last"` }],
   },
   bound("the watchdog sees no work", LONG_TURNS, "the watchdog spares a replica during a long vote", {
-    file: PROGRESS,
-    find: "this.#rows < ROWS_A_MARK",
-    put: "true",
+    file: "runtime/nodes/supervisor/watchdog.js",
+    find: "isRunnable || workedMs > 0 || pageReads !== before.pageReads",
+    put: "false",
+  }),
+  bound("the watchdog takes an idle replica for a working disk", LONG_TURNS, "the watchdog spares threads while", {
+    file: "runtime/nodes/supervisor/watchdog.js",
+    find: "!other || this.#isProbing",
+    put: "!other",
+  }),
+  bound("no read waits for room", "test/runtime/engines/cluster/routing/overload.long.test.js", "reads wait", {
+    file: "runtime/engines/cluster/routing/outbox.js",
+    find: "this.#queries.add([node], query);",
+    put: "",
   }),
   bound("an id from a fast clock ends all batches", GOLDEN, "forget-an-id-from-a-fast-clock", {
     file: "actors/transactions.js",

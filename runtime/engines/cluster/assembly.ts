@@ -151,7 +151,7 @@ export class Assembly {
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
-    this.#watchdog = new Watchdog(supervisor, (host) => this.faults.isPaused(host));
+    this.#watchdog = new Watchdog(supervisor, { isPaused: (host) => this.faults.isPaused(host), calls: this.router });
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);

@@ -144,7 +144,7 @@ export class HostedNode implements NodeControl {
       signals,
       flushes: meter.flushes,
       diskLag: meter.diskLag,
-      transport: meter.diskLag.reporting(meter.progress.reporting(this.#links)),
+      transport: meter.diskLag.reporting(this.#links),
       clock: this.#clock,
       gate: this.#gate,
       faults: this.#faults,

@@ -19,7 +19,6 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
       report: (entry) =>
         host.notify({ notice: "log", entry: { ...entry, says: `${spec.self} ${entry.says}`, node: spec.self } }),
     });
-    meter.progress.watch(storage);
     const { self, coordinators, replicas, founders, settings, validator } = spec;
     const nodes = [...new Set([...coordinators, ...replicas])];
     const { epoch, reach } = storage;

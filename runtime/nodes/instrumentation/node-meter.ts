@@ -4,7 +4,6 @@ import { isMainThread } from "node:worker_threads";
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import type { Log } from "../../api/log.js";
 import { Buckets, type Durations } from "../../diagnostics/histogram.js";
-import { Progress } from "../state/progress.js";
 import { DiskLag, Flushes, FlushSign } from "../state/slow-disks.js";
 import { type Phase, Phases, type TimedPhase } from "./phases.js";
 
@@ -31,7 +30,6 @@ const TELL_EVERY_MS = 30_000;
 export class NodeMeter {
   readonly phases = new Phases();
   readonly flushes: Flushes;
-  readonly progress: Progress;
   readonly diskLag: DiskLag;
   readonly #lateness = new EventLoopDelay();
   readonly #self: NodeId;
@@ -43,9 +41,7 @@ export class NodeMeter {
   constructor(self: NodeId, flushSign: SharedArrayBuffer | number, log: Log) {
     this.#self = self;
     this.#log = log;
-    const sign = new FlushSign(flushSign);
-    this.progress = new Progress(sign);
-    this.flushes = new Flushes(sign, (at, tookMs) => {
+    this.flushes = new Flushes(new FlushSign(flushSign), (at, tookMs) => {
       this.phases.flushed(at);
       if (tookMs >= WORTH_TELLING_MS) this.#tellSlow(at, tookMs);
     });

@@ -15,6 +15,7 @@ import { Buckets } from "../../diagnostics/histogram.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { SystemClock } from "../clock.js";
 import type { Transport } from "../transport/transport.js";
+import { ownTask } from "./activity.js";
 
 /** Flushes from which the speed of the disk is taken. */
 const RECENT = 16;
@@ -62,8 +63,8 @@ export class Flushes {
 
 /** When the last flush began and ended; 0 when there was none. */
 export type LastFlush = { beganAt: Millis; endedAt: Millis };
-/** `work` is the latest mark of `progress.ts`. */
-type Sign = LastFlush & { work?: number };
+/** `task` is the node's `ownTask`. */
+type Sign = LastFlush & { task: number };
 
 const BYTES = 24;
 
@@ -75,6 +76,7 @@ export class FlushSign {
   constructor(place: SharedArrayBuffer | number) {
     this.#file = typeof place === "number" ? place : undefined;
     this.#instants = new Float64Array(typeof place === "number" ? new ArrayBuffer(BYTES) : place);
+    this.#note(2, ownTask());
   }
 
   began(at: Millis): void {
@@ -83,10 +85,6 @@ export class FlushSign {
 
   ended(at: Millis): void {
     this.#note(1, at);
-  }
-
-  worked(mark: number): void {
-    this.#note(2, mark);
   }
 
   #note(index: number, at: Millis): void {
@@ -143,8 +141,8 @@ function namelessFile(folder: string): number {
   return file;
 }
 
-function flushIn([beganAt = 0, endedAt = 0, work = 0]: Float64Array): Sign {
-  return { beganAt, endedAt, work };
+function flushIn([beganAt = 0, endedAt = 0, task = 0]: Float64Array): Sign {
+  return { beganAt, endedAt, task };
 }
 
 /** A shorter flush is not slow: it is no reason not to answer, and changes no time-out. */

@@ -1,42 +1,74 @@
 /** Ends a thread or process that has been silent for too long. The supervisor then restarts the node as after a crash. */
 
+import { open } from "node:fs/promises";
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import type { Host } from "../hosts/host.js";
-import { SENDING } from "../state/progress.js";
+import type { Activity } from "../state/activity.js";
 import { HUNG_MS } from "../state/slow-disks.js";
 import { type Clock, callIfUp, isRunning, REAL_CLOCK, type Running } from "./child.js";
 import type { Supervisor } from "./supervisor.js";
 
 const CHECK_EVERY_MS = 200;
-/** An endless loop can read rows too, so work excuses a node for only so many times the watchdog's limit. */
-const WORK_FACTOR = 100;
+/** A shorter silence is normal, so the operating system is not asked about it. */
+const EXAMINE_AFTER_MS = 1000;
+/** A node may compute for this many times the watchdog's limit, even if no call waits for the result. */
+const WORK_FACTOR = 10;
 
-/** `flushedAt` and `work` are what the node showed at the previous check. `workedMs` is the part of its silence that work has excused. */
-type Silence = { ms: Millis; workedMs: Millis; isAsked: boolean; flushedAt: Millis; work: number };
+export type WatchdogOptions = {
+  isPaused(host: Host): boolean;
+  /** For how much longer the most patient call will wait for its answer. */
+  calls: { readonly patienceMs: Millis };
+  clock?: Clock;
+  /** Resolves when the disk of this folder has completed a write. */
+  probeDisk?(folder: string): Promise<unknown>;
+};
+
+/** The time since a node's last response or flush. */
+type Silence = {
+  ms: Millis;
+  /** The time since it has last worked, without the pauses of a disk that it shares. */
+  idleMs: Millis;
+  /** Its processor time. */
+  workedMs: Millis;
+  /** The patience of the calls at the first examination. */
+  patienceMs: Millis | undefined;
+  activity: Activity | undefined;
+  /** It is flushing, or waits for its disk in another call. */
+  isAtDisk: boolean;
+};
+const NONE: Silence = { ms: 0, idleMs: 0, workedMs: 0, patienceMs: undefined, activity: undefined, isAtDisk: false };
+
+type Watch = Silence & { isAsked: boolean; flushedAt: Millis };
 
 export class Watchdog {
   /** How often the watchdog has ended each node. */
   readonly restarts = new Map<NodeId, number>();
+  /** How often it has ended each node for computing. Each time doubles the allowance, so that any finite work ends at last. */
+  readonly #spins = new Map<NodeId, number>();
   readonly #supervisor: Supervisor;
-  readonly #isPaused: (host: Host) => boolean;
-  readonly #clock: Clock;
-  readonly #silences = new WeakMap<Host, Silence>();
+  readonly #options: Required<WatchdogOptions>;
+  readonly #watches = new WeakMap<Host, Watch>();
+  #isProbing = false;
   #cancel: (() => void) | undefined;
 
-  constructor(supervisor: Supervisor, isPaused: (host: Host) => boolean, clock: Clock = REAL_CLOCK) {
+  constructor(supervisor: Supervisor, options: WatchdogOptions) {
     this.#supervisor = supervisor;
-    this.#isPaused = isPaused;
-    this.#clock = clock;
+    this.#options = { clock: REAL_CLOCK, probeDisk, ...options };
   }
 
   begin(limitMs: Millis): void {
-    const since = this.#clock.now();
-    this.#cancel = this.#clock.after(CHECK_EVERY_MS, () => {
+    const { clock } = this.#options;
+    const since = clock.now();
+    this.#cancel = clock.after(CHECK_EVERY_MS, () => {
       // A late timer means that this process has stood still. The nodes may have stood still too, so that time does not count.
-      const passedMs = Math.min(this.#clock.now() - since, 2 * CHECK_EVERY_MS);
+      const passedMs = Math.min(clock.now() - since, 2 * CHECK_EVERY_MS);
       this.begin(limitMs);
       // A node that replays its log is not up yet, and a repair or a compaction keeps its node down.
-      for (const child of this.#supervisor.children()) if (isRunning(child)) this.#check(child, passedMs, limitMs);
+      const running = [...this.#supervisor.children()].filter(isRunning);
+      const isDiskPaused = this.#isDiskPaused(running);
+      // Nothing here can end a node on another machine. That node counts as down when its connection times out.
+      for (const child of running)
+        if (child.host.kind !== "machine") this.#check(child, passedMs, limitMs, isDiskPaused);
     });
   }
 
@@ -44,35 +76,80 @@ export class Watchdog {
     this.#cancel?.();
   }
 
-  #check(child: Running, passedMs: Millis, limitMs: Millis): void {
+  /** No restart helps unless the disk of some replica works. A replica that is idle shows nothing, so its disk gets a write. */
+  #isDiskPaused(running: readonly Running[]): boolean {
+    const isAtDisk = ({ host }: Running): boolean => this.#watches.get(host)?.isAtDisk === true;
+    if (!running.some(isAtDisk)) return false;
+    const other = running.find((child) => child.spec.replicas.includes(child.spec.self) && !isAtDisk(child));
+    if (other?.host.kind === "machine") return false;
+    if (!other || this.#isProbing) return true;
+    this.#isProbing = true;
+    const end = (): void => {
+      this.#isProbing = false;
+    };
+    this.#options.probeDisk(other.spec.folder).then(end, end);
+    return false;
+  }
+
+  #check(child: Running, passedMs: Millis, limitMs: Millis, isDiskPaused: boolean): void {
     const { host, spec } = child;
-    // Nothing here can end a node on another machine. That node counts as down when its connection times out.
-    if (host.kind === "machine") return;
-    const { flushedAt, work } = host.control;
-    const silence = this.#silences.get(host) ?? { ms: 0, workedMs: 0, isAsked: false, flushedAt: Number.NaN, work };
-    this.#silences.set(host, silence);
-    const isExcused = flushedAt !== silence.flushedAt || spec.step !== undefined || this.#isPaused(host);
-    const isWorking = work === SENDING ? !host.isStopped?.() : work !== silence.work;
-    if (isExcused) silence.ms = silence.workedMs = 0;
-    else if (isWorking && silence.workedMs < WORK_FACTOR * limitMs) {
-      silence.workedMs += silence.ms + passedMs;
-      silence.ms = 0;
-    } else silence.ms += passedMs;
-    Object.assign(silence, { flushedAt, work });
-    if (silence.ms < limitMs) return this.#ask(child, silence);
+    const { flushedAt } = host.control;
+    const watch = this.#watches.get(host) ?? { ...NONE, isAsked: false, flushedAt: Number.NaN };
+    this.#watches.set(host, watch);
+    if (flushedAt !== watch.flushedAt || spec.step !== undefined || this.#options.isPaused(host))
+      Object.assign(watch, NONE, { flushedAt });
+    else {
+      watch.ms += passedMs;
+      if (!(watch.isAtDisk && isDiskPaused)) watch.idleMs += passedMs;
+      if (watch.ms >= EXAMINE_AFTER_MS) this.#examine(host, watch, passedMs);
+    }
+    this.#judge(child, watch, limitMs);
+  }
+
+  #judge(child: Running, watch: Watch, limitMs: Millis): void {
+    const { host, spec } = child;
+    const spins = this.#spins.get(spec.self) ?? 0;
+    const isSpinning = watch.workedMs >= Math.max(WORK_FACTOR * limitMs * 2 ** spins, watch.patienceMs ?? 0);
     // As in the status, a flush counts as slow until it has lasted for `HUNG_MS`.
-    const excuse = host.isStopped?.() ? undefined : host.control.excuse;
-    if (excuse !== undefined && silence.ms < HUNG_MS) return;
-    const why = excuse ?? `it has not responded for ${((silence.ms + silence.workedMs) / 1000).toFixed(1)} s`;
-    if (this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`))
-      this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);
+    if (!isSpinning && watch.idleMs < Math.max(limitMs, watch.isAtDisk ? HUNG_MS : 0)) return this.#ask(child, watch);
+    const silence = `it has ${isSpinning ? "been computing without a response" : "not responded"} for ${(watch.ms / 1000).toFixed(1)} s`;
+    const why = (!isSpinning && watch.isAtDisk && host.control.excuse) || silence;
+    if (!this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`)) return;
+    this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);
+    if (isSpinning) this.#spins.set(spec.self, spins + 1);
+  }
+
+  #examine({ control, kind, pid }: Host, silence: Silence, passedMs: Millis): void {
+    const activity = control.activity(kind === "process" ? pid : undefined);
+    const { state, processorMs, pageReads } = activity;
+    const before = silence.activity ?? activity;
+    silence.activity = activity;
+    silence.patienceMs ??= this.#options.calls.patienceMs;
+    silence.isAtDisk = state === "disk" || (state !== "stopped" && control.excuse !== undefined);
+    // Where the system shows no processor time, a node that runs outside of a flush is taken to have a whole processor.
+    const isRunnable = state === "running" && (processorMs !== undefined || !silence.isAtDisk);
+    const workedMs =
+      processorMs === undefined ? (isRunnable ? passedMs : 0) : processorMs - (before.processorMs ?? processorMs);
+    silence.workedMs += workedMs;
+    if (isRunnable || workedMs > 0 || pageReads !== before.pageReads) silence.idleMs = 0;
   }
 
   /** A node has at most one request outstanding, and its response counts however late it is. */
-  #ask(child: Running, silence: Silence): void {
-    if (silence.isAsked) return;
-    silence.isAsked = true;
-    const answered = (): Silence => Object.assign(silence, { ms: 0, workedMs: 0, isAsked: false });
+  #ask(child: Running, watch: Watch): void {
+    if (watch.isAsked) return;
+    watch.isAsked = true;
+    const answered = (): Watch => Object.assign(watch, NONE, { isAsked: false });
     void callIfUp(child, (control) => control.ping().finally(answered));
+  }
+}
+
+/** The write changes only the folder's times. It blocks while the file system is frozen, or while the device does not respond. */
+async function probeDisk(folder: string): Promise<void> {
+  const handle = await open(folder, "r");
+  try {
+    await handle.utimes(new Date(), new Date());
+    await handle.sync();
+  } finally {
+    await handle.close();
   }
 }

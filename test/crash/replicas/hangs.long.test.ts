@@ -2,7 +2,6 @@
 
 import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, renameSync, symlinkSync } from "node:fs";
-import { Session } from "node:inspector/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
@@ -14,6 +13,7 @@ import { pageAfter } from "../../cli/diagram/first-page.js";
 import { silentUrl } from "../../contract/ports.js";
 import { connect, open } from "../../fixture.js";
 import { compileFaultyDisk } from "../../runtime/nodes/faulty-disk.js";
+import { runInThread } from "../../runtime/nodes/supervisor/threads.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, type Test, t } from "../../tap.js";
 import { Ledger, violationsOf } from "./ledger.js";
@@ -53,21 +53,6 @@ async function adviceAt({ server, cluster, ayes }: Awaited<ReturnType<typeof dep
     return (await pageAfter(now, now, (txn) => cluster.tracing.trace(txn))).headlines.join().includes(advice);
   });
   return command;
-}
-
-/** Blocks the event loop of a node's thread, outside its storage. The thread must be the only one with this name. */
-async function freezeThread(node: string): Promise<void> {
-  const session = new Session();
-  session.connect();
-  const expression = "setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))";
-  const message = JSON.stringify({ id: 1, method: "Runtime.evaluate", params: { expression } });
-  session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
-    if (workerInfo.title.endsWith(node)) void session.post("NodeWorker.sendMessageToWorker", { sessionId, message });
-  });
-  const evaluated = new Promise((resolve) => session.once("NodeWorker.receivedMessageFromWorker", resolve));
-  await session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
-  await evaluated;
-  session.disconnect();
 }
 
 // The cases mostly wait.
@@ -133,7 +118,7 @@ t.test("for a node on another machine, the reply says what to do there", async (
 t.test("a frozen thread is ended by `restart`, or by the watchdog", async (t) => {
   for (const watchdogMs of [undefined, 3000]) {
     await using cluster = await open({ temporary: true, replicas: 1, watchdogMs });
-    await freezeThread("n1");
+    await runInThread("n1", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);");
     if (watchdogMs === undefined) await becomes(cluster, "n1", "silent").then(() => cluster.restart("n1"));
     await until("n1 has restarted", async () => nodeOf(await cluster.status(), "n1").restarts > 0);
     t.match(await cluster.put("a", 1), COMMITTED);

@@ -1,27 +1,92 @@
-/** The watchdog does not end a replica whose turn lasts longer than its limit, as long as that turn reads rows. */
+/** The watchdog with real threads and processes: it spares a node that computes or whose disk has paused, and ends one that spins. */
 
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../cli/terminal/polling.js";
+import type { Cluster } from "../../../../runtime/client.js";
+import { activityOf } from "../../../../runtime/nodes/state/activity.js";
 import { open } from "../../../fixture.js";
+import { timeLimit } from "../../../limits.js";
+import { skipOnWindows } from "../../../requirements.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
+import { runInThread } from "./threads.js";
+
+const WATCHDOG_MS = 2000;
+const COMMITTED = { outcome: "committed" };
+
+async function restartsOf(cluster: Cluster): Promise<number> {
+  return (await cluster.status()).nodes.reduce((sum, { restarts }) => sum + restarts, 0);
+}
 
 for (const hosts of ["threads", "processes"] as const) {
-  t.test(
-    `the watchdog spares a replica during ${hosts === "threads" ? "large snapshots" : "a long vote"}`,
-    async (t) => {
-      await using cluster = await open({ temporary: true, replicas: 1, hosts, watchdogMs: 2000 });
-      await cluster.transact(Array.from({ length: 10_000 }, (_, n) => ({ op: "put", key: `k/${n}`, value: n })));
-      const page = { prefix: "k/", limit: 10_000 };
-      const { range, version } = await cluster.scan(page);
-      if (hosts === "threads") {
-        const snapshot = () => cluster.snapshot({ scans: Array.from({ length: 60 }, () => page) });
-        t.equal((await Promise.all(Array.from({ length: 4 }, snapshot))).length, 4);
-      } else {
-        const checks = Array.from({ length: 400 }, () => ({ is: "rangeUnchanged" as const, range, version }));
-        t.match(await cluster.transact([{ op: "put", key: "total", value: 1 }], { checks, retry: false }), {
-          outcome: "committed",
-        });
-      }
-      t.match(nodeOf(await cluster.status(), "n1"), { restarts: 0 });
-    },
-  );
+  t.test(`the watchdog spares a replica during a long vote in ${hosts}`, async (t) => {
+    await using cluster = await open({ temporary: true, replicas: 1, hosts, watchdogMs: WATCHDOG_MS });
+    await cluster.constrain("list", { shape: { type: "array", uniqueItems: true } });
+    // The time of the vote grows with the square of the length. So each machine reaches a vote that outlasts the limit.
+    const inTime = timeLimit("a vote outlasts the limit");
+    for (let length = 2000, tookMs = 0; tookMs < 1.5 * WATCHDOG_MS && inTime(); length *= 1.4) {
+      const [began, list] = [performance.now(), Array.from({ length }, (_, id) => ({ id }))];
+      t.match(await cluster.put("list", list, { retry: false }), COMMITTED);
+      tookMs = performance.now() - began;
+    }
+    t.equal(await restartsOf(cluster), 0);
+  });
+
+  t.test(`the watchdog spares ${hosts} while their only disk is frozen`, { skip: cannotFreeze() }, async (t) => {
+    const folder = temporaryFolder(t);
+    const [image, disk] = [join(folder, "image"), join(folder, "disk")];
+    mkdirSync(disk);
+    execFileSync("mkfs.ext4", ["-q", image, "256M"], { stdio: "pipe" });
+    execFileSync("mount", ["-o", "loop", image, disk]);
+    try {
+      await using cluster = await open({ data: join(disk, "data"), replicas: 2, hosts, watchdogMs: WATCHDOG_MS });
+      await cluster.validate("n2", { rule: "person" });
+      const write = cluster.put("a", 1, { retry: false });
+      await until("n1 has prepared", async () => (await cluster.doubt.list()).length > 0);
+      // Only n2 has to flush, so n1 does not show that its disk is frozen too. The shell thaws the disk even if this test dies.
+      const freezer = spawn("sh", ["-c", 'fsfreeze -f "$0"; echo; sleep 7; fsfreeze -u "$0"', disk], {
+        detached: true,
+      });
+      await once(freezer.stdout, "data");
+      for (const { txn } of await cluster.ballots()) await cluster.castVote(txn, "n2", true);
+      t.match(await write, COMMITTED);
+      t.equal(await restartsOf(cluster), 0);
+    } finally {
+      spawnSync("umount", ["-l", disk]);
+    }
+  });
+}
+
+t.test("the watchdog ends a thread that spins", async (t) => {
+  const log: string[] = [];
+  await using cluster = await open({
+    temporary: true,
+    replicas: 1,
+    watchdogMs: WATCHDOG_MS,
+    log: ({ says }) => log.push(says),
+  });
+  await runInThread("n1", "for (;;);");
+  // The limit is in processor time, of which a busy machine gives the thread only a share.
+  await until("n1 has ended", () => log.some((says) => says.includes("it has been computing")), 600_000);
+  t.match(await cluster.put("a", 1), COMMITTED);
+  t.match(nodeOf(await cluster.status(), "n1"), { restarts: 1 });
+});
+
+t.test("without /proc, ps shows whether a process runs", { skip: skipOnWindows("SIGSTOP") }, async (t) => {
+  const child = spawn("sh", ["-c", "while :; do :; done"]);
+  t.teardown(() => child.kill("SIGKILL"));
+  child.kill("SIGSTOP");
+  await until("it is stopped", () => activityOf(0, child.pid).state === "stopped");
+  child.kill("SIGCONT");
+  await until("it runs", () => activityOf(0, child.pid).state === "running");
+  t.same(activityOf(0, undefined), { state: "running" }, "nothing shows what a thread does");
+});
+
+function cannotFreeze(): string | false {
+  const canMount = process.getuid?.() === 0 && spawnSync("losetup", ["--find"]).status === 0;
+  return !canMount && "needs root and a loop device";
 }

@@ -1,11 +1,11 @@
-/** The real watchdog and supervisor on a simulated clock, with one node whose host a test controls. */
+/** The real watchdog and supervisor on a simulated clock, with one node whose host a test controls. A second replica always responds. */
 
 import { setImmediate } from "node:timers/promises";
 import { Agenda } from "../../../../cli/prove/simulation/agenda.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Host, HostEvents } from "../../../../runtime/nodes/hosts/host.js";
 import type { NodeSpec } from "../../../../runtime/nodes/node-spec.js";
-import { SENDING } from "../../../../runtime/nodes/state/progress.js";
+import type { Activity } from "../../../../runtime/nodes/state/activity.js";
 import { excuseOf } from "../../../../runtime/nodes/state/slow-disks.js";
 import { Supervisor } from "../../../../runtime/nodes/supervisor/supervisor.js";
 import { Watchdog } from "../../../../runtime/nodes/supervisor/watchdog.js";
@@ -25,8 +25,10 @@ class Scene {
   /** How long the node takes to respond, to replay its log, and to end after a kill. */
   takesMs = { response: 0, replay: 0, end: 0 };
   isPaused = false;
-  isStopped = false;
-  work = () => 0;
+  activity = (): Activity => ({ state: "asleep", processorMs: 0 });
+  patienceMs = 0;
+  /** Until then, a write to the disk of the second replica blocks. */
+  otherDiskPausedUntil = 0;
   launches = 0;
   kills = 0;
 
@@ -45,12 +47,18 @@ class Scene {
       start: (spec, events) => this.#host(spec, events),
       life: ({ state, reason }) => this.lives.push(state === "down" ? `down: ${reason}` : state),
     });
-    this.watchdog = new Watchdog(this.supervisor, () => this.isPaused, clock);
+    this.watchdog = new Watchdog(this.supervisor, {
+      clock,
+      isPaused: () => this.isPaused,
+      calls: this,
+      probeDisk: () =>
+        new Promise<void>((resolve) => after(Math.max(0, this.otherDiskPausedUntil - agenda.now), resolve)),
+    });
   }
 
-  static async begin(spec: Partial<NodeSpec> = {}): Promise<Scene> {
+  static async begin(spec: Partial<NodeSpec> = {}, replicas = ["n1", "n2"]): Promise<Scene> {
     const scene = new Scene();
-    void scene.supervisor.start([{ self: "n1", ...spec } as NodeSpec]);
+    void scene.supervisor.start(replicas.map((self) => ({ self, replicas, ...spec }) as NodeSpec));
     scene.watchdog.begin(LIMIT_MS);
     await scene.pass(1000);
     scene.lives.length = 0;
@@ -68,7 +76,18 @@ class Scene {
     while (this.agenda.step(until) && inTime()) await setImmediate();
   }
 
-  #host({ machine }: NodeSpec, events: HostEvents): Host {
+  #host({ self, machine }: NodeSpec, events: HostEvents): Host {
+    if (self === "n2") {
+      const respond = async () => undefined;
+      this.agenda.after(0, () => events.ready(1));
+      return {
+        kind: "process",
+        control: {
+          call: (work: (node: object) => unknown) => Promise.resolve(work({ ping: respond, inspect: respond })),
+          flushedAt: 0,
+        },
+      } as unknown as Host;
+    }
     const [scene, { agenda }, ended] = [this, this, deferred<void>()];
     const epoch = ++this.launches;
     this.takesMs.response = 0;
@@ -76,13 +95,11 @@ class Scene {
     const exit = () => events.exit({ code: undefined, reason: "it was killed" });
     const ping = () => new Promise<void>((resolve) => agenda.after(this.takesMs.response, resolve));
     const control = {
-      call: (work: (node: object) => unknown) => Promise.resolve(work({ ping })),
+      call: (work: (node: object) => unknown) => Promise.resolve(work({ ping, inspect: ping })),
       get flushedAt() {
         return Math.max(scene.flush.beganAt, scene.flush.endedAt);
       },
-      get work() {
-        return scene.work();
-      },
+      activity: () => this.activity(),
       get excuse() {
         return excuseOf(scene.flush, agenda.now + agenda.skippedMs);
       },
@@ -97,7 +114,6 @@ class Scene {
       control,
       kill,
       abandon,
-      isStopped: () => this.isStopped,
     } as unknown as Host;
   }
 }
@@ -143,45 +159,87 @@ t.test("slow flushes are progress, but a flush that does not end is not", async 
 t.test("a process that was stopped in a flush gets no extra time", async (t) => {
   const scene = await Scene.begin();
   scene.freeze();
-  Object.assign(scene, { isStopped: true, flush: { beganAt: scene.agenda.now, endedAt: 0 } });
+  Object.assign(scene, { activity: () => ({ state: "stopped" }), flush: { beganAt: scene.agenda.now, endedAt: 0 } });
   await scene.pass(LIMIT_MS + 201);
   t.match(scene.lives, [/it has not responded for 3\.0 s/]);
 });
 
-t.test("a node that reads rows is spared, but only for a hundred times the limit", async (t) => {
-  const scene = await Scene.begin();
+/** A node that computes with this share of a processor. Without a share, the system shows no processor time. */
+function compute(scene: Scene, share?: number): void {
   scene.freeze();
-  scene.work = () => scene.agenda.now;
-  await scene.pass(100 * LIMIT_MS);
-  t.equal(scene.kills, 0);
-  await scene.pass(LIMIT_MS + 400);
-  t.match(scene.lives[0], /it has not responded for 30\d\.\d s/);
-});
+  scene.activity = () => ({ state: "running", ...(share !== undefined && { processorMs: share * scene.agenda.now }) });
+}
 
-t.test("a node that has worked and then spins is ended at the limit", async (t) => {
+for (const share of [1, undefined]) {
+  t.test(
+    `a node that spins is ended after ten times the limit, and later after twice as much (share ${share})`,
+    async (t) => {
+      const scene = await Scene.begin();
+      for (const [kills, allowedMs] of [10 * LIMIT_MS, 20 * LIMIT_MS].entries()) {
+        compute(scene, share);
+        await scene.pass(allowedMs);
+        t.equal(scene.kills, kills);
+        await scene.pass(2000);
+        t.equal(scene.kills, kills + 1);
+      }
+      t.match(scene.lives[0], /because it has been computing without a response for 3\d\.\d s/);
+    },
+  );
+}
+
+t.test(
+  "a node may compute until the deadline of the calls that were waiting, but later calls add no time",
+  async (t) => {
+    const scene = await Scene.begin();
+    scene.patienceMs = 2 * LONG_MS;
+    compute(scene, 1);
+    await scene.pass(LONG_MS);
+    scene.patienceMs = 10 * LONG_MS;
+    await scene.pass(LONG_MS);
+    t.equal(scene.kills, 0);
+    await scene.pass(2000);
+    t.equal(scene.kills, 1);
+  },
+);
+
+t.test("a node that has computed and then freezes is ended at the limit", async (t) => {
   const scene = await Scene.begin();
-  scene.freeze();
-  const workedUntil = scene.agenda.now + LONG_MS;
-  scene.work = () => Math.min(scene.agenda.now, workedUntil);
-  await scene.pass(LONG_MS + LIMIT_MS - 1);
+  compute(scene, 1);
+  await scene.pass(5 * LIMIT_MS);
+  scene.activity = () => ({ state: "stopped", processorMs: 0 });
+  await scene.pass(LIMIT_MS - 400);
   t.equal(scene.kills, 0);
-  await scene.pass(400);
+  await scene.pass(800);
   t.equal(scene.kills, 1);
 });
 
-t.test("a node that copies a large response is spared, unless its process was stopped", async (t) => {
+t.test("a node that waits for its disk is ended only when the disk of another replica works", async (t) => {
   const scene = await Scene.begin();
   scene.freeze();
-  scene.work = () => SENDING;
+  scene.activity = () => ({ state: "disk", processorMs: 0 });
+  scene.otherDiskPausedUntil = scene.agenda.now + LONG_MS;
+  await scene.pass(LONG_MS + LIMIT_MS);
+  t.equal(scene.kills, 0, "it has time to finish after the pause");
+  await scene.pass(LIMIT_MS);
+  t.equal(scene.kills, 1);
+});
+
+t.test("no node is ended while all replicas are flushing", async (t) => {
+  const scene = await Scene.begin({}, ["n1"]);
+  scene.freeze();
+  scene.flush = { beganAt: scene.agenda.now, endedAt: 0 };
   await scene.pass(LONG_MS);
   t.equal(scene.kills, 0);
-  scene.isStopped = true;
-  await scene.pass(LIMIT_MS + 400);
-  t.equal(scene.kills, 1);
 });
 
 const SPARED: Record<string, (scene: Scene) => unknown> = {
   "responds late": (scene) => Object.assign(scene.takesMs, { response: LIMIT_MS - 400 }),
+  "waits for a processor": (scene) => compute(scene, 0),
+  "gets a tenth of a processor": (scene) => compute(scene, 0.1),
+  "reads pages from a slow disk": (scene) => {
+    scene.freeze();
+    scene.activity = () => ({ state: "disk", processorMs: 0, pageReads: scene.agenda.now });
+  },
   "is paused": (scene) => Object.assign(scene, { isPaused: true }).freeze(),
   "is stepped": (scene) => {
     scene.freeze();
