@@ -18,7 +18,7 @@ const WITH_LIBRARIES = [
   /^test\/(examples\/projects|combinations\/(runs|sessions))\//,
   /^test\/(combinations\/files|releases\/releases|workload\/(embedded|postgres))\./,
   /^test\/runtime\/(jobs\/tables\/(orm-sends|tenant-sends|wake-ups)|uploads\/libraries)\./,
-  /^test\/runtime\/participants\/(keep-alive|database\/(open-streams|private-members)|postgres\/(newer-libraries|roles))\./,
+  /^test\/runtime\/participants\/(keep-alive|pool-queue-libraries|database\/(open-streams|private-members)|postgres\/(newer-libraries|roles))\./,
 ];
 /** This file lists the methods of the SQLite drivers, and neither version of Node loads all of those drivers. */
 const ON_OLDEST_AND_NEWEST = "test/runtime/participants/database/lent-methods.test.ts";

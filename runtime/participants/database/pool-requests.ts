@@ -3,34 +3,68 @@
  * throughout an outage. Beyond the limit, callers wait here, where a timeout leaves nothing behind.
  */
 
-import { TIMED_OUT, within } from "../../async/deadline.js";
+import { within } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
 
 const MAX_PENDING = 256;
 
 export class PoolRequests {
-  #pending = 0;
-  #room = deferred();
+  /** The numbers of the requests that may be in the pool's queue, oldest first. */
+  readonly #pending = new Set<number>();
+  readonly #waiting = new Set<() => void>();
+  #last = 0;
+  /** The callers that have been given room, and have not sent their requests yet. */
+  #admitted = 0;
 
-  get isFull(): boolean {
-    return this.#pending >= MAX_PENDING;
+  get #isFull(): boolean {
+    return this.#pending.size + this.#admitted >= MAX_PENDING;
   }
 
-  /** Counts the request until it settles, and returns it. */
+  /**
+   * Counts the request until it settles, and returns it. A pool serves its queue in order, so an answer also shows that the earlier
+   * requests have left the queue. They may hang on a dead connection, and must not keep others from the working connections.
+   */
   track<Answer>(request: Promise<Answer>): Promise<Answer> {
-    this.#pending += 1;
-    if (this.#pending === MAX_PENDING) this.#room = deferred();
-    request.then(this.#settle, this.#settle);
+    const number = ++this.#last;
+    this.#pending.add(number);
+    const settle = (first: number): void => {
+      for (const other of this.#pending) {
+        if (other > number) break;
+        if (other >= first) this.#pending.delete(other);
+      }
+      this.#admit();
+    };
+    request.then(
+      () => settle(0),
+      () => settle(number),
+    );
     return request;
   }
 
-  /** Resolves with false after `withinMs`. All callers that wait continue together, in their order. */
-  async awaitRoom(withinMs: number): Promise<boolean> {
-    return (await within(withinMs, this.#room.promise)) !== TIMED_OUT;
+  /** Calls `send` at once if there is room, and otherwise in the order of the callers. `send` must `track` its request. */
+  whenRoom<Answer>(withinMs: number, send: () => Promise<Answer>, timedOut: () => Error): Promise<Answer> {
+    return this.#isFull ? this.#later(withinMs, send, timedOut) : send();
   }
 
-  readonly #settle = (): void => {
-    this.#pending -= 1;
-    if (this.#pending === MAX_PENDING - 1) this.#room.resolve();
-  };
+  async #later<Answer>(withinMs: number, send: () => Promise<Answer>, timedOut: () => Error): Promise<Answer> {
+    const room = deferred();
+    this.#waiting.add(room.resolve);
+    await within(withinMs, room.promise);
+    if (this.#waiting.delete(room.resolve)) throw timedOut();
+    this.#admitted -= 1;
+    try {
+      return send();
+    } finally {
+      this.#admit();
+    }
+  }
+
+  #admit(): void {
+    for (const resolve of this.#waiting) {
+      if (this.#isFull) return;
+      this.#waiting.delete(resolve);
+      this.#admitted += 1;
+      resolve();
+    }
+  }
 }

@@ -127,19 +127,20 @@ export class Server {
   }
 
   /** Drivers wait for ever, or for a time of their own, while all connections are taken. */
-  async #connect(until: number, withinMs: number): Promise<DriverConnection> {
+  #connect(until: number, withinMs: number): Promise<DriverConnection> {
     const { requests } = this.openTransactions;
-    if (!requests.isFull || (await requests.awaitRoom(until - performance.now()))) {
+    const timedOut = (): AyesError =>
+      new AyesError("unavailable", `the database had no free connection in its pool ${withinText(withinMs)}`, {
+        next: "check that the database is reachable. If all connections are in use, raise the pool's connectionLimit",
+      });
+    const connect = async (): Promise<DriverConnection> => {
       const arriving = requests.track(this.#pool.connect());
       const connection = await within(until - performance.now(), arriving);
       if (connection !== TIMED_OUT) return connection;
       arriving.then((unneeded) => unneeded.release()).catch(() => undefined);
-    }
-    const next =
-      "check that the database is reachable. If all connections are in use, raise the pool's connectionLimit";
-    throw new AyesError("unavailable", `the database had no free connection in its pool ${withinText(withinMs)}`, {
-      next,
-    });
+      throw timedOut();
+    };
+    return requests.whenRoom(until - performance.now(), connect, timedOut);
   }
 }
 

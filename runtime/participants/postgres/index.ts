@@ -76,18 +76,10 @@ function bounded(database: Database<object>): Database<object> {
   if (database.isSingle) return database;
   const { requests } = database.openTransactions;
   const [begin, run] = [database.begin.bind(database), database.run.bind(database)];
-  const later = async <Answer>(withinMs: number, send: () => Promise<Answer>): Promise<Answer> => {
-    if (await requests.awaitRoom(withinMs)) return send();
-    throw noConnection(database, withinMs);
-  };
-  database.begin = (settings, options) => {
-    const send = () => requests.track(begin(settings, options));
-    return requests.isFull ? later(options.deadlineMs, send) : send();
-  };
-  database.run = (statement, withinMs) => {
-    const send = () => run(statement, withinMs);
-    return requests.isFull ? later(Math.max(ANSWER_MS, withinMs ?? 0), send) : send();
-  };
+  const whenRoom = <Answer>(withinMs: number, send: () => Promise<Answer>): Promise<Answer> =>
+    requests.whenRoom(withinMs, send, () => noConnection(database, withinMs));
+  database.begin = (settings, options) => whenRoom(options.deadlineMs, () => requests.track(begin(settings, options)));
+  database.run = (statement, withinMs) => whenRoom(Math.max(ANSWER_MS, withinMs ?? 0), () => run(statement, withinMs));
   return database;
 }
 

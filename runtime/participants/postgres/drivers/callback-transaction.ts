@@ -149,7 +149,9 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   }
 
   run(statement: Statement, withinMs?: number): Promise<Answer> {
-    return answered(this.#sharing?.run(statement) ?? this.#runAlone(statement), this, withinMs)
+    // Most libraries do not show when a statement has left the queue of their pool.
+    const running = this.#sharing?.run(statement) ?? this.openTransactions.requests.track(this.#runAlone(statement));
+    return answered(running, this, withinMs)
       .catch((error: unknown) => retryAsRole(this, statement, error))
       .catch(this.#fail);
   }
