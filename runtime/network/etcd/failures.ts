@@ -24,8 +24,11 @@ const OVERSIZED = "grpc: received message larger than max";
 /** etcd's gateway says this in plain text, if etcd has users. */
 const COMMON_NAME = "CommonName of client";
 const NO_NAME = "use a certificate without a common name (CN), and put the user and password in the URL";
-/** A member refuses these before it writes, and the other members may accept the request. The status differs between releases. */
-const OF_ONE_MEMBER = /not supported for learner|not capable/;
+/**
+ * A member refuses these before it writes, and the other members may accept the request. The status differs between releases. A request
+ * that loses its leader after it was proposed gets another error, which speaks of a timeout.
+ */
+const OF_ONE_MEMBER = /not supported for learner|not capable|: no leader$/;
 
 /** Refusals by the status codes of gRPC: etcd gives these before it writes, also when it has agreed on the request. */
 const CODES: Readonly<Record<number, ErrorCode>> = {

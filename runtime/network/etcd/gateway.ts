@@ -14,6 +14,7 @@ import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { Deadline, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { Waiters } from "../../async/wake-up.js";
+import { compact } from "../../support/defined-properties.js";
 import { adviceOnCa, tlsIn } from "../tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
@@ -35,6 +36,9 @@ export type AskOptions = {
 };
 
 const RANGE = "/v3/kv/range";
+const TXN = "/v3/kv/txn";
+/** A member without a leader then refuses the request before it proposes it. Otherwise it holds the request, and may commit it later. */
+const REQUIRE_LEADER: Headers = { "grpc-metadata-hasleader": "true" };
 const WITHIN_MS = 5000;
 /** How long a member may be silent before the next member is asked. It grows with each round, because all members may be slow. */
 const SILENCE_MS = 2000;
@@ -93,7 +97,8 @@ export class EtcdGateway {
    * has not. `disk-full` alone leaves that open.
    */
   ask<Answer>(path: string, body: object, how: AskOptions): Promise<Answer> {
-    return this.#untilAnswered({ path, body: JSON.stringify(body), read: readAnswer<Answer> }, how);
+    const headers = path === TXN && !how.isRead ? REQUIRE_LEADER : {};
+    return this.#untilAnswered({ path, body: JSON.stringify(body), headers, read: readAnswer<Answer> }, how);
   }
 
   /** Opens an answer that goes on until it is destroyed. */
@@ -189,7 +194,8 @@ export class EtcdGateway {
     return JSON.stringify({ key: Buffer.from(this.#address.prefix).toString("base64") });
   }
 
-  async #try<Answer>(member: URL, { path, body, read }: Request<Answer>, timer: SilenceTimer): Promise<Tried<Answer>> {
+  async #try<Answer>(member: URL, request: Request<Answer>, timer: SilenceTimer): Promise<Tried<Answer>> {
+    const { path, body, read } = request;
     const sentAt = performance.now();
     let sent: Sent | undefined;
     try {
@@ -199,7 +205,8 @@ export class EtcdGateway {
       if ("error" in login) return { ...login, isLost: false };
       const sendingMs = body.length / SLOWEST_BYTES_PER_MS;
       const probe = (): void => void this.#probe(member, timer, performance.now() + sendingMs);
-      sent = this.#send(new URL(path, member), body, timer.signal, login.token, sendingMs > PROBE_MS && probe);
+      const headers = { ...request.headers, ...compact({ authorization: login.token }) };
+      sent = this.#send(new URL(path, member), body, timer.signal, headers, sendingMs > PROBE_MS && probe);
       const response = await sent.answer;
       this.#endSilence();
       const tried = await read(response, timer);
@@ -246,7 +253,7 @@ export class EtcdGateway {
   }
 
   /** `onAlive` runs when the member confirms the head of the request. A connection that a firewall has dropped never gets that far. */
-  #send(url: URL, body: string, signal: AbortSignal, authorization?: string, onAlive?: false | (() => void)): Sent {
+  #send(url: URL, body: string, signal: AbortSignal, headers?: Headers, onAlive?: false | (() => void)): Sent {
     const expecting = onAlive && { expect: "100-continue", "content-length": Buffer.byteLength(body) };
     const request = (this.#isEncrypted ? requestTls : requestPlain)(url, {
       method: "POST",
@@ -254,7 +261,7 @@ export class EtcdGateway {
       signal,
       headers: {
         "content-type": "application/json",
-        ...(authorization !== undefined && { authorization }),
+        ...headers,
         ...expecting,
       },
     });
@@ -328,7 +335,8 @@ function errorOf(failures: readonly Failure[], isRead: boolean): AyesError {
 
 type Tried<Answer> = { answer: Answer } | Failure;
 type Read<Answer> = (response: IncomingMessage, timer: SilenceTimer) => Promise<Tried<Answer>>;
-type Request<Answer> = { path: string; body: string; read: Read<Answer> };
+type Headers = Readonly<Record<string, string>>;
+type Request<Answer> = { path: string; body: string; headers?: Headers; read: Read<Answer> };
 type Headed = { header?: { raft_term?: string } };
 type Login = { token?: string } | Failure;
 const NOBODY: Promise<Login> = Promise.resolve({});

@@ -1,6 +1,6 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
-import { until } from "../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import type { EtcdUrl, Store } from "../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
@@ -46,8 +46,17 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
   await requireSums(t, shop, "alone", async () => {
     const [one, other] = server.members;
     await Promise.all([one?.kill(), other?.kill()]);
-    t.match(await shop.put("without a quorum", 1, { deadlineMs: 2000 }), { outcome: "unknown" });
+    // Until the last member has noticed that it has no leader, it takes writes, and their outcome is unknown.
+    let key = 0;
+    const refused = await poll(
+      () => shop.put(`without a quorum/${++key}`, 1, { deadlineMs: 2000 }),
+      ({ outcome }) => outcome !== "unknown",
+    );
+    t.match(refused, { outcome: "aborted", why: { code: "unavailable" } });
+    const patient = shop.put("patient", 1, { deadlineMs: 60_000 });
     await Promise.all([one?.restart(), other?.restart()]);
+    t.match(await patient, { outcome: "committed" }, "a write with time left waits for the election");
+    t.match(await shop.get(`without a quorum/${key}`, { deadlineMs: 60_000 }), { value: undefined });
   });
   const { value: sum } = await shop.get("led");
   for (let seen = 0; seen < Number(sum); ) {
