@@ -10,6 +10,18 @@ groups:
           summary: Prometheus receives no metrics from Ayes.
           action: Check that `ayes up`, `ayes dashboard` or your application is running, and read the end of its log.
 
+      # A target counts as Ayes by its job name or by its earlier metrics. The last line keeps the alert firing after that day.
+      - alert: AyesServerDown
+        expr: >-
+          up{job="ayes"} == 0
+          or up == 0 and on (job, instance) last_over_time(ayes_info[1d])
+          or up == 0 and on (job, instance) ALERTS{alertname="AyesServerDown"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}, so no other alert about that server can fire."
+          action: Check that the server or application is running, and read the end of its log. The page Targets of Prometheus shows the error.
+
       - alert: AyesScrapeFails
         expr: ayes_scrape_success == 0
         for: 5m
@@ -153,12 +165,12 @@ groups:
 
       - alert: AyesAborts
         expr: >-
-          sum(rate(ayes_transactions_total{outcome="aborted"}[5m]))
-          / sum(rate(ayes_transactions_total[5m])) > 0.2
+          sum by (job, instance) (rate(ayes_transactions_total{outcome="aborted"}[5m]))
+          / sum by (job, instance) (rate(ayes_transactions_total[5m])) > 0.2
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of all transactions are aborted."
+          summary: "{{ $value | humanizePercentage }} of the transactions at {{ $labels.instance }} are aborted."
           action: Group ayes_transactions_total by the label `reason` to see why.
 
       - alert: AyesRefuses
@@ -186,7 +198,7 @@ groups:
           action: Free space on the node's disk, or enlarge the disk.
 
       - alert: AyesSlowFlushes
-        expr: histogram_quantile(0.99, sum by (node, le) (rate(ayes_flush_duration_seconds_bucket[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum by (job, instance, node, le) (rate(ayes_flush_duration_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
