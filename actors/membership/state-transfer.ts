@@ -160,8 +160,8 @@ export class Sponsor {
     return yield* this.#renew(moment);
   }
 
-  #lacksMuch({ local }: Moment): boolean {
-    return this.#written.size > PAGE || this.#untold(local).length > RECORDS;
+  #lacksMuch({ local, env }: Moment): boolean {
+    return this.#written.size > PAGE || this.#untold(local).length > RECORDS || exceedsPage(this.#told, env);
   }
 
   /** One round: what was written, and what has ended, until now. */
@@ -223,6 +223,13 @@ export class Sponsor {
     this.#last = body;
     return [{ target: this.newcomer, body }];
   }
+}
+
+/** Whether the changes since this position need more than one message. */
+function exceedsPage(since: Position | undefined, env: Env): boolean {
+  if (since === undefined || since >= env.frontier) return false;
+  const found = env.changes({ since, upTo: env.frontier, limit: CHANGES, bytes: BYTES });
+  return "begin" in found ? exceedsPage(found.begin, env) : found.upTo < env.frontier;
 }
 
 /** As many rows as a message may hold, and one at least. */
