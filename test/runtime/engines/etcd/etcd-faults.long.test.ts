@@ -1,7 +1,7 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
 import { poll, until } from "../../../../cli/terminal/polling.js";
-import type { EtcdUrl, Store } from "../../../../runtime/client.js";
+import type { AyesError, EtcdUrl, Store } from "../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
@@ -48,6 +48,13 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
     await Promise.all([one?.kill(), other?.kill()]);
     // Until the last member has noticed that it has no leader, it takes writes, and their outcome is unknown.
     let key = 0;
+    const claim = async () => {
+      // A client that has met timeouts sends nothing for a while, which would hide what the member does.
+      const client = server.client();
+      const claiming = client.claim(`claim/${++key}`, "1", { withinMs: 2000 });
+      return claiming.catch((error: AyesError) => error.code).finally(() => client.close());
+    };
+    t.equal(await poll(claim, (code) => code !== "gateway-lost"), "unavailable");
     const refused = await poll(
       () => shop.put(`without a quorum/${++key}`, 1, { deadlineMs: 2000 }),
       ({ outcome }) => outcome !== "unknown",
