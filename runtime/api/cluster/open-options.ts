@@ -67,8 +67,8 @@ export type OpenOptions = {
   /** The CA certificates to trust for an `etcds://` register, as PEM. Default: Node's built-in certificates. */
   registerCa?: string | undefined;
   /**
-   * Ends and restarts a thread or process that has not responded for this many milliseconds: 2,000 to 86,400,000. A flush to disk
-   * gets at least five seconds, and a node that is reading rows gets 100 times as long. Default: none, so a node that hangs stays until `restart()`.
+   * Ends and restarts a thread or process that has not responded for this many milliseconds: 2,000 to 86,400,000. A node that
+   * computes or waits for its disk gets more time. Default: none, so a node that hangs stays until `restart()`.
    */
   watchdogMs?: Millis | undefined;
   /**

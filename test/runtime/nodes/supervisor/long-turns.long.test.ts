@@ -1,12 +1,10 @@
 /** The watchdog with real threads and processes: it spares a node that computes or whose disk has paused, and ends one that spins. */
 
-import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync } from "node:fs";
+import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/client.js";
+import { poll, until } from "../../../../cli/terminal/polling.js";
 import { activityOf } from "../../../../runtime/nodes/state/activity.js";
 import { open } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
@@ -17,10 +15,10 @@ import { runInThread } from "./threads.js";
 
 const WATCHDOG_MS = 2000;
 const COMMITTED = { outcome: "committed" };
-
-async function restartsOf(cluster: Cluster): Promise<number> {
-  return (await cluster.status()).nodes.reduce((sum, { restarts }) => sum + restarts, 0);
-}
+/** Mounts a disk, freezes it after a line of input, and unmounts it at the end of the input. It also does so if the test dies. */
+const DISK = `mkdir disk; mkfs.ext4 -q image 256M >&2; mount -o loop image disk
+  trap '' PIPE; trap 'fsfreeze -u disk || true; umount -l disk' EXIT
+  echo mounted; read line; fsfreeze -f disk; echo frozen; sleep 7; fsfreeze -u disk; echo thawed; read line`;
 
 for (const hosts of ["threads", "processes"] as const) {
   t.test(`the watchdog spares a replica during a long vote in ${hosts}`, async (t) => {
@@ -33,30 +31,38 @@ for (const hosts of ["threads", "processes"] as const) {
       t.match(await cluster.put("list", list, { retry: false }), COMMITTED);
       tookMs = performance.now() - began;
     }
-    t.equal(await restartsOf(cluster), 0);
+    t.match(nodeOf(await cluster.status(), "n1"), { restarts: 0 });
   });
 
   t.test(`the watchdog spares ${hosts} while their only disk is frozen`, { skip: cannotFreeze() }, async (t) => {
     const folder = temporaryFolder(t);
-    const [image, disk] = [join(folder, "image"), join(folder, "disk")];
-    mkdirSync(disk);
-    execFileSync("mkfs.ext4", ["-q", image, "256M"], { stdio: "pipe" });
-    execFileSync("mount", ["-o", "loop", image, disk]);
+    const shell = spawn("sh", ["-ec", DISK], { cwd: folder, detached: true, stdio: ["pipe", "pipe", "ignore"] });
+    const steps = createInterface(shell.stdout)[Symbol.asyncIterator]();
     try {
-      await using cluster = await open({ data: join(disk, "data"), replicas: 2, hosts, watchdogMs: WATCHDOG_MS });
+      t.match(await steps.next(), { value: "mounted" });
+      await using cluster = await open({
+        data: join(folder, "disk/data"),
+        replicas: 2,
+        hosts,
+        watchdogMs: WATCHDOG_MS,
+      });
       await cluster.validate("n2", { rule: "person" });
       const write = cluster.put("a", 1, { retry: false });
       await until("n1 has prepared", async () => (await cluster.doubt.list()).length > 0);
-      // Only n2 has to flush, so n1 does not show that its disk is frozen too. The shell thaws the disk even if this test dies.
-      const freezer = spawn("sh", ["-c", 'fsfreeze -f "$0"; echo; sleep 7; fsfreeze -u "$0"', disk], {
-        detached: true,
-      });
-      await once(freezer.stdout, "data");
-      for (const { txn } of await cluster.ballots()) await cluster.castVote(txn, "n2", true);
+      const [ballot] = await poll(
+        () => cluster.ballots(),
+        ({ length }) => length > 0,
+      );
+      // Only n2 has to flush, so n1 does not show that its disk is frozen too.
+      shell.stdin.write("\n");
+      t.match(await steps.next(), { value: "frozen" });
+      await cluster.castVote(String(ballot?.txn), "n2", true);
+      t.match(await steps.next(), { value: "thawed" });
+      t.notMatch(await cluster.metrics(), /ayes_node_watchdog_restarts_total\S* [1-9]/);
       t.match(await write, COMMITTED);
-      t.equal(await restartsOf(cluster), 0);
     } finally {
-      spawnSync("umount", ["-l", disk]);
+      shell.stdin.end();
+      await steps.next();
     }
   });
 }

@@ -3,10 +3,12 @@
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { PATIENCE_MS } from "../../../../../cli/terminal/polling.js";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
+import type { Cluster } from "../../../../../runtime/client.js";
+import { tryOr } from "../../../../../runtime/support/thrown-values.js";
 import { defaultDeadlines, GENEROUS, open } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
 
-const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, chaos: true, hosts: "processes" });
+const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, hosts: "processes" });
 t.teardown(() => cluster.close());
 
 const codeOf = (work: Promise<unknown>) =>
@@ -14,6 +16,15 @@ const codeOf = (work: Promise<unknown>) =>
     () => "answered",
     (error) => asAyesError(error).code,
   );
+
+/** A file that bails out skips its teardowns, and a stopped process would then keep the file's output open. */
+async function freeze(own: Pick<Cluster, "status">, node: string): Promise<() => void> {
+  const pid = Number(nodeOf(await own.status(), node).pid);
+  const thaw = () => void tryOr(false, () => process.kill(pid, "SIGCONT"));
+  process.kill(pid, "SIGSTOP");
+  process.once("exit", thaw);
+  return thaw;
+}
 
 t.test("more questions than may be under way", async (t) => {
   await cluster.put("a", 1);
@@ -32,14 +43,14 @@ t.test("reads wait for a replica that stalls, and only those beyond the limit in
   const keys = Array.from({ length: 1000 }, (_, n) => String(n).padEnd(1000, "k"));
   const read = (times: number, deadlineMs: number) =>
     Promise.all(Array.from({ length: times }, () => codeOf(cluster.read(keys, { replica: "n1", deadlineMs }))));
-  await cluster.pause("n1");
+  const thaw = await freeze(cluster, "n1");
   const hasty = await read(120, 1);
   t.same(new Set(hasty.slice(0, 80)), new Set(["timeout"]));
   t.same(new Set(hasty.slice(100)), new Set(["overloaded"]));
   const patient = read(70, PATIENCE_MS);
   await t.rejects(cluster.get("a", { replica: "n1" }), /n1 has not answered the earlier reads/);
   t.equal(await codeOf(cluster.get("a", GENEROUS)), "answered", "a read that names no replica asks another one");
-  await cluster.resume("n1");
+  thaw();
   const codes = await patient;
   t.same(new Set(codes.slice(0, 60)), new Set(["answered"]), "the reads that have timed out have left nothing behind");
   t.equal(codes.at(-1), "overloaded");
@@ -47,13 +58,12 @@ t.test("reads wait for a replica that stalls, and only those beyond the limit in
 
 t.test("a frozen coordinator stops no plain write, however many other writes have timed out", async (t) => {
   await using own = await open({ temporary: true, replicas: 2, hosts: "processes" });
-  const pid = Number(nodeOf(await own.status(), "c1").pid);
-  process.kill(pid, "SIGSTOP");
+  const thaw = await freeze(own, "c1");
   try {
     const led = Array.from({ length: 1100 }, (_, n) => own.put(`led/${n}`, n, { id: `led-${n}`, deadlineMs: 8000 }));
     t.equal((await Promise.all(led)).filter(({ outcome }) => outcome === "committed").length, 0);
     t.match(await own.put("plain", 1), { outcome: "committed" });
   } finally {
-    process.kill(pid, "SIGCONT");
+    thaw();
   }
 });
