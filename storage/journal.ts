@@ -112,9 +112,10 @@ export type Frames = { bodies: Buffer[]; last: number; isOvertaken: boolean };
 
 /**
  * Reads the frames after `since`, up to the first that is not whole: its flush had not ended, so nobody was told of it. A
- * later frame behind that one means damage, since each is flushed before the next is written. Throws `damaged-store`.
+ * later frame behind that one means damage, since each is flushed before the next is written. Throws `damaged-store`, unless
+ * the caller `mayLackFrames`.
  */
-export function framesIn(bytes: Buffer, since: number): Frames {
+export function framesIn(bytes: Buffer, since: number, mayLackFrames = false): Frames {
   const frames: Frames = { bodies: [], last: since, isOvertaken: false };
   const seed = seedOf(bytes);
   let at = BLOCK;
@@ -123,6 +124,7 @@ export function framesIn(bytes: Buffer, since: number): Frames {
     frames.last = frame.number;
     at += roomFor(frame.body);
   }
+  if (mayLackFrames) return frames;
   for (let place = at; place < bytes.length; place += BLOCK) {
     const later = frameAt(bytes, place, seed);
     if (!later || later.number <= frames.last) continue;
@@ -242,10 +244,10 @@ function removeJournals(folder: string, upTo: number): void {
 }
 
 /** Reads what the environment does not hold. A file that was never made has no frames. */
-export function framesOf(folder: string, { epoch, number }: JournalPlace): Frames {
+export function framesOf(folder: string, { epoch, number }: JournalPlace, mayLackFrames = false): Frames {
   const bytes = readDurably(pathOf(folder, epoch));
   if (!bytes || bytes.length < BLOCK) return { bodies: [], last: number, isOvertaken: false };
-  return framesIn(bytes, number);
+  return framesIn(bytes, number, mayLackFrames);
 }
 
 export function pathOf(folder: string, epoch: number): string {

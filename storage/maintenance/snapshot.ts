@@ -31,9 +31,17 @@ import { type Found, soundRows } from "./scrub.js";
 
 /**
  * A store, and the last incarnation that is known from elsewhere. `mayBeStale` ignores the verdict that it is not current.
+ * `mayLackFrames` ignores the mark, and reads a damaged journal up to the damage.
  * `pinned` is the `inode` of a `Pin` that another process holds for this reader.
  */
-export type Target = { folder: string; identity: Identity; sinceEpoch: number; mayBeStale?: boolean; pinned?: string };
+export type Target = {
+  folder: string;
+  identity: Identity;
+  sinceEpoch: number;
+  mayBeStale?: boolean;
+  mayLackFrames?: boolean;
+  pinned?: string;
+};
 
 export type SealedRow = { key: Buffer; value: Buffer };
 export type LogRow = { key: number; value: Buffer; records: LogRecord[] };
@@ -57,9 +65,8 @@ export class Snapshot {
       throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
     }
     if (!target.mayBeStale) checkVerdict(folder);
-    checkFile(folder, fileOf(folder), true);
     // Read before the moment: while the owner commits, the mark follows the store.
-    const mark = readMark(folder);
+    const mark = checkedMark(target);
     this.#file = readable(folder, () => new DataFile(folder));
     try {
       this.#pin = readable(folder, () => ownPin(this.#file, target.pinned));
@@ -69,7 +76,7 @@ export class Snapshot {
         checkProgress(folder, identity, found, { mark, sinceEpoch: target.sinceEpoch });
         const progress = found ?? { ...identity, ...UNBEGUN };
         try {
-          this.progress = progress.journal ? this.#withJournal(folder, progress, progress.journal, mark) : progress;
+          this.progress = progress.journal ? this.#withJournal(target, progress, progress.journal, mark) : progress;
           return;
         } catch (error) {
           // A read is not atomic against the owner's writes. But the owner's progress changes the commit or the place of the finding.
@@ -92,8 +99,13 @@ export class Snapshot {
   }
 
   /** Reads the journal behind this moment. Throws `Broken` also when its owner has gone on since. */
-  #withJournal(folder: string, progress: Progress, place: JournalPlace, mark: Mark | undefined): Progress {
-    const { bodies, last, isOvertaken } = framesOf(folder, place);
+  #withJournal(
+    { folder, mayLackFrames }: Target,
+    progress: Progress,
+    place: JournalPlace,
+    mark: Mark | undefined,
+  ): Progress {
+    const { bodies, last, isOvertaken } = framesOf(folder, place, mayLackFrames);
     if (isOvertaken) throw new Broken("stale-store", `${folder} has a data file that is older than its journal`);
     checkJournal(folder, { epoch: place.epoch, number: last }, mark);
     const frames = bodies.map(decodeFrame);
@@ -161,8 +173,14 @@ export class Snapshot {
 function durableTables(file: DataFile, mark: Mark | undefined): Tables {
   const tables = tablesAt(file, soundMeta(file.descriptor));
   // A meta page can be read before it is on disk. The owner writes the mark afterwards.
-  if (mark && (tables.progress?.commits ?? 0) > mark.commits) flushToRead(fileOf(file.folder));
+  if ((tables.progress?.commits ?? 0) > (mark?.commits ?? 0)) flushToRead(fileOf(file.folder));
   return tables;
+}
+
+function checkedMark({ folder, mayLackFrames }: Target): Mark | undefined {
+  if (mayLackFrames) return undefined;
+  checkFile(folder, fileOf(folder), true);
+  return readMark(folder);
 }
 
 function readable<T>(folder: string, work: () => T): T {

@@ -33,7 +33,7 @@ export const BUGS: Readonly<Record<string, Patch[]>> = {
   ),
   "the journal is not replayed": instead(
     "storage/journal.js",
-    "return framesIn(bytes, number);",
+    "return framesIn(bytes, number, mayLackFrames);",
     "return { bodies: [], last: number, isOvertaken: false };",
   ),
   "the log is not replayed": instead("runtime/nodes/hosts/start-and-replay.js", "core.replay(record);", ""),
