@@ -1,7 +1,9 @@
 /** Which failures are worth another try, how long to wait before it, and how a transaction is sent again within its deadline. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { workText } from "../../actors/changes/work.js";
 import { isHiddenKey } from "../../actors/data/key-order.js";
+import type { Task } from "../api/cluster/repair.js";
 import type { NodeState } from "../api/cluster/status.js";
 import { AyesError, isTransient, reasonOf, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
@@ -17,11 +19,19 @@ const GONE: readonly (NodeState | undefined)[] = ["held", "gave-up", "stopped"];
 /** Ended transactions to remember: a conflict with one of them is over. */
 const ENDED_MOST = 1000;
 
+/** Whether one of these tasks gives the node new storage, and then starts it. */
+export function isBeingRepaired(node: string, tasks: readonly Task[] = []): boolean {
+  return tasks.some(
+    ({ what }) => what === workText({ kind: "repair", node }) || what === workText({ kind: "replace", node }),
+  );
+}
+
 export class Retries {
   readonly #stateOf: (node: string) => Promise<NodeState | undefined>;
   /** When the latest transactions ended, by id. */
   readonly #ended = new Bounded<number>(ENDED_MOST);
 
+  /** `stateOf` gives no state for a node that the next try does not need, or that is being repaired. */
   constructor(stateOf: (node: string) => Promise<NodeState | undefined>) {
     this.#stateOf = stateOf;
   }

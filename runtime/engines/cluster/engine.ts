@@ -11,7 +11,7 @@ import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
 import { outcomeWithSends, whileSending } from "../first-sends.js";
 import { withRecords } from "../idempotency.js";
-import { Retries } from "../retries.js";
+import { isBeingRepaired, Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
 import { keysSince } from "./data-folder/keys-since.js";
@@ -31,7 +31,7 @@ export class EmbeddedEngine implements ClusterEngine {
   readonly #inner: Assembly;
   readonly #retries = new Retries(async (node) => {
     // In an up-set the next transaction goes without that node.
-    if (this.#parts.shape.membership === "up-set") return undefined;
+    if (this.#parts.shape.membership === "up-set" || isBeingRepaired(node, this.#inner.repairs.tasks)) return undefined;
     return this.#inner.supervisor.children().find(({ spec }) => spec.self === node)?.state;
   });
   #closed: Promise<void> | undefined;

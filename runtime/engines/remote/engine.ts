@@ -17,7 +17,7 @@ import { checkTransaction } from "../../validation/transactions.js";
 import { DelegatingEngine } from "../calls/engine.js";
 import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
 import type { ClusterEngine } from "../engine.js";
-import { Retries } from "../retries.js";
+import { isBeingRepaired, Retries } from "../retries.js";
 import { readAnswer, writeArguments } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
@@ -69,7 +69,7 @@ function partsOver(calls: LinkCalls): Parts {
     // Without a status there is no other try.
     const seen = await coordinators.check();
     // In an up-set the next try does not need this node.
-    if (seen?.membership === "up-set") return undefined;
+    if (seen?.membership === "up-set" || isBeingRepaired(node, seen?.tasks)) return undefined;
     return seen?.nodes.find(({ id }) => id === node)?.state;
   });
   const cluster: Parts["cluster"] = {
