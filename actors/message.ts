@@ -406,4 +406,4 @@ export type Forget = { kind: "forget"; txn: TxnId };
 export type Enroll = { kind: "enroll"; nodes: NodeId[]; replicas: NodeId[]; wasAlone?: true; floor?: Position };
 
 /** An order of the program that runs the cluster. It has no answer: the sender looks at the node afterwards. */
-export type Order = Force | Forget | Enroll | Outlive;
+export type Order = Force | Forget | Enroll | Outlive | Decide;

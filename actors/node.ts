@@ -286,7 +286,9 @@ export class Node {
       case "past":
       case "ends":
       case "outlive":
-        if (this.#membership)
+        if (body.kind === "outlive" && body.txn)
+          this.#take(this.#transactions.onMessage(source, { ...body, txn: body.txn }, turn), turn);
+        else if (this.#membership)
           this.#take(this.#membership.onMessage(source, body, this.#localTransactions(turn), turn), turn);
         break;
       case "begin":

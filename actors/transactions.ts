@@ -11,6 +11,7 @@ import { type ForcedOrder, orderOf } from "./in-doubt/forced.js";
 import { type HeldLocks, LockTable } from "./locks.js";
 import { adopt, answerFromView, discard, type Outcomes } from "./membership/missed-outcomes.js";
 import { refusal } from "./membership/request-queue.js";
+import type { Outlive } from "./membership/view.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
 import { withNewest } from "./outcomes/forgotten-ids.js";
 import { Ledger, type LedgerSnapshot } from "./outcomes/ledger.js";
@@ -59,7 +60,7 @@ export type TransactionsSnapshot = {
 };
 
 /** A message about one transaction. */
-type Subject = ProtocolMessage | Begin | Ask | Force | Forget;
+type Subject = ProtocolMessage | Begin | Ask | Force | Forget | Required<Outlive>;
 type Stepper = Pick<Ledger<unknown, never>, "step">;
 
 /** BACK2. Twice as many as the clients run at a time. */

@@ -19,8 +19,8 @@ export type View = {
   since?: Position;
 };
 
-/** UP5. An order to a replica that does not serve: these replicas are lost, and it must not wait for them. */
-export type Outlive = { kind: "outlive"; nodes: NodeId[] };
+/** An order not to wait for these lost nodes: before a replica serves again (UP5), or in the recovery of `txn` (3PC12). */
+export type Outlive = { kind: "outlive"; nodes: NodeId[]; txn?: TxnId };
 
 /** A view with the transaction that installed it. */
 export type Installed = View & { version: TxnId };

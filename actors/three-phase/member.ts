@@ -15,7 +15,7 @@ import { onDecide } from "./conclusion.js";
 import { abort, onAsk, onBegin, onPrecommitAck, onVote, sendPrecommit, unavailable } from "./coordinator.js";
 import { onDown } from "./election.js";
 import { onPrecommit, onPrepare } from "./participant.js";
-import { consult, consultAll, onConsult, onRecovering, onUndecided, processesOf } from "./recovery.js";
+import { consult, consultAll, onConsult, onOutlive, onRecovering, onUndecided, processesOf } from "./recovery.js";
 import { apply, blank, deadline, type ProcessState, type Step, stage, still } from "./state.js";
 import { onStateReport, onStateRequest, sendRequests } from "./termination.js";
 
@@ -61,6 +61,8 @@ function onMessage(state: ProcessState, source: Address, body: Message, env: Env
       return onRecovering(state, source, body, env);
     case "undecided":
       return onUndecided(state, source, body, env);
+    case "outlive":
+      return onOutlive(state, body.nodes, env);
     default:
       return still(state);
   }

@@ -115,6 +115,14 @@ export function onUndecided(state: ProcessState, source: NodeId, { round, positi
   return still({ ...state, duty: { ...duty, reports: duty.reports.filter(({ node }) => node !== source) } });
 }
 
+/** 3PC12. These processes have decided nothing, and do not come back. So they count as having failed before this one. */
+export function onOutlive(state: ProcessState, lost: readonly NodeId[], env: Env): Step {
+  const group = state.group.filter((node) => !lost.includes(node));
+  if (stage(state) !== "open" || state.duty.is !== "recovering" || group.length === state.group.length)
+    return still(state);
+  return andThen(regroup(state, group), (regrouped) => consultAll(regrouped, env));
+}
+
 /**
  * The processes that a recovering one waits for: those missing of the last group to fail, or the one of it that is to
  * lead.

@@ -16,6 +16,7 @@
  * - `wait MS`, `late`, `alarm NODE`, `flush NODE`, `sync NODE` (a flush at once), `hold NODE KEY`: time, and each node's own clock; `date MS`: the client's date
  * - `release NODE KEY`, `age NODE ROLE`, `history NODE short`: a held key is freed; a role forgets all outcomes; the changes are gone
  * - `validator NODE RULE`, `verdict NODE TXN yes`, `force NODE TXN committed WHY`, `forget NODE TXN`: votes and orders from outside
+ * - `outlive NODE TXN LOST`: the order to recover a three-phase commit without a lost node
  * - `stage LETTER [NODES]`, `unstage`, `refuse NODE [durable]`: contents of files (a letter each); the next commit of a store fails
  * - `log`, `data`, `locks`, `positions`, `contents`, `members`, `forced`, `doubt` with a node: show its state
  */
@@ -111,6 +112,9 @@ class Player {
       case "force":
       case "forget":
         this.#byHand(verb, first, second, rest.slice(2));
+        return [];
+      case "outlive":
+        this.#send(first, { kind: "outlive", txn: second, nodes: rest.slice(2) });
         return [];
       case "enroll":
         return this.#enroll(rest);

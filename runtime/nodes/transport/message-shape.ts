@@ -252,7 +252,7 @@ const KINDS: Kinds = {
   lapsed: {},
   force: { ...attempt, outcome: isOutcome, position: isCount, reason: isText, by: isText },
   forget: { txn: isText },
-  outlive: { nodes: texts },
+  outlive: { nodes: texts, txn: optional(isText) },
   enroll: { nodes: texts, replicas: texts, wasAlone: isMark, floor: isPosition },
 };
 

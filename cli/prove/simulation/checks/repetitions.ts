@@ -30,7 +30,8 @@ export class Repetitions {
       if (event.kind !== "alarm") targets.delete("source" in event ? event.source : event.node);
     if (records.length > 0 || inputs.length !== 1 || inputs[0]?.kind !== "alarm") return undefined;
     const early = messages.find(
-      ({ target, body }) => "txn" in body && this.#isEarly(targets, target, questionOf(body), at),
+      ({ target, body }) =>
+        "txn" in body && body.kind !== "outlive" && this.#isEarly(targets, target, questionOf(body), at),
     );
     return (
       early && `${node} repeats "${early.body.kind}" to ${early.target} without a backoff, although it gets no answer`
