@@ -1,7 +1,7 @@
 /** Small disks in memory, which can be full without harm to anybody. Only root can mount them. */
 
 import { spawnSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, rmSync, statSync, truncateSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Test } from "./tap.js";
@@ -35,4 +35,11 @@ export function fillUp(disk: string): () => void {
   }
   closeSync(file);
   return () => rmSync(path);
+}
+
+/** Takes all but these bytes of a disk. Returns how to give them back. */
+export function leaveFree(disk: string, bytes: number): () => void {
+  const [free, path] = [fillUp(disk), join(disk, "ballast")];
+  truncateSync(path, statSync(path).size - bytes);
+  return free;
 }

@@ -9,6 +9,7 @@
 import { RAISE } from "../reads/positions.js";
 import type { Millis, NodeId } from "../transaction.js";
 import { epochOfNewStorage } from "./new-epoch.js";
+import { endTransactionsOf } from "./outliving.js";
 import { awaitVotes, inStandstill, requireAbsent, requireOthers } from "./standstill.js";
 import { type Keeper, type Layout, type Members, orderOf, type Procedure, Refusal, step } from "./steps.js";
 
@@ -59,8 +60,9 @@ export function* replace(node: NodeId, layout: Layout): Procedure<Changed> {
  * Gives a replica a copy of another replica's storage, and returns that source. The lost log had votes, but every transaction
  * takes the votes of all replicas. So after `awaitVotes`, each healthy replica has prepared whatever can still commit. The
  * repaired replica is then in doubt about the same transactions as its source. `compare`: the replicas may differ.
+ * `force`: the other nodes may decide transactions that the old storage may have decided (3PC12).
  */
-export function* repair(node: NodeId, layout: Layout, compare: boolean): Procedure<NodeId> {
+export function* repair(node: NodeId, layout: Layout, compare: boolean, force = false): Procedure<NodeId> {
   // This comes before the node is stopped, because it may be the only complete replica.
   yield* checked(node, layout);
   yield* step("stop", node, "being repaired");
@@ -70,6 +72,8 @@ export function* repair(node: NodeId, layout: Layout, compare: boolean): Procedu
       yield* step("retire", node, true);
       yield* step("enroll", layout);
     }
+    const undecided = layout.membership === "all" && (yield* endTransactionsOf(node, force));
+    if (undecided) throw undecided;
     // An in-sync replica that is down takes part in no transaction, and catches up before it votes.
     if (layout.membership === "all") yield* awaitVotes(node);
     const serving = yield* requireOthers(node, layout.replicas);
@@ -163,6 +167,8 @@ function* expel(node: NodeId, layout: Layout): Procedure {
 function* whileStopped(node: NodeId, keeper: Keeper, work: () => Procedure): Procedure<Millis> {
   try {
     yield* step("stopIfFailing", node, keeper);
+    // The standstill names the transactions that remain.
+    if (!(yield* step("isRunning", node))) yield* endTransactionsOf(node, false);
     return yield* inStandstill(function* () {
       yield* step("stop", node, keeper);
       yield* work();

@@ -15,6 +15,7 @@ import { beginningAt } from "../outcomes/forgotten-ids.js";
 import type { Concluded, Decided, Forgotten, LogRecord, Prepared, RoleName } from "../record.js";
 import { homeOf, type NodeId, type TxnId } from "../transaction.js";
 import { epochOfNewStorage } from "./new-epoch.js";
+import { endTransactionsOf } from "./outliving.js";
 import { inStandstill } from "./standstill.js";
 import { type Layout, listed, type Orphan, type Procedure, Refusal, type Remembered, step } from "./steps.js";
 
@@ -37,6 +38,7 @@ export function* rebuildLog(node: NodeId, { replicas }: Layout, force: boolean):
   }
   yield* step("stop", node, "being repaired");
   try {
+    yield* endTransactionsOf(node, false);
     yield* settle(node, force);
     let outcomes = 0;
     yield* inStandstill(function* () {

@@ -4,9 +4,11 @@
  */
 
 import type { InDoubt } from "../in-doubt/doubt.js";
-import type { Enroll } from "../message.js";
+import type { MembershipStatus } from "../membership/view.js";
+import type { Enroll, Order } from "../message.js";
 import type { Concluded, Horizon, LogRecord } from "../record.js";
 import type { Millis, NodeId, Position, TxnId } from "../transaction.js";
+import type { Readable } from "./old-storage.js";
 
 /** `wasAlone`: the cluster has had one replica, which decided without its coordinator (ONE6). */
 export type Members = { coordinators: NodeId[]; replicas: NodeId[]; wasAlone?: boolean };
@@ -37,6 +39,16 @@ export type Sighting = {
   need?: "vote" | "in-sync";
 };
 
+/** A node after a failure. It is `lost` if it does not start again by itself, and `away` if it may, or does not answer. */
+export type Standing = {
+  node: NodeId;
+  state: "up" | "lost" | "away";
+  epoch: number | undefined;
+  /** Its open transactions. Only a three-phase commit that the node has to recover (3PC10) has an `attempt`. */
+  open: { txn: TxnId; waitingFor: NodeId[]; attempt?: number | undefined }[];
+  membership?: MembershipStatus | undefined;
+};
+
 /** A transaction that waits for a coordinator. `isSettling`: the replicas can still find its outcome by themselves. */
 export type Orphan = { txn: TxnId; isSettling: boolean; hasDatabases: boolean };
 
@@ -61,6 +73,9 @@ export interface Steps {
   survey(absent: NodeId | undefined): Sighting[];
   /** Whether no running node and no client waits for a vote, and all know that this node is down. */
   restsWithout(node: NodeId): boolean;
+  standings(): Standing[];
+  /** Sends an order to a node, if it is up. */
+  obey(node: NodeId, order: Order): void;
 
   /** Makes new transactions wait until `open`. */
   shut(): void;
@@ -85,6 +100,10 @@ export interface Steps {
 
   /** The last epochs of this name, as the supervisor, the node's own machine and the members that answer remember them. */
   epochsOf(node: NodeId): number[];
+  /** Reads the log and the history of a node, as far as they can be read. */
+  readStorage(node: NodeId): Readable;
+  /** Keeps the storage of a node that is down from ever running again. */
+  condemn(node: NodeId, reason: string): void;
   /** Copies the first undamaged source into a draft of the node's storage, and returns that source. */
   copy(node: NodeId, sources: readonly NodeId[], epoch: number): NodeId;
   /** Adds the source's later writes to the draft. Returns false if the source has discarded some of them. */
@@ -137,7 +156,7 @@ export function* step<Name extends keyof Steps>(
 /** Why a procedure does not go on. `next` is advice for the operator. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
-  readonly code: "invalid" | "unavailable" | "in-doubt";
+  readonly code: "invalid" | "unavailable" | "in-doubt" | "stale-store";
   readonly about: { node?: NodeId; next?: string };
 
   constructor(code: Refusal["code"], detail: string, about: Refusal["about"] = {}) {

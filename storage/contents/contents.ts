@@ -39,7 +39,7 @@ export function mendingName(digest: Digest): string {
   return `${digest}.mending`;
 }
 
-const DIGEST = /^[0-9a-f]{64}$/;
+export const DIGEST: RegExp = /^[0-9a-f]{64}$/;
 /** The name of a content on its way to its place. */
 export const DRAFT = "draft";
 /** On Windows, a content that is being read has this suffix for a moment while it is replaced. */

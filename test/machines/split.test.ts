@@ -36,7 +36,7 @@ t.test("a replica that differs is named, and gets a new store as advised", async
   t.teardown(() => cluster.close().then(() => Promise.all(Object.keys(places).map(stop))));
   const { nodes, differences } = await cluster.verify();
   t.same(differences, [{ key: "a", nodes: ["C"] }]);
-  const advice = /stop C, delete its data folder and start it again\. Then run `ayes repair C`/;
+  const advice = /stop C, move nodes\/C\/lmdb out of its data folder and start it again\. Then run `ayes repair C`/;
   t.match(nodes.find(({ node }) => node === "C")?.next, advice);
   await until("C says why it has stopped", async () =>
     /differs/.test(nodeOf(await cluster.status(), "C").reason ?? ""),
@@ -49,7 +49,7 @@ t.test("a replica that differs is named, and gets a new store as advised", async
   );
 
   await stop("C");
-  rmSync(`${folder}/C`, { recursive: true });
+  rmSync(`${folder}/C/nodes/C/lmdb`, { recursive: true });
   await start("C");
   await cluster.repair("C");
   t.match(await cluster.verify(), { whole: true, differences: [] });

@@ -349,10 +349,11 @@ export class Assembly {
     try {
       this.tracing.begin();
       const specs = specsFor(this.#parts, this.#epochs.recall(), readRules(folder));
-      const stop = this.#epochs.lastCleanStop();
+      const cleanStop = this.#epochs.lastCleanStop();
       await this.supervisor.start(specs, (failed) => canServeWithout(failed, shape, isRebuilt));
       if (this.#outdated.error) await this.supervisor.stop().then(() => Promise.reject(this.#outdated.error));
-      if (shape.membership === "up-set") await resumeInSync(this.supervisor, stop, folder);
+      if (shape.membership === "up-set")
+        await resumeInSync(this.supervisor, folder, () => this.repairs.outlive({ cleanStop }));
     } catch (error) {
       this.router.close();
       this.#transport.close();

@@ -47,8 +47,6 @@ t.test("the only copy of a file does not leave in silence", async (t) => {
   for (const name of readdirSync(contents)) rmSync(join(contents, name), { recursive: true });
   const refusal = { code: "unavailable", message: /n1 has the only copy of the file "report"/ };
   await t.rejects(cluster.nodes.remove("n1"), refusal);
-  await t.rejects(cluster.nodes.replace("n1"), refusal);
-  await t.rejects(cluster.repair("n1", { force: true }), refusal);
   await cluster.crash("n1", { restart: false });
   t.match(await cluster.nodes.remove("n1"), { lost: ["report"] });
 });

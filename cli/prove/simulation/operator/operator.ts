@@ -1,6 +1,7 @@
 /** A simulated operator, who runs the product's procedures for changes of members. */
 
 import { add, remove, repair, replace } from "../../../../actors/changes/changes.js";
+import { resumeWithoutLost } from "../../../../actors/changes/outliving.js";
 import { rebuildLog } from "../../../../actors/changes/rebuilt-log.js";
 import { type Layout, type Procedure, Refusal, type Step } from "../../../../actors/changes/steps.js";
 import { obstacleTo, type Work } from "../../../../actors/changes/work.js";
@@ -13,7 +14,7 @@ import { type DataFolder, SimulatedSite, StepFailure, type Surroundings, type Wa
 /** The steps after which a crash can find something new. */
 const CHANGING: ReadonlySet<Step["name"]> = new Set([
   ...(["stop", "restart", "launch", "discard", "copy", "renew", "place"] as const),
-  ...(["enroll", "assign", "saveMembers", "retire", "saveFloor", "raise", "shut", "draftLog"] as const),
+  ...(["enroll", "assign", "saveMembers", "retire", "saveFloor", "raise", "shut", "draftLog", "obey"] as const),
 ]);
 const REPLICAS_MOST = 5;
 
@@ -108,6 +109,7 @@ export class Operator {
     this.#works.add(work);
     try {
       const layout = { ...this.#folder.members, membership: this.#membership, isRemote };
+      if (this.#membership === "up-set") yield* this.#run(resumeWithoutLost({}), errand);
       yield* this.#run(procedureOf(command, node, layout), errand);
       this.done[command] = (this.done[command] ?? 0) + 1;
       this.#cluster.note(`${command} ${node} has succeeded`);

@@ -1,7 +1,16 @@
 /** Carries out the steps of `actors/changes/` on a simulated cluster. A step that waits yields the time that it takes. */
 
+import type { Readable } from "../../../../actors/changes/old-storage.js";
+import { openAt } from "../../../../actors/changes/outliving.js";
 import { recordsOf } from "../../../../actors/changes/rebuilt-log.js";
-import { type Members, orderOf, type RemoteCopy, type Sighting, type Steps } from "../../../../actors/changes/steps.js";
+import {
+  type Members,
+  orderOf,
+  type RemoteCopy,
+  type Sighting,
+  type Standing,
+  type Steps,
+} from "../../../../actors/changes/steps.js";
 import type { Enroll } from "../../../../actors/message.js";
 import type { Concluded } from "../../../../actors/record.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
@@ -98,6 +107,18 @@ export class SimulatedSite {
     return sightings;
   }
 
+  #standingOf(node: NodeId): Standing {
+    const { core, epoch, isPaused } = this.#cluster.actor(node);
+    if (!core || isPaused)
+      return { node, state: this.#around.folder.lost.has(node) ? "lost" : "away", epoch, open: [] };
+    const inDoubt = core.inDoubt();
+    const open = openAt(
+      inDoubt,
+      inDoubt.map(({ txn }) => core.evidenceOf(txn)),
+    );
+    return { node, state: "up", epoch, open, membership: core.membership() };
+  }
+
   #asking() {
     const site = this;
     const { agenda, gate } = this.#cluster;
@@ -115,6 +136,10 @@ export class SimulatedSite {
       *restsWithout(node) {
         const rests = yield* site.#askEach(running(), (actor) => actor.restsWithout(node));
         return rests.every(Boolean) && gate.counters.every(({ size }) => size === 0);
+      },
+      standings: () => this.#cluster.nodes.map((node) => this.#standingOf(node)),
+      *obey(node, order) {
+        yield* site.#ask(node, (actor) => actor.obey(order));
       },
       shut() {
         gate.isShut = true;
@@ -227,6 +252,10 @@ export class SimulatedSite {
     const site = this;
     return {
       epochsOf: (node) => [this.#cluster.actorFor(node).epoch],
+      readStorage: (node) => readableOn(this.#cluster.actor(node).disk),
+      condemn: (node) => {
+        throw new StepFailure(`the disk of ${node} takes no verdict`);
+      },
       copy: (node, sources, epoch) => this.#copy(node, sources, epoch),
       *renew(epoch) {
         const { node = "", source = "" } = site.#draft ?? {};
@@ -302,6 +331,17 @@ export class SimulatedSite {
     if (this.#cluster.actor(this.#cluster.coordinators[0] ?? "").disk.spare === 0)
       throw new StepFailure("the data folder is full");
   }
+}
+
+function readableOn(disk: MemoryDisk): Readable {
+  const storage = new MemoryStorage(disk.copy());
+  const { reach } = storage;
+  const all = { upTo: reach.clock, limit: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY };
+  const first = storage.changes({ since: 0, ...all });
+  const left = "begin" in first ? first.begin : 0;
+  const found = storage.changes({ since: left, ...all });
+  const changes = "changes" in found ? found.changes : [];
+  return { records: [...storage.replay()], changes, left, reach, hasWholeLog: true, hasWholeHistory: true };
 }
 
 function sightingAt(actor: Actor, absent: NodeId | undefined): Pick<Sighting, "open" | "need"> {

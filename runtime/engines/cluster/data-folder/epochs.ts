@@ -1,5 +1,6 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
+import type { CleanStop } from "../../../../actors/changes/outliving.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { readText } from "../../../../storage/guard.js";
 import { removeFile } from "../../../../storage/system.js";
@@ -9,9 +10,6 @@ import { bothPaths, laterPath, readEpochs, writeEpochs, writeRenamed } from "./c
 
 /** The epochs of the replicas that were in sync when the cluster was last stopped cleanly. */
 const IN_SYNC_FILE = "in-sync";
-
-/** UP5. The replicas that were `inSync` at the last clean stop. Those that are `unchanged` have not run since. */
-export type CleanStop = { inSync: NodeId[]; unchanged: NodeId[] };
 
 export class Epochs {
   readonly #folder: string;

@@ -77,8 +77,8 @@ export class DistantKeeper implements Keeper {
   }
 
   async room(): Promise<Room> {
-    const { disk, bytes } = await (await this.#calls()).room();
-    return { disk: `${this.node} ${disk}`, bytes };
+    const room = await (await this.#calls()).room();
+    return { ...room, disk: `${this.node} ${room.disk}` };
   }
 
   close(): void {

@@ -16,8 +16,8 @@ import { type Flaw, flawIn } from "../examiner/content-examination.js";
 export type Staging = Pick<StagedFile, "write" | "seal" | "drop">;
 /** An open content. */
 export type Reading = Pick<ContentReader, "size" | "read" | "close">;
-/** Free bytes for staging. Replicas that name the same disk share them. */
-export type Room = { disk: string; bytes: number };
+/** Free bytes for staging. Replicas that name the same disk share them. `free` includes the reserve for uploads. */
+export type Room = { disk: string; bytes: number; free?: number };
 export type Place = "kept" | "staged";
 
 /** A replica on another machine rejects with `unavailable` when that is away. */
@@ -88,7 +88,7 @@ export class FolderKeeper implements Keeper {
   async room(): Promise<Room> {
     const { dev } = await stat(this.#folder);
     const { bavail, bsize } = await statfs(this.#folder);
-    return { disk: String(dev), bytes: Math.max(0, bavail * bsize - RESERVE_BYTES) };
+    return { disk: String(dev), bytes: Math.max(0, bavail * bsize - RESERVE_BYTES), free: bavail * bsize };
   }
 
   close(): void {

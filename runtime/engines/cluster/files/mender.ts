@@ -13,6 +13,7 @@ import type { Content } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { isDiskFull } from "../../../support/thrown-values.js";
+import { reserveBeside } from "../data-folder/room-for-copy.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";
 
@@ -100,7 +101,11 @@ export class Mender {
       return taken ? "mended" : "unwanted";
     } catch (error) {
       const { code, message } = asFailure(error);
-      if (code === "corrupt-data") return "lost";
+      // All replicas remove the content of a file that has been deleted meanwhile.
+      if (code === "corrupt-data")
+        return (await host.control.call((control) => control.contentStatus(content.digest))).needed
+          ? "lost"
+          : "unwanted";
       throw new AyesError(code, `a file could not be restored on node ${node}: ${message}`, { node });
     } finally {
       await source.close();
@@ -111,6 +116,9 @@ export class Mender {
   async #stage(keeper: Keeper, source: VerifiedContent, task: Task): Promise<void> {
     const { digest, size } = source.content;
     if (!(await source.open())) throw new AyesError("corrupt-data");
+    const { free = Number.POSITIVE_INFINITY } = await keeper.room();
+    const room = Math.max(0, free - reserveBeside(size));
+    if (room < size) throw new AyesError("disk-full", `the file needs ${size} bytes, but only ${room} are available`);
     const file = await keeper.stage(newId());
     try {
       for (let position = 0; position < size; ) {

@@ -56,9 +56,15 @@ export class Restorer {
     void attended.then(() => this.#attending.delete(attended));
   }
 
-  /** Resolves when a node that has started has all contents that any replica has. Rejects when that cannot be. */
-  async restored(node: NodeId): Promise<Restored> {
-    return (await this.#restored.get(node)) ?? { contents: 0, lost: [] };
+  /**
+   * Resolves when a node that has started has all contents that any replica has. Rejects when that cannot be. `hasInherited`: it
+   * has contents from its old storage, which may be damaged.
+   */
+  async restored(node: NodeId, hasInherited = false): Promise<Restored> {
+    const copied = (await this.#restored.get(node)) ?? { contents: 0, lost: [] };
+    if (!hasInherited) return copied;
+    const { contents, lost } = await this.mendAll(node);
+    return { contents: copied.contents + contents, lost };
   }
 
   /** Compares all contents that the files of a node need, and brings back what is lost or damaged there. */
@@ -67,7 +73,7 @@ export class Restorer {
     const restored: Restored = { contents: 0, lost: [] };
     const seen = new Set<Digest>();
     for (let scan: ScanQuery | undefined = FILES; scan; ) {
-      const { pages }: Snapshot = await snapshot({ scans: [scan] }, { replica: node });
+      const { pages }: Snapshot = await snapshot({ scans: [scan] }, { replica: node, read: "committed" });
       for (const { key, value } of pages[0]?.entries ?? []) {
         const row = value as FileRow;
         if (row.chunks === undefined || seen.has(row.digest)) continue;

@@ -1,4 +1,7 @@
-/** Runs `repair` for a replica that the supervisor has given up for damaged storage, unless the case needs an operator. */
+/**
+ * Runs `repair` for a replica that the supervisor has given up for damaged storage, unless the case needs an operator.
+ * Without the option, it only lets in-sync replicas go on without that replica (UP5).
+ */
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import { DAMAGED_STORAGE } from "../../../api/error-codes.js";
@@ -22,6 +25,7 @@ const OBSTACLES = {
   "replica-down": "another replica is not up",
   "no-source": "no other replica has undamaged storage",
   disagreement: "the other replicas disagree, as `ayes verify` shows",
+  "outdated-source": "the other replicas lack some of its commits",
   failed: "the repair has failed, and will be retried",
 } as const;
 type Obstacle = { reason: keyof typeof OBSTACLES; detail?: string };
@@ -38,7 +42,7 @@ export class AutoRepair {
   readonly #parts: Parts;
   readonly #supervisor: Supervisor;
   readonly #repairs: RepairService;
-  #isOn = false;
+  #isOpen = false;
   #attempts = 0;
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -50,44 +54,70 @@ export class AutoRepair {
   }
 
   begin(): void {
-    this.#isOn = this.#parts.options.autoRepair === true;
-    this.#schedule(0);
+    this.#isOpen = true;
+    this.#plan();
   }
 
   /** To be called when the state of a node changes. */
   onLife(node: NodeId): void {
-    this.blocked.delete(node);
+    // An operator may have put the latest folder of a source back.
+    for (const [other, reason] of this.blocked)
+      if (other === node || reason === "outdated-source") this.blocked.delete(other);
     this.#attempts = 0;
-    this.#schedule(0);
+    this.#plan();
   }
 
   /** Resolves when a running repair has ended. Closing the examiners and the nodes cancels it. */
   close(): Promise<void> {
-    this.#isOn = false;
+    this.#isOpen = false;
+    this.#repairs.planned.clear();
     clearTimeout(this.#timer);
     return this.#running;
   }
 
+  get #isOn(): boolean {
+    return this.#isOpen && this.#parts.options.autoRepair === true;
+  }
+
+  /** Writes wait from the moment at which a replica is given up, until an obstacle to its repair is known. */
+  #plan(): void {
+    this.#repairs.planned.clear();
+    for (const { spec, state, code = "unavailable" } of this.#isOn ? this.#supervisor.children() : [])
+      if (state === "gave-up" && DAMAGED_STORAGE.has(code)) this.#repairs.planned.add(spec.self);
+    this.#schedule(0);
+  }
+
   #schedule(afterMs: number): void {
     clearTimeout(this.#timer);
-    if (!this.#isOn) return;
+    if (!this.#isOpen) return;
     this.#timer = setTimeout(() => (this.#running = this.#running.then(() => this.#repairAll())), afterMs).unref();
   }
 
   async #repairAll(): Promise<void> {
+    const hasLost =
+      this.#parts.shape.membership === "up-set" && this.#supervisor.children().some(({ state }) => state === "gave-up");
+    // The status has the advice if that is refused.
+    if (hasLost) await this.#repairs.outlive().catch(() => undefined);
     for (const child of this.#supervisor.children()) {
-      const node = child.spec.self;
-      if (!this.#isOn || child.state !== "gave-up") continue;
-      const obstacle = await this.#attempt(child).catch(
-        (error: unknown): Obstacle => ({ reason: "failed", detail: asAyesError(error).message }),
-      );
-      if (!obstacle || child.state !== "gave-up" || this.blocked.get(node) === obstacle.reason) continue;
-      const { reason, detail } = obstacle;
-      this.blocked.set(node, reason);
-      const says = `is not repaired automatically: ${OBSTACLES[reason]}${detail ? ` (${detail})` : ""}`;
-      this.#log("error", "auto-repair-blocked", node, `${says}. Run \`ayes status\` for the next step`, { reason });
+      const obstacle =
+        this.#isOn && child.state === "gave-up" ? await this.#attempt(child).catch(obstacleIn) : undefined;
+      const mayPass = obstacle?.reason === "replica-down" && this.#supervisor.children().some(isRestarting);
+      if (!mayPass) this.#repairs.planned.delete(child.spec.self);
+      if (obstacle) this.#report(child, obstacle);
     }
-    if (this.blocked.size > 0) this.#schedule(backoffMs(BACKOFF, ++this.#attempts));
+    if (this.blocked.size > 0 || hasLost) this.#schedule(backoffMs(BACKOFF, ++this.#attempts));
+  }
+
+  /** Logs each failure, also after the new storage has started. Any other obstacle is logged once. */
+  #report({ spec: { self: node }, state }: Child, { reason, detail }: Obstacle): void {
+    const isDown = state === "gave-up";
+    if (reason !== "failed" && (!isDown || this.blocked.get(node) === reason)) return;
+    if (isDown) this.blocked.set(node, reason);
+    const says = isDown
+      ? `is not repaired automatically: ${OBSTACLES[reason]}`
+      : "has not completed its automatic repair";
+    const next = `Run \`ayes ${isDown ? "status" : "verify"}\` for the next step`;
+    this.#log("error", "auto-repair-blocked", node, `${says}${detail ? ` (${detail})` : ""}. ${next}`, { reason });
   }
 
   async #attempt(child: Child): Promise<Obstacle | undefined> {
@@ -109,7 +139,7 @@ export class AutoRepair {
     if (isIrreplaceable(node, shape)) return { reason: "coordinator" };
     if (!DAMAGED_STORAGE.has(code)) return { reason: "not-damaged", detail: code };
     const known = this.blocked.get(node);
-    if (known === "repeated" || known === "disagreement") return { reason: known };
+    if (known === "repeated" || known === "disagreement" || known === "outdated-source") return { reason: known };
     if (wasRepairedSince(folder, Date.now() - DAY_MS)) return { reason: "repeated" };
     const others = shape.replicas.filter((other) => other !== node);
     const lack = (await Promise.all(others.map((other) => lackOf(other, this.#supervisor)))).find(Boolean);
@@ -123,4 +153,13 @@ export class AutoRepair {
   #log(level: LogLevel, event: string, node: NodeId, says: string, fields: object = {}): void {
     if (this.#isOn) this.#parts.options.log?.({ level, event, says: `${node} ${says}`, node, ...fields });
   }
+}
+
+function obstacleIn(error: unknown): Obstacle {
+  const { code, message } = asAyesError(error);
+  return { reason: code === "stale-store" ? "outdated-source" : "failed", detail: message };
+}
+
+function isRestarting({ state }: Child): boolean {
+  return state === "down" || state === "starting";
 }

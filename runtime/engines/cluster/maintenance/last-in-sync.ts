@@ -1,15 +1,11 @@
-/**
- * Lets in-sync replicas go on without one whose storage is lost, although that replica may have failed last (UP5).
- *
- * Their logs cannot show that the lost replica has committed nothing alone. After a clean stop, a file in the data folder shows
- * that.
- */
+/** Stops and starts in-sync replicas. A file in the data folder shows after a clean stop that none has failed last (UP5). */
 
+import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import { callIfUp } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
-import type { CleanStop, Epochs } from "../data-folder/epochs.js";
+import type { Epochs } from "../data-folder/epochs.js";
 import { isDoubtfulCopy } from "../data-folder/lock-file.js";
 import { servingOf, waitUntilServing } from "../status/serving-replicas.js";
 
@@ -27,23 +23,17 @@ export async function stopInSync(supervisor: Supervisor, epochs: Epochs): Promis
     epochs.noteCleanStop(Object.fromEntries(inSync.map(({ spec, epoch = 0 }) => [spec.self, epoch])));
 }
 
-/** Waits until the replicas serve. To be called before any client can write. */
+/** Waits until the replicas serve. To be called before any client can write. `outlive` returns the replicas that were left out. */
 export async function resumeInSync(
   supervisor: Supervisor,
-  { inSync, unchanged }: CleanStop,
   folder: string,
+  outlive: () => Promise<NodeId[]>,
 ): Promise<void> {
   await waitUntilServing(supervisor, SERVING_WITHIN_MS);
   if (isDoubtfulCopy(folder)) await refuseTornCopy(supervisor);
-  const children = supervisor.children().filter(({ spec }) => inSync.includes(spec.self));
-  const lost = unchanged.filter((node) =>
-    children.some(({ spec, state }) => spec.self === node && state === "gave-up"),
-  );
-  const running = children.filter(({ state }) => state === "up");
-  if (lost.length === 0) return;
-  const order = { kind: "outlive" as const, nodes: lost };
-  await Promise.all(running.map((child) => callIfUp(child, (control) => control.obey(order))));
-  await waitUntilServing(supervisor, SERVING_WITHIN_MS, lost);
+  // The status says why the replicas still wait, and the cluster has to open for the repair.
+  const lost = await outlive().catch(() => []);
+  if (lost.length > 0) await waitUntilServing(supervisor, SERVING_WITHIN_MS, lost);
 }
 
 /**

@@ -20,7 +20,7 @@ import type { StepControl } from "../../../nodes/supervisor/step-control.js";
 import { compact } from "../../../support/defined-properties.js";
 import { warnOfOptions } from "../../../validation/options.js";
 import { requireDisk } from "../data-folder/own-disk.js";
-import { requireRoom } from "../data-folder/room-for-copy.js";
+import { requireBytes } from "../data-folder/room-for-copy.js";
 import { waitUntilAdmitted } from "../status/serving-replicas.js";
 import type { Tasks } from "../tasks.js";
 import type { Validators } from "../validators/validators.js";
@@ -29,6 +29,7 @@ import { checkMember, checkNewcomer } from "./members.js";
 import { draftOf } from "./placement.js";
 import type { RepairService } from "./repair-service.js";
 import { Site, type SiteParts } from "./site.js";
+import { bytesToCopy } from "./store-copy.js";
 import { requireContents, requireFollowers } from "./survivors.js";
 
 export type NodeServiceOptions = SiteParts & {
@@ -105,10 +106,7 @@ export class NodeService implements Nodes {
     const node = checkMember(asked, parts.shape, "replaced");
     const own = parts.distance?.machines[node];
     const at = given ?? own;
-    const check = async (sources: readonly NodeId[]): Promise<void> => {
-      await this.#checkCopy(node, at, sources);
-      if (!parts.distance) await requireContents(node, sources, supervisor);
-    };
+    const check = (sources: readonly NodeId[]): Promise<void> => this.#checkCopy(node, at, sources);
     return this.#alone({ kind: "replace", node }, async (task) => {
       if (own !== undefined && supervisor.host(node) !== undefined) {
         throw new AyesError("invalid", `${node} is still running at ${own}`, {
@@ -116,7 +114,7 @@ export class NodeService implements Nodes {
           node,
         });
       }
-      const site = new Site(this.#options, { task, at, check });
+      const site = new Site(this.#options, { task, at, check, replaced: node });
       return this.#filled(node, await site.run((layout) => replace(node, layout)), site);
     }).then((added) => this.#joined(added));
   }
@@ -143,7 +141,7 @@ export class NodeService implements Nodes {
     const folder = join(parts.folder, "nodes", node);
     await supervisor.requireEnded(node);
     requireDisk(folder);
-    for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(draftOf(folder)));
+    requireBytes(await bytesToCopy(folder, sources, supervisor), dirname(draftOf(folder)));
   }
 
   /** Runs one change at a time, and none during a repair, a compaction or stepping. */
@@ -169,7 +167,9 @@ export class NodeService implements Nodes {
 
   /** Waits until a new replica has the contents of all files. */
   async #filled(node: NodeId, { source, waitedMs }: Changed, { kept }: Site): Promise<Added> {
-    const { contents, lost } = await this.#options.files.restorer.restored(node).catch((error: unknown) => {
+    const { files, parts } = this.#options;
+    const mayInherit = kept !== undefined || parts.distance !== undefined;
+    const { contents, lost } = await files.restorer.restored(node, mayInherit).catch((error: unknown) => {
       const { code, message } = asAyesError(error);
       const next = "run `ayes status`. The copy continues whenever the replica is up";
       throw new AyesError(code, `${node} is now a member, but may lack the contents of files: ${message}`, {

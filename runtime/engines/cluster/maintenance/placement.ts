@@ -14,6 +14,7 @@ import { basename, dirname, join, sep } from "node:path";
 import type { Became } from "../../../../actors/changes/steps.js";
 import { isPlacedAtRestart } from "../../../../actors/changes/work.js";
 import type { NodeId } from "../../../../actors/transaction.js";
+import { keepContents } from "../../../../storage/contents/kept-contents.js";
 import { IDENTITY_FILE } from "../../../../storage/guard.js";
 import { prepareStart } from "../../../../storage/maintenance/store-draft.js";
 import { handOver } from "../../../../storage/ownership.js";
@@ -30,24 +31,34 @@ import { AyesError } from "../../../api/errors.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { heldError } from "../../../validation/held-files.js";
 import { hasOwnDisk } from "../data-folder/own-disk.js";
-import { orDiskFull } from "../data-folder/room-for-copy.js";
+import { orDiskFull, requireRoomToRepair } from "../data-folder/room-for-copy.js";
 
 const COMPLETE = ".new";
 const PLACING = ".placing";
 /** The entries of a node's storage besides its identity. The root of a disk may have others, such as `lost+found`. */
 const STORED = /^(mark|stale|lmdb|contents|staged|journal-\d+)$/;
+const NOT_REPLACED = "The storage was not replaced";
 const MAYBE = { throwIfNoEntry: false } as const;
 
 export function draftOf(folder: string): string {
   return hasOwnDisk(folder) ? join(folder, ".draft") : `${folder}.draft`;
 }
 
+/** MEM13. Gives the draft the contents of the old storage, which may be the only copies of files. */
+export async function inheritContents(folder: string): Promise<void> {
+  const draft = draftOf(folder);
+  await keepContents(folder, draft, (bytes) => requireRoomToRepair(bytes, draft)).catch((error: unknown) => {
+    throw orDiskFull(error, draft, NOT_REPLACED);
+  });
+}
+
 /** Call this before `place`, so that the old storage stays if the disk has no room for the start of the new storage. */
-export function prepareDraft(folder: string): void {
+export async function prepareDraft(folder: string): Promise<void> {
+  await inheritContents(folder);
   try {
     prepareStart(draftOf(folder));
   } catch (error) {
-    throw orDiskFull(error, draftOf(folder), "The storage was not replaced");
+    throw orDiskFull(error, draftOf(folder), NOT_REPLACED);
   }
 }
 

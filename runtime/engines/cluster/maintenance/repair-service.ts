@@ -1,6 +1,8 @@
 /** Verifies and repairs the stores of a running cluster. */
 
 import { join } from "node:path";
+import { type Grounds, resumeWithoutLost } from "../../../../actors/changes/outliving.js";
+import { workText } from "../../../../actors/changes/work.js";
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId } from "../../../../actors/transaction.js";
 import { isFile } from "../../../../storage/guard.js";
@@ -13,6 +15,7 @@ import type { ContentStatus } from "../../../nodes/state/node-contents.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import { VERSION } from "../../../support/version.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
+import { isBeingRepaired } from "../../retries.js";
 import { isIrreplaceable, SHAPE_FILE, writeShape } from "../data-folder/cluster-file.js";
 import { examinerOf } from "../examiner/distant.js";
 import type { Parts } from "../parts.js";
@@ -21,7 +24,7 @@ import type { Tasks } from "../tasks.js";
 import { condemn, disputeOf, endDispute, isDisputed, noteComparison, rightIn } from "./disagreement.js";
 import { PendingRebuild } from "./pending-rebuild.js";
 import { repairAway, repairCoordinator, repairHere } from "./repair.js";
-import type { SiteParts } from "./site.js";
+import { Site, type SiteParts } from "./site.js";
 import { storeOf, type VerifyParts, verify } from "./verify.js";
 
 export type RepairServiceOptions = SiteParts & {
@@ -37,6 +40,8 @@ const READ_MS = 5000;
 const DIFFERS = "has data that differs from the other replicas";
 
 export class RepairService {
+  /** The replicas whose automatic repair is about to begin. Writes wait for them as for a repair that is under way. */
+  readonly planned = new Set<NodeId>();
   readonly #options: RepairServiceOptions & Pick<Parts, "folder" | "shape"> & Pick<Parts["options"], "log">;
   /** What helps replicas that held other data than the rest when all were compared last. */
   readonly #odd = new Map<NodeId, string>();
@@ -48,7 +53,14 @@ export class RepairService {
   }
 
   get tasks(): Task[] {
-    return this.#options.tasks.all;
+    const running = this.#options.tasks.all;
+    const planned = [...this.planned].filter((node) => !isBeingRepaired(node, running));
+    return [...running, ...planned.map((node) => ({ what: workText({ kind: "repair", node }), done: 0, of: 0 }))];
+  }
+
+  /** UP5. Lets in-sync replicas resume without the lost ones, and returns those. Rejects if only an operator can decide that. */
+  outlive(grounds: Grounds = {}): Promise<NodeId[]> {
+    return new Site(this.#options, { task: { what: "", done: 0, of: 0 } }).run(() => resumeWithoutLost(grounds));
   }
 
   async repair(node: NodeId, force: boolean): Promise<Repaired> {
@@ -83,7 +95,7 @@ export class RepairService {
       const around = { ...this.#options, task, contentStatus, soundOf };
       if (isIrreplaceable(node, shape)) return repairCoordinator(node, force, around);
       await this.requireAgreement(node, true);
-      return isAway ? repairAway(node, around) : repairHere(node, force, around);
+      return isAway ? repairAway(node, force, around) : repairHere(node, force, around);
     });
   }
 

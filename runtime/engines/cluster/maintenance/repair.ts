@@ -3,7 +3,9 @@
  * new storage by a procedure of `actors/changes/`.
  */
 
+import { dirname } from "node:path";
 import { repair as copyReplica } from "../../../../actors/changes/changes.js";
+import { resumeWithoutLost } from "../../../../actors/changes/outliving.js";
 import { rebuildLog } from "../../../../actors/changes/rebuilt-log.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Examination } from "../../../../storage/maintenance/examination.js";
@@ -17,16 +19,19 @@ import type { Child } from "../../../nodes/supervisor/child.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { compact } from "../../../support/defined-properties.js";
 import { hasOwnDisk, requireDisk } from "../data-folder/own-disk.js";
+import { requireRoomToRepair } from "../data-folder/room-for-copy.js";
 import type { FlawedContent } from "../examiner/content-examination.js";
 import type { Examiner } from "../examiner/examiner.js";
 import type { Restored } from "../files/restorer.js";
+import { adviceForAway } from "../status/advice.js";
 import { lackOfRoom } from "../status/diagnosis.js";
 import { lackOf } from "../status/serving-replicas.js";
 import { requireLost } from "./coordinator-log.js";
 import { isDisputed } from "./disagreement.js";
 import { requireVacant } from "./machine-changes.js";
+import { draftOf } from "./placement.js";
 import { Site, type SiteParts } from "./site.js";
-import { requireContents } from "./survivors.js";
+import { bytesToCopy } from "./store-copy.js";
 import { checkContents, type FindContentStatus } from "./verify.js";
 
 export type RepairParts = SiteParts & {
@@ -75,33 +80,35 @@ export async function repairHere(node: NodeId, force: boolean, around: RepairPar
     const flawed = await findFlaws(node, around);
     if (flawed) return mendAll(node, flawed, around);
   }
-  requireDisk(supervisor.child(node).spec.folder);
-  const check = async (sources: readonly NodeId[]): Promise<void> => {
-    if (runs) await requireContents(node, sources, supervisor);
-  };
-  const site = new Site(around, { task, check, soundOf });
+  const { folder } = supervisor.child(node).spec;
+  requireDisk(folder);
+  const check = async (sources: readonly NodeId[]): Promise<void> =>
+    requireRoomToRepair(await bytesToCopy(folder, sources, supervisor), dirname(draftOf(folder)));
+  const site = new Site(around, { task, check, soundOf, replaced: force ? undefined : node });
+  if (parts.shape.membership === "up-set")
+    await site.run(() => resumeWithoutLost({ forced: force ? node : undefined }));
   // The replicas may differ, and then only some of them may be copied.
-  const source = await site.run((layout) => copyReplica(node, layout, force || isDisputed(parts.folder)));
+  const source = await site.run((layout) => copyReplica(node, layout, force || isDisputed(parts.folder), force));
   const { keys, records: logRecords } = site.copied;
   const copied = { node, source, keys, logRecords, ...compact({ kept: site.kept }) };
-  return { ...copied, ...shownRestored(await files.restorer.restored(node)) };
+  return { ...copied, ...shownRestored(await files.restorer.restored(node, true)) };
 }
 
 /** A replica on another machine that is up only gets the contents of files that it has lost. */
-export async function repairAway(node: NodeId, around: RepairParts): Promise<Repaired> {
+export async function repairAway(node: NodeId, force: boolean, around: RepairParts): Promise<Repaired> {
   const { parts, supervisor, files, task, soundOf } = around;
   const { shape, distance } = parts;
   if (distance && supervisor.host(node) === undefined) {
     const at = distance.machines[node] ?? "";
     const check = async (): Promise<void> => void (await requireVacant(node, at, shape.cluster, distance, true));
-    const site = new Site(around, { task, at, soundOf, check });
-    const source = await site.run((layout) => copyReplica(node, layout, isDisputed(parts.folder)));
+    const site = new Site(around, { task, at, soundOf, check, replaced: force ? undefined : node });
+    const source = await site.run((layout) => copyReplica(node, layout, isDisputed(parts.folder), force));
     const { keys = 0, logRecords = 0 } = (await supervisor.ask(node, (control) => control.inspect()))?.details ?? {};
-    return { node, source, keys, logRecords, ...shownRestored(await files.restorer.restored(node)) };
+    return { node, source, keys, logRecords, ...shownRestored(await files.restorer.restored(node, true)) };
   }
   const mended = await files.restorer.mendAll(node);
   if (mended.contents + mended.lost.length > 0) return { node, keys: 0, logRecords: 0, ...shownRestored(mended) };
-  const next = `to rebuild its storage anyway, stop ${node}, delete its data folder, start it, and run the repair again`;
+  const next = `to rebuild its storage anyway, ${adviceForAway(node)}`;
   await refuseIfFull(node, supervisor);
   throw new AyesError("invalid", `${node} is up and all its files are intact`, { next, node });
 }
@@ -150,7 +157,14 @@ async function examine(examiner: Examiner, target: Target): Promise<Examination 
 }
 
 /** Brings back what is lost or damaged, while the node serves. */
-async function mendAll(node: NodeId, flawed: readonly FlawedContent[], { files }: RepairParts): Promise<Repaired> {
+async function mendAll(
+  node: NodeId,
+  flawed: readonly FlawedContent[],
+  { files, supervisor }: RepairParts,
+): Promise<Repaired> {
+  // A damaged content gives its room back when it is replaced.
+  const missing = flawed.reduce((sum, { content, flaw }) => sum + (flaw.is === "missing" ? content.size : 0), 0);
+  requireRoomToRepair(missing, supervisor.child(node).spec.folder);
   const restored: Restored = { contents: 0, lost: [] };
   for (const { path, content } of flawed) {
     const fate = await files.mender.mend(node, content);

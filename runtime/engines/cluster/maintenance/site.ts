@@ -1,10 +1,13 @@
 /** Carries out the steps of `actors/changes/` on a running cluster. A site serves one procedure, and decides nothing. */
 
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { UNREADABLE } from "../../../../actors/changes/old-storage.js";
 import { type Layout, type Procedure, Refusal, type Steps } from "../../../../actors/changes/steps.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Copied } from "../../../../storage/maintenance/copy.js";
+import { writeVerdict } from "../../../../storage/verdict.js";
 import type { Task } from "../../../api/cluster/repair.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
@@ -27,10 +30,11 @@ import { lackOf } from "../status/serving-replicas.js";
 import { draftLog, orphansOf, readLog } from "./coordinator-log.js";
 import { requireVacant } from "./machine-changes.js";
 import { assignMembers, enroll } from "./members.js";
-import { discardDraft, draftOf, place, prepareDraft } from "./placement.js";
+import { discardDraft, draftOf, inheritContents, place, prepareDraft } from "./placement.js";
 import { StoppedNodes } from "./stopped-nodes.js";
 import { StoreCopy } from "./store-copy.js";
-import { sightingOf } from "./survey.js";
+import { outdatedSources, readStorage } from "./stored-commits.js";
+import { sightingOf, standingOf } from "./survey.js";
 
 export type SiteParts = {
   parts: Parts;
@@ -44,8 +48,14 @@ export type SiteParts = {
   doubt: Pick<Doubts, "list" | "resolve">;
 };
 
-/** What differs between two procedures. `at`: the address of a machine that gets new storage. */
-export type Errand = { task: Task; at?: MachineAddress | undefined } & Partial<Pick<Carried, "check" | "soundOf">>;
+/** What differs between two procedures. */
+export type Errand = Partial<Pick<Carried, "check" | "soundOf">> & {
+  task: Task;
+  /** The address of a machine that gets new storage. */
+  at?: MachineAddress | undefined;
+  /** MEM12. The replica whose commits every source must have. */
+  replaced?: NodeId | undefined;
+};
 
 type Carried = {
   [Name in keyof Steps]: (
@@ -68,6 +78,8 @@ export class Site {
   #open: (() => void) | undefined;
   /** The machine that is being added. */
   #newcomer: NodeId = "";
+  /** Why these replicas are no sources. */
+  #outdated = new Map<NodeId, string>();
 
   constructor(around: SiteParts, errand: Errand) {
     this.#around = around;
@@ -110,15 +122,22 @@ export class Site {
       now: () => performance.now(),
       date: () => Date.now(),
       sleep: (ms) => sleep(ms),
-      check: this.#errand.check ?? (() => undefined),
+      check: async (sources) => {
+        const { check, replaced } = this.#errand;
+        await check?.(sources);
+        if (replaced !== undefined) this.#outdated = await outdatedSources(replaced, sources, this.#around);
+      },
       isRunning: (node) => supervisor.host(node) !== undefined,
-      lacksOf: (nodes, excusesHung) => Promise.all(nodes.map((node) => lackOf(node, supervisor, excusesHung))),
+      lacksOf: (nodes, excusesHung) =>
+        Promise.all(nodes.map((node) => this.#outdated.get(node) ?? lackOf(node, supervisor, excusesHung))),
       survey: (absent) => Promise.all(others(absent).map((child) => sightingOf(child, absent))),
       restsWithout: async (node) => {
         const hosts = others(node).flatMap(({ spec }) => supervisor.host(spec.self) ?? []);
         const asked = hosts.map(({ control }) => control.call((other) => other.restsWithout(node)).catch(() => false));
         return (await Promise.all(asked)).every(Boolean) && commits.restsWithout(node);
       },
+      standings: () => Promise.all(supervisor.children().map(standingOf)),
+      obey: (node, order) => supervisor.ask(node, (control) => control.obey(order)),
       shut: () => {
         this.#open = barrier.shut();
       },
@@ -159,18 +178,31 @@ export class Site {
     const { task, soundOf = (sources) => [...sources] } = this.#errand;
     return {
       epochsOf: (node) => this.#epochsOf(node),
+      readStorage: (node) => {
+        // Only the check of its address has shown that a machine's node does not run, and so that its log is final.
+        const isFinal = !parts.distance || this.#errand.at === parts.distance.machines[node];
+        return isFinal ? readStorage(node, this.#around) : UNREADABLE;
+      },
+      condemn: (node, reason) => {
+        // The storage of a machine has been retired.
+        if (supervisor.child(node).spec.machine !== undefined) return;
+        mkdirSync(folderOf(node), { recursive: true, mode: 0o700 });
+        writeVerdict(folderOf(node), reason);
+      },
       copy: async (node, sources, epoch) => {
         this.#drafted = folderOf(node);
         const identity = { cluster: parts.shape.cluster, node };
         const draft = { folder: draftOf(folderOf(node)), identity, epoch };
         this.#copy = new StoreCopy({ ...draft, task, examiners, supervisor });
-        const { source, ...copied } = await this.#copy.copy(sources);
+        const { source, ...copied } = await this.#copy.copy(sources.filter((one) => !this.#outdated.has(one)));
+        // Transactions may wait during `place`, which then only adds the contents of later writes.
+        await inheritContents(folderOf(node));
         this.copied = copied;
         return source;
       },
       renew: (epoch) => this.#copy?.renew(epoch) ?? false,
-      place: (node, became) => {
-        prepareDraft(folderOf(node));
+      place: async (node, became) => {
+        await prepareDraft(folderOf(node));
         this.kept = place(folderOf(node), became);
       },
       soundOf,

@@ -1,11 +1,14 @@
 /** Copies the store of a replica that serves for another node, and brings the copy up to date. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
+import { contentSizes, digestsIn } from "../../../../storage/contents/kept-contents.js";
 import type { Identity } from "../../../../storage/guard.js";
 import type { Copied, Copy } from "../../../../storage/maintenance/copy.js";
 import type { Task } from "../../../api/cluster/repair.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { tryOr } from "../../../support/thrown-values.js";
+import { storeBytes } from "../data-folder/room-for-copy.js";
 import type { Examiner, Examiners } from "../examiner/examiner.js";
 import { openServing } from "../status/serving-replicas.js";
 
@@ -22,6 +25,20 @@ export type StoreCopyOptions = {
 /** Later writes are copied in rounds until a round takes no longer than this. */
 const QUICK_MS = 200;
 const ROUNDS = 8;
+
+/** The bytes that new storage in `folder` takes: the largest store of the sources, and the contents that the old storage lacks. */
+export async function bytesToCopy(folder: string, sources: readonly NodeId[], supervisor: Supervisor): Promise<number> {
+  const folders = sources.map((source) => supervisor.child(source).spec.folder);
+  const known = await digestsIn(folder);
+  let bytes = Math.max(0, ...folders.map((source) => tryOr(0, () => storeBytes(source))));
+  for (const source of folders) {
+    for (const [digest, size] of await contentSizes(source, known)) {
+      known.add(digest);
+      bytes += size;
+    }
+  }
+  return bytes;
+}
 
 export class StoreCopy {
   readonly #options: StoreCopyOptions;

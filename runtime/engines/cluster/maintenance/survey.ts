@@ -1,6 +1,7 @@
 /** Asks the nodes of a running cluster what a change of members has to wait for. */
 
-import type { Sighting } from "../../../../actors/changes/steps.js";
+import { openAt } from "../../../../actors/changes/outliving.js";
+import type { Sighting, Standing } from "../../../../actors/changes/steps.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { ANSWER_MS } from "../../../nodes/control.js";
 import type { Host } from "../../../nodes/hosts/host.js";
@@ -27,6 +28,15 @@ async function needOf({ control }: Host, absent: NodeId): Promise<Sighting["need
   if (!(await control.call((node) => node.restsWithout(absent)))) return "vote";
   const { membership } = await control.call((node) => node.inspect(true));
   return membership?.serves && membership.up.includes(absent) ? "in-sync" : undefined;
+}
+
+export async function standingOf(child: Child): Promise<Standing> {
+  const { spec, state, epoch } = child;
+  const report = await callIfUp(child, (control) => control.inspect(true), ANSWER_MS);
+  const txns = report?.inDoubt.map(({ txn }) => txn) ?? [];
+  const found = txns.length === 0 ? [] : await callIfUp(child, (control) => control.evidenceOf(txns), ANSWER_MS);
+  if (!report || !found) return { node: spec.self, state: state === "gave-up" ? "lost" : "away", epoch, open: [] };
+  return { node: spec.self, state: "up", epoch, open: openAt(report.inDoubt, found), membership: report.membership };
 }
 
 export async function responds(child: Child): Promise<boolean> {

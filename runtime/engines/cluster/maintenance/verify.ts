@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type { Digest } from "../../../../actors/data/file.js";
 import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
+import { DIGEST } from "../../../../storage/contents/contents.js";
 import type { Examination } from "../../../../storage/maintenance/examination.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { writeVerdict } from "../../../../storage/verdict.js";
@@ -22,6 +23,7 @@ import {
   adviceForAway,
   adviceForCoordinator,
   adviceForFiles,
+  adviceForLast,
   adviceForOdd,
 } from "../status/advice.js";
 import { readRules } from "../validators/validators.js";
@@ -85,7 +87,13 @@ export async function verify(stores: readonly Store[], parts: VerifyParts): Prom
     const nodes = seen.map((one) => {
       const sources = complete.map(({ node }) => node).filter((node) => node !== one.node && !odd.has(node));
       const held = sources.filter((node) => parts.running?.includes(node) === false);
-      return verdictOf(one, { isOdd: odd.has(one.node), behind: behind.get(one.node), sources, held });
+      return verdictOf(one, {
+        isOdd: odd.has(one.node),
+        behind: behind.get(one.node),
+        sources,
+        held,
+        isAwaited: parts.upSet !== undefined && behind.size > 0,
+      });
     });
     const isWhole = nodes.every((node) => node.whole || (node.behind !== undefined && node.damages.length === 0));
     return { whole: isWhole, nodes, differences: differences.map(shownEntry) };
@@ -134,9 +142,15 @@ async function examineFiles(seen: readonly Seen[], { task, contentStatus }: Veri
 }
 
 /** Comparison with the other replicas: whether this one differs, is behind, or can be copied from one. */
-type Place = { isOdd: boolean; behind: string | undefined; sources: readonly NodeId[]; held: readonly NodeId[] };
+type Place = {
+  isOdd: boolean;
+  behind: string | undefined;
+  sources: readonly NodeId[];
+  held: readonly NodeId[];
+  isAwaited: boolean;
+};
 
-function verdictOf(one: Seen, { isOdd, behind, sources, held }: Place): NodeVerdict {
+function verdictOf(one: Seen, { isOdd, behind, sources, held, isAwaited }: Place): NodeVerdict {
   const hasSource = sources.length > 0;
   const { node, role, found, contents, failure, isAway } = one;
   const named = (found?.damages ?? []).map(({ code, message, key }) => {
@@ -149,6 +163,7 @@ function verdictOf(one: Seen, { isOdd, behind, sources, held }: Place): NodeVerd
     if (failure[0]?.code === "not-writable") return ADVICE_FOR_RIGHTS;
     if (role === "coordinator") return adviceForCoordinator(node);
     if (isAway && hasSource && (isOdd || inRows.length > 0)) return adviceForAway(node);
+    if (inRows.length > 0 && !hasSource && isAwaited) return adviceForLast(node);
     if (inRows.length > 0) return adviceFor(node, { complete: sources.length > held.length, held });
     return isOdd ? adviceForOdd(node, hasSource) : adviceForFiles(node);
   };
@@ -277,8 +292,6 @@ export function storeOf(spec: NodeSpec, replicas: readonly NodeId[]): Store {
 
 /** Asks the node about a content; undefined when it does not run. */
 export type FindContentStatus = (digest: Digest) => Promise<ContentStatus | undefined>;
-
-const DIGEST = /^[0-9a-f]{64}$/;
 
 /** The examiner has the store open, and closes it. `live` is that store, if its node may have run meanwhile. */
 export async function checkContents(

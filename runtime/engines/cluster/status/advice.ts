@@ -24,6 +24,11 @@ export function adviceFor(
   return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, ${salvage}`;
 }
 
+/** UP5. For a lost in-sync replica that the others wait for, because it may have failed last. */
+export function adviceForLast(node: NodeId): string {
+  return `run \`ayes repair ${node}\`, which checks that the other replicas have all its commits. If that is refused, put the latest files of ${node} back, or run \`ayes repair ${node} force\` to go on without the commits that only ${node} has`;
+}
+
 /**
  * For a replica whose rows are undamaged, but differ from those of others. `isKnown`: it is certain which are the
  * latest.
@@ -33,9 +38,9 @@ export function adviceForOdd(node: NodeId, isKnown: boolean): string {
   return `no node remembers which values were committed last. Inspect the keys with \`ayes get KEY --replica ${node}\`, then write them again`;
 }
 
-/** For a replica on another machine: only there can its store be removed. */
+/** For a replica on another machine: only there can its store be removed. The contents of its files stay, and may be the only copies. */
 export function adviceForAway(node: NodeId): string {
-  return `stop ${node}, delete its data folder and start it again. Then run \`ayes repair ${node}\` to copy a replica that has the latest committed values`;
+  return `stop ${node}, move nodes/${node}/lmdb out of its data folder and start it again. Then run \`ayes repair ${node}\` to copy a replica that has the latest committed values`;
 }
 
 /** For a replica that only lacks contents of files. */

@@ -12,7 +12,14 @@ import { compact } from "../../../support/defined-properties.js";
 import { isIrreplaceable } from "../data-folder/cluster-file.js";
 import { brokenLinkOf } from "../data-folder/own-disk.js";
 import { isDecision } from "../decisions/decision-log.js";
-import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator, adviceForOrphans, adviceForSalvage } from "./advice.js";
+import {
+  ADVICE_FOR_RIGHTS,
+  adviceFor,
+  adviceForCoordinator,
+  adviceForLast,
+  adviceForOrphans,
+  adviceForSalvage,
+} from "./advice.js";
 import { isServing, vouchText, waitText } from "./serving-replicas.js";
 
 /** All nodes with their reports. A node that is down or has not answered has none. */
@@ -92,7 +99,10 @@ function adviceForGivenUp(child: Child, restart: string, seen: Seen): string | u
   const mayReturn = (other: Child): boolean =>
     other.spec.machine !== undefined && !["gave-up", "held"].includes(other.state);
   if (!complete && seen.children.some(mayReturn)) return undefined;
-  const advice = adviceFor(spec.self, { complete, held: heldReplicas(seen), salvage: salvageOf(seen) });
+  const held = heldReplicas(seen);
+  const isAwaited = seen.reports.some((report) => report?.membership?.waitingFor.includes(spec.self));
+  if (!complete && isAwaited && held.length === 0) return adviceForLast(spec.self);
+  const advice = adviceFor(spec.self, { complete, held, salvage: salvageOf(seen) });
   // A repair writes to the same disk, so it is the first advice only if the data is at fault.
   if (!DAMAGES.has(code))
     return complete ? removalOr(`fix the cause and ${restart}, or ${advice}`, child, seen) : advice;

@@ -54,8 +54,9 @@ t.test("a new store gets all contents before repair resolves", async (t) => {
   const [first, second] = all as [Buffer, Buffer];
   for (const node of REPLICAS) rmSync(contentPath(data, node, first));
   flipByte(contentPath(data, "n1", second), 5);
+  for (const bytes of all.slice(1, 3)) rmSync(contentPath(data, "n2", bytes));
   const { kept = "", ...repaired } = await cluster.repair("n2", { force: true });
-  t.match(repaired, { contents: 3, lost: ["f0"] });
+  t.match(repaired, { contents: 2, lost: ["f0"] });
   t.match(kept, /n2\.damaged-/);
   t.ok(existsSync(join(kept, "contents")), "the old folder is kept as it was");
   for (const bytes of all.slice(1)) t.ok(isWhole(data, "n2", bytes));

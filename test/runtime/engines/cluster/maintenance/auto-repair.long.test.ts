@@ -12,7 +12,7 @@ import { runAyes } from "../../../../cli/ayes.js";
 import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { harm, harmSilently } from "../../../../storage/harm.js";
-import { type Test, t } from "../../../../tap.js";
+import { startsWith, type Test, t } from "../../../../tap.js";
 import { readExposition, sumOf } from "../exposed.js";
 import { copyOf, diverge, fileOf, flip } from "./damaged-cluster.js";
 
@@ -53,7 +53,8 @@ async function isLeft(t: Test, { cluster, log }: Watched, node: string, reason: 
   await until(`${node} is left as ${reason}`, () => entries().length > 0);
   const metrics = readExposition(await cluster.metrics());
   t.equal(sumOf(metrics, "ayes_node_auto_repair_blocked", `node="${node}"`, `reason="${reason}"`), 1);
-  t.match(entries(), [{ level: "error", event: "auto-repair-blocked" }]);
+  const entry = { level: "error", event: "auto-repair-blocked" };
+  t.match(entries(), reason === "failed" ? startsWith([entry]) : [entry], "only failures are logged each time");
   t.equal(sumOf(metrics, "ayes_node_auto_repairs_total"), 0);
 }
 

@@ -14,6 +14,7 @@ import { contains, type Test, t } from "../../../../tap.js";
 import { flip, journalOf, QUICK, task } from "./damaged-cluster.js";
 
 const LAST = "the-last-one";
+const refused = { code: "unavailable", message: /n1 is catching up: it is waiting for n2/ };
 
 /** Only n2 has all data. It is down, and n1, which is behind, is up. */
 async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluster }> {
@@ -34,11 +35,8 @@ async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluste
   return { data, cluster };
 }
 
-/** Nothing is copied from n1, whatever is asked for. */
+/** Nothing is copied from n1 by these calls. */
 async function refusesAll(t: Test, cluster: Cluster): Promise<void> {
-  const refused = { code: "unavailable", message: /n1 is catching up: it is waiting for n2/ };
-  await t.rejects(cluster.repair("n2"), refused);
-  await t.rejects(cluster.repair("n2", { force: true }), refused);
   await t.rejects(cluster.nodes.replace("n2"), refused);
   await t.rejects(cluster.nodes.remove("n2"), refused);
   await t.rejects(cluster.nodes.add(), refused);
@@ -60,6 +58,7 @@ t.test("the only complete replica is down: it is not overwritten, and nobody is 
     ],
   });
   await refusesAll(t, cluster);
+  for (const force of [false, true]) await t.rejects(cluster.repair("n2", { force }), refused);
   t.match(nodeOf(await cluster.status(), "n2"), { state: "held" }, "it stays as it was");
   await cluster.restart("n2");
   for (const replica of ["n1", "n2"]) t.match(await cluster.get("d", { replica }), { value: LAST });
@@ -94,12 +93,13 @@ t.test("the same when the journal of the only complete replica is damaged", asyn
   const { data, cluster } = await onlyOneComplete(t);
   flip(journalOf(data, "n2"), LAST);
   await t.rejects(cluster.restart("n2"), { code: "damaged-store" });
-  const advice = /^no other replica has all the data, so put the missing files back into the folder of n2/;
+  const advice = /^run `ayes repair n2`, which checks .* put the latest files of n2 back/;
   t.match(nodeOf(await cluster.status(), "n2"), { state: "gave-up", next: advice });
   const { whole, nodes } = await cluster.verify();
   t.equal(whole, false);
   t.match(nodes, [{ behind: "it is waiting for n2" }, { damages: [{ code: "damaged-store" }], next: advice }]);
   await refusesAll(t, cluster);
+  await t.rejects(cluster.repair("n2"), { code: "stale-store", message: /No storage was replaced/ });
   await cluster.close();
   t.match((await verifyFolder(data, task())).nodes, [{ behind: "it is waiting for n2" }, { next: advice }]);
 });

@@ -151,7 +151,7 @@ t.test("in-sync replicas wait for the lost one that has failed last", async (t) 
   rmSync(join(data, "nodes", "n1"), { recursive: true });
   await using cluster = await open({ data });
   await t.rejects(cluster.get("b", { deadlineMs: 500 }), { code: /unavailable|timeout/ }, "only n1 had the last write");
-  await t.rejects(cluster.repair("n1", { force: true }), { code: "unavailable" });
+  await t.rejects(cluster.repair("n1"), { code: "stale-store", message: /n1 may have failed last/ });
 });
 
 t.test("a hung replica is removed, although the other one has restarted and waits for it", async (t) => {

@@ -1,0 +1,94 @@
+/** Reads the log and the history of a node's storage as far as its damage allows, and compares them with those of the sources. */
+
+import { lackedCommit, type Readable, UNREADABLE } from "../../../../actors/changes/old-storage.js";
+import { lacking, lackText } from "../../../../actors/changes/outliving.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { StoreHistory, Wanted } from "../../../../storage/maintenance/history.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import { DAMAGES, type ErrorCode } from "../../../api/error-codes.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import { handled } from "../../../async/handled-promises.js";
+import { targetOf } from "../../../nodes/node-spec.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { examinerOf } from "../examiner/distant.js";
+import type { Examiners } from "../examiner/examiner.js";
+import type { Parts } from "../parts.js";
+
+type Readers = { parts: Parts; supervisor: Supervisor; examiners: Examiners };
+
+/** What was read, or the code of the error that has prevented it. */
+type Reading = StoreHistory | ErrorCode;
+
+const LOG: Wanted = { rows: false, changes: [] };
+const HISTORY: Wanted = { rows: false, changes: "places", skipsLog: true };
+
+/** The log and the history are bounded, so only a disk that hangs takes longer. */
+const READ_WITHIN_MS = 120_000;
+/** No second reading finds more after these errors. */
+const ABSENT: readonly ErrorCode[] = ["unavailable", "no-store", "foreign-store"];
+
+/** A damaged page ends the snapshot or its process, so the tables of damaged storage are read one by one. */
+export async function readStorage(node: NodeId, readers: Readers): Promise<Readable> {
+  const target = targetOf(readers.supervisor.child(node).spec);
+  const both = await read(target, { rows: false, changes: "places" }, readers);
+  if (typeof both === "string" && ABSENT.includes(both)) return UNREADABLE;
+  if (typeof both !== "string" && both.damages.length === 0)
+    return { ...readableOf(both, both), hasWholeLog: true, hasWholeHistory: true };
+  const anyhow = { ...target, sinceEpoch: 0, mayBeStale: true, mayLackFrames: true };
+  const [current, history] = await Promise.all([read(target, LOG, readers), read(anyhow, HISTORY, readers)]);
+  if (typeof current === "string") return readableOf(await read(anyhow, LOG, readers), history);
+  return { ...readableOf(current, history), hasWholeLog: current.damages.length === 0 };
+}
+
+function readableOf(...readings: [log: Reading, history: Reading]): Readable {
+  const [log, history] = readings.map((reading) => (typeof reading === "string" ? undefined : reading));
+  const { left, reach } = (log ?? history)?.progress ?? UNREADABLE;
+  return { ...UNREADABLE, records: log?.records ?? [], changes: history?.changes ?? [], left, reach };
+}
+
+/** Rejects if a failure says nothing about the storage, such as a shortage of memory, or a lost connection to a running node. */
+async function read(target: Target, wanted: Wanted, { parts, supervisor, examiners }: Readers): Promise<Reading> {
+  const { node } = target.identity;
+  const examiner = examinerOf(node, parts, examiners);
+  try {
+    const reading = examiner.ready.then(() => examiner.open(target)).then(() => examiner.past(wanted));
+    const found = await within(READ_WITHIN_MS, handled(reading));
+    if (found !== TIMED_OUT) return found;
+    throw new AyesError(
+      "timeout",
+      `the storage of ${node} was not read within ${READ_WITHIN_MS} ms. Nothing was changed`,
+      { node, next: "check its disk" },
+    );
+  } catch (error) {
+    const { code } = asAyesError(error);
+    const isOfStorage = supervisor.host(node) ? DAMAGES.has(code) : !["overloaded", "closed", "timeout"].includes(code);
+    if (isOfStorage) return code;
+    throw error;
+  } finally {
+    examiner.close();
+  }
+}
+
+/**
+ * MEM12. Returns the running replicas that lack a commit of this one, each with the reason. Throws a `Refusal` if all of them do.
+ * A running replica is read before its sources, because it may commit meanwhile.
+ */
+export async function outdatedSources(
+  node: NodeId,
+  sources: readonly NodeId[],
+  readers: Readers,
+): Promise<Map<NodeId, string>> {
+  const outdated = new Map<NodeId, string>();
+  const reading = readStorage(node, readers);
+  if (readers.supervisor.host(node)) await reading;
+  const [old, ...found] = await Promise.all([reading, ...sources.map((source) => readStorage(source, readers))]);
+  // The copy of a damaged source fails with its own reason.
+  const sound = sources.filter((_, index) => found[index]?.hasWholeHistory);
+  for (const source of sound) {
+    const commit = lackedCommit(old, found[sources.indexOf(source)] ?? UNREADABLE);
+    if (commit) outdated.set(source, lackText(source, commit.txn, node));
+  }
+  if (outdated.size > 0 && outdated.size === sound.length) throw lacking(node, [...outdated.values()].join("; "));
+  return outdated;
+}
