@@ -18,7 +18,7 @@ export type Task = {
 export type RepairOptions = {
   /**
    * Rebuilds the replica even if it is up and has no detectable damage. Default: false. Use it when replicas differ and
-   * you know which one is wrong.
+   * you know which one is wrong. It also gives up the commits and outcomes that only this replica's old storage has.
    */
   force?: boolean;
 };
