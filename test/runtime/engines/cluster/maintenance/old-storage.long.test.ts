@@ -96,10 +96,9 @@ for (const [name, harm] of Object.entries(HARMS)) {
     const data = await withOutdatedSource(t);
     harm(data);
     const { cluster, log } = await reopened(t, data, { autoRepair: true });
-    await until("the automatic repair has ended", () =>
-      log.some(({ event }) => /^auto-repair(ed|-blocked)$/.test(event)),
-    );
-    t.match(log.at(-1), { event: "auto-repair-blocked", reason: "outdated-source", says: LACK.message });
+    const end = () => log.find(({ event }) => /^auto-repair(ed|-blocked)$/.test(event));
+    await until("the automatic repair has ended", () => end() !== undefined);
+    t.match(end(), { event: "auto-repair-blocked", reason: "outdated-source", says: LACK.message });
     await t.rejects(cluster.repair("n1"), LACK);
     await t.rejects(cluster.nodes.replace("n1"), LACK);
     t.match(await cluster.put("a", 1), { outcome: "aborted", why: { code: "unavailable" } }, "a write does not wait");
