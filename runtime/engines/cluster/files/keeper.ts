@@ -17,7 +17,7 @@ export type Staging = Pick<StagedFile, "write" | "seal" | "drop">;
 /** An open content. */
 export type Reading = Pick<ContentReader, "size" | "read" | "close">;
 /** Free bytes for staging. Replicas that name the same disk share them. `free` includes the reserve for uploads. */
-export type Room = { disk: string; bytes: number; free?: number };
+export type Room = { disk: string; bytes: number; free: number };
 export type Place = "kept" | "staged";
 
 /** A replica on another machine rejects with `unavailable` when that is away. */

@@ -116,7 +116,7 @@ export class Mender {
   async #stage(keeper: Keeper, source: VerifiedContent, task: Task): Promise<void> {
     const { digest, size } = source.content;
     if (!(await source.open())) throw new AyesError("corrupt-data");
-    const { free = Number.POSITIVE_INFINITY } = await keeper.room();
+    const { free } = await keeper.room();
     const room = Math.max(0, free - reserveBeside(size));
     if (room < size) throw new AyesError("disk-full", `the file needs ${size} bytes, but only ${room} are available`);
     const file = await keeper.stage(newId());
