@@ -27,6 +27,7 @@ import {
   checkOrder,
   childOf,
   demand,
+  isPageDamage,
   LEAF,
   MAIN_AT,
   NO_ROOT,
@@ -196,6 +197,31 @@ export class TablePages {
       yield { cell, value: this.#valueOf(cell) };
   }
 
+  /** Yields every row that can be reached, and reports each page that it has to skip. The caller checks the checksums. */
+  *readableCells(onDamage: (error: Error) => void): Iterable<{ cell: Cell; value: Buffer }> {
+    const attempt = <Result>(read: () => Result): Result | undefined => {
+      try {
+        return read();
+      } catch (error) {
+        if (!isPageDamage(error)) throw error;
+        return void onDamage(error);
+      }
+    };
+    const waiting = [() => this.#top()];
+    for (let load = waiting.pop(); load; load = waiting.pop()) {
+      const page = attempt(() => checked(load()));
+      const cells = page ? cellsOf(page.bytes, page.isLeaf) : [];
+      if (page && !page.isLeaf)
+        waiting.push(
+          ...cells.map((cell, index) => () => this.#load(childOf(cell), page.height - 1, page, index)).reverse(),
+        );
+      for (const cell of page?.isLeaf ? cells : []) {
+        const value = attempt(() => this.#valueOf(cell));
+        if (value) yield { cell, value };
+      }
+    }
+  }
+
   /** The number of rows before this key. */
   countBefore(key: Key): number {
     const probe = probeFor(key);
@@ -279,12 +305,9 @@ export class TablePages {
 
   /** Checks each page on the way. */
   #leafOf(probe: Probe): Page | undefined {
-    for (let page = this.#top(); page; page = this.#child(page, childFor(page.bytes, probe))) {
-      if (!page.sound) checkOrder(cellsOf(page.bytes, page.isLeaf), byBytes, page);
-      page.sound ??= [];
-      if (page.isLeaf) return page;
-    }
-    return undefined;
+    let page = checked(this.#top());
+    while (page && !page.isLeaf) page = checked(this.#child(page, childFor(page.bytes, probe)));
+    return page;
   }
 
   #top(): Page | undefined {
@@ -338,6 +361,13 @@ export class TablePages {
     checkApart(cell, bytes, this.#meta);
     return bytes.subarray(HEAD_BYTES);
   }
+}
+
+function checked(page: Page | undefined): Page | undefined {
+  if (!page || page.sound) return page;
+  checkOrder(cellsOf(page.bytes, page.isLeaf), byBytes, page);
+  page.sound = [];
+  return page;
 }
 
 export function keyOf({ page, key, data }: Cell): Buffer {

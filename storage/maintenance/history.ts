@@ -13,7 +13,6 @@ export type Wanted = {
   changes: "whole" | "places" | readonly Position[];
   /** Only records and changes of this transaction. */
   about?: TxnId | undefined;
-  skipsLog?: boolean;
 };
 
 export type StoreHistory = {
@@ -39,7 +38,7 @@ export function* historyOf(snapshot: Snapshot, wanted: Wanted): Generator<number
   let seen = 0;
   // Ids stand in rows as plain text, so most rows need not be unpacked.
   const id = wanted.about === undefined ? undefined : Buffer.from(wanted.about);
-  for (const { records } of rowsOfLog(snapshot, wanted, found, id)) {
+  for (const { records } of snapshot.log(found, id)) {
     past.records.push(...records.filter((record) => isMeant(record, wanted)));
     seen += 1;
     if (seen % STRIDE === 0) yield seen;
@@ -57,10 +56,6 @@ export function* historyOf(snapshot: Snapshot, wanted: Wanted): Generator<number
     if (seen % STRIDE === 0) yield seen;
   }
   return past;
-}
-
-function rowsOfLog(snapshot: Snapshot, { skipsLog }: Wanted, found: Found, id?: Buffer): ReturnType<Snapshot["log"]> {
-  return skipsLog ? [] : snapshot.log(found, id);
 }
 
 function* rowsOfChanges(snapshot: Snapshot, { changes }: Wanted, found: Found): ReturnType<Snapshot["changes"]> {

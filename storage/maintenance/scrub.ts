@@ -2,7 +2,7 @@
 
 import { isSealed } from "../codec.js";
 import { keyOf, type TablePages } from "../lmdb/table-pages.js";
-import { isPageDamage, numberOf } from "../lmdb/tree.js";
+import { numberOf } from "../lmdb/tree.js";
 
 /** A damage in one sentence. That goes to logs, so the key is apart from it. */
 export type Damage = { code: "corrupt-data" | "corrupt-log"; message: string; key?: string };
@@ -13,7 +13,7 @@ type TableName = keyof Keys;
 
 const NAMES = { data: "the data", log: "the log", changes: "the change history" } as const;
 
-/** Reads all sound rows of a table, in the order of their keys. `found` is called for each damage. A damaged page ends the rows. */
+/** Reads all sound rows of a table, in the order of their keys. `found` is called for each damage. */
 export function* soundRows<Name extends TableName>(
   table: TablePages,
   name: Name,
@@ -27,20 +27,20 @@ export function* soundRows<Name extends TableName>(
     });
   let seen = 0;
   let last: Keys[Name] | undefined;
-  try {
-    for (const { cell, value } of table.cellsFrom(Buffer.alloc(0))) {
-      seen += 1;
-      const key = (name === "data" ? keyOf(cell) : numberOf(cell)) as Keys[Name];
-      if (isSealed(typeof key === "number" ? String(key) : key, value)) yield { key, value };
-      else say(`${subject(name, key)} is damaged`, key);
-      last = key;
-    }
-  } catch (error) {
-    if (!isPageDamage(error)) throw error;
+  let isComplete = true;
+  const skip = ({ message }: Error): void => {
+    isComplete = false;
     const place = last === undefined ? "from the start" : `after ${subject(name, last)}`;
-    return say(`${NAMES[name]} cannot be read ${place}: ${error.message}`, last);
+    say(`${NAMES[name]} cannot be read ${place}: ${message}`, last);
+  };
+  for (const { cell, value } of table.readableCells(skip)) {
+    seen += 1;
+    const key = (name === "data" ? keyOf(cell) : numberOf(cell)) as Keys[Name];
+    if (isSealed(typeof key === "number" ? String(key) : key, value)) yield { key, value };
+    else say(`${subject(name, key)} is damaged`, key);
+    last = key;
   }
-  if (seen !== table.size) say(`${NAMES[name]} should have ${table.size} rows, but has ${seen}`);
+  if (isComplete && seen !== table.size) say(`${NAMES[name]} should have ${table.size} rows, but has ${seen}`);
 }
 
 function subject(name: TableName, key: Buffer | number): string {

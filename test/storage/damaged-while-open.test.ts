@@ -3,6 +3,7 @@
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { Snapshot } from "../../storage/maintenance/snapshot.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, prepared, put } from "../contract/records.js";
 import { t } from "../tap.js";
@@ -60,3 +61,21 @@ for (const [name, { text, use }] of Object.entries(USES)) {
     t.throws(() => opened(folder), { code: /^(damaged-store|corrupt-)/ });
   });
 }
+
+t.test("a snapshot skips a damaged page, and reads the rows behind it", async (t) => {
+  const folder = temporaryFolder(t);
+  const storage = opened(folder);
+  const writes = Array.from({ length: 400 }, (_, n) => put(`key-${1000 + n}`, "1"));
+  storage.commit({ records: [], writes });
+  storage.close();
+  damageLeavesWith(folder, "key-1200");
+  const snapshot = new Snapshot({ folder, identity: { cluster: "abc", node: "n1" }, sinceEpoch: 0 });
+  const damages: string[] = [];
+  const keys = Array.from(
+    snapshot.data(({ message }) => damages.push(message)),
+    ({ key }) => String(key),
+  );
+  snapshot.close();
+  t.match(damages, [/^the data cannot be read after the value of a key/]);
+  t.same([keys[0], keys.includes("key-1200"), keys.at(-1)], ["key-1000", false, "key-1399"]);
+});

@@ -21,30 +21,32 @@ type Readers = { parts: Parts; supervisor: Supervisor; examiners: Examiners };
 type Reading = StoreHistory | ErrorCode;
 
 const LOG: Wanted = { rows: false, changes: [] };
-const HISTORY: Wanted = { rows: false, changes: "places", skipsLog: true };
+const LOG_AND_HISTORY: Wanted = { rows: false, changes: "places" };
 
 /** The log and the history are bounded, so only a disk that hangs takes longer. */
 const READ_WITHIN_MS = 120_000;
 /** No second reading finds more after these errors. */
 const ABSENT: readonly ErrorCode[] = ["unavailable", "no-store", "foreign-store"];
 
-/** A damaged page ends the snapshot or its process, so the tables of damaged storage are read one by one. */
 export async function readStorage(node: NodeId, readers: Readers): Promise<Readable> {
   const target = targetOf(readers.supervisor.child(node).spec);
-  const both = await read(target, { rows: false, changes: "places" }, readers);
-  if (typeof both === "string" && ABSENT.includes(both)) return UNREADABLE;
-  if (typeof both !== "string" && both.damages.length === 0)
-    return { ...readableOf(both, both), hasWholeLog: true, hasWholeHistory: true };
-  const anyhow = { ...target, sinceEpoch: 0, mayBeStale: true, mayLackFrames: true };
-  const [current, history] = await Promise.all([read(target, LOG, readers), read(anyhow, HISTORY, readers)]);
-  if (typeof current === "string") return readableOf(await read(anyhow, LOG, readers), history);
-  return { ...readableOf(current, history), hasWholeLog: current.damages.length === 0 };
+  const current = await read(target, LOG_AND_HISTORY, readers);
+  if (typeof current === "string") {
+    const anyhow = { ...target, sinceEpoch: 0, mayBeStale: true, mayLackFrames: true };
+    return ABSENT.includes(current) ? UNREADABLE : readableOf(await read(anyhow, LOG_AND_HISTORY, readers));
+  }
+  if (isWhole(current)) return { ...readableOf(current), hasWholeLog: true, hasWholeHistory: true };
+  return { ...readableOf(current), hasWholeLog: isWhole(await read(target, LOG, readers)) };
 }
 
-function readableOf(...readings: [log: Reading, history: Reading]): Readable {
-  const [log, history] = readings.map((reading) => (typeof reading === "string" ? undefined : reading));
-  const { left, reach } = (log ?? history)?.progress ?? UNREADABLE;
-  return { ...UNREADABLE, records: log?.records ?? [], changes: history?.changes ?? [], left, reach };
+function isWhole(reading: Reading): boolean {
+  return typeof reading !== "string" && reading.damages.length === 0;
+}
+
+function readableOf(reading: Reading): Readable {
+  if (typeof reading === "string") return UNREADABLE;
+  const { records, changes, progress } = reading;
+  return { ...UNREADABLE, records, changes, left: progress.left, reach: progress.reach };
 }
 
 /** Rejects if a failure says nothing about the storage, such as a shortage of memory, or a lost connection to a running node. */
