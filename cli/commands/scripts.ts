@@ -1,7 +1,6 @@
 /** Runs statements of a command line, of files or of a pipe, all in one session. */
 
 import { createReadStream } from "node:fs";
-import { inUtf8 } from "../../runtime/encoding/text/decoding.js";
 import { Connection, type Link } from "../statements/link.js";
 import { shellPrinter } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";
@@ -46,7 +45,7 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
 
 async function* linesOf(texts: readonly string[]): AsyncIterable<string | Uint8Array> {
   for (const text of texts) {
-    if (text === "-") yield* inUtf8(process.stdin);
+    if (text === "-") yield* process.stdin;
     else yield `${text}\n`;
   }
 }

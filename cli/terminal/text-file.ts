@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { decode } from "../../runtime/encoding/text/decoding.js";
-import { causeIn, Unreadable } from "../../runtime/encoding/text/unreadable.js";
+import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
 import { readOptionFile } from "./input.js";
 import { orProblem, Problem } from "./problem.js";
 import { reason } from "./values.js";
@@ -18,10 +18,7 @@ export function readTextFile(what: string, path: string): string {
 /** Decodes the bytes of a file. */
 export function textOf(bytes: Uint8Array, path: string): string {
   try {
-    const text = decode(bytes);
-    const cause = causeIn(text.slice(0, 1024), "the file");
-    if (cause === undefined) return text;
-    throw new Unreadable(cause);
+    return decode(bytes);
   } catch (error) {
     if (!(error instanceof Unreadable)) throw error;
     throw new Problem(`${path}:${error.where.line}: ${error.message}`);

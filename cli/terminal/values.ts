@@ -3,7 +3,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Value } from "../../runtime/api/operations.js";
-import { decode, isUtf16 } from "../../runtime/encoding/text/decoding.js";
+import { decode } from "../../runtime/encoding/text/decoding.js";
 import { beginsAsJson, NotJson, parseJson } from "../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
 import { claimInput } from "./input.js";
@@ -45,7 +45,9 @@ export function meaning(bytes: Uint8Array, file = "-"): Value {
   try {
     text = decode(bytes);
   } catch (error) {
-    if (beginsAsJson(Buffer.from(bytes).toString("latin1", 0, 1000))) throw problemIn(file, error);
+    // JSON in another encoding is refused, because nobody means to store it as bytes.
+    const start = Buffer.from(bytes).toString("latin1", 0, 1000);
+    if (beginsAsJson(start.replace(/^\P{ASCII}{2,3}/u, ""))) throw problemIn(file, error);
     return copyOf(bytes);
   }
   try {
@@ -54,7 +56,7 @@ export function meaning(bytes: Uint8Array, file = "-"): Value {
     if (!(error instanceof NotJson)) throw problemIn(file, error);
     if (beginsAsJson(text))
       throw problemIn(file, error, ". To store the file as text, run `jq -Rs . FILE | ayes put KEY @-`");
-    return isUtf16(bytes) ? copyOf(bytes) : Buffer.from(bytes).toString();
+    return Buffer.from(bytes).toString();
   }
 }
 

@@ -46,10 +46,10 @@ async function imported(content: string | Buffer, ...words: string[]): Promise<E
   return { ...ended, keys: (await target.scan({ prefix: "a/", limit: 1 })).entries.length };
 }
 
-/** `>` of PowerShell 5.1 saves UTF-16. */
+/** `>` of PowerShell 7 saves UTF-8. */
 function redirected(text: string, codePage: string): Buffer {
   const { stdout } = spawnSync("iconv", ["-c", "-f", codePage, "-t", "UTF-8"], { input: text, encoding: "utf8" });
-  return Buffer.from(`\ufeff${stdout.replaceAll("\n", "\r\n")}`, "utf16le");
+  return Buffer.from(stdout.replaceAll("\n", "\r\n"));
 }
 
 /** The pipe of PowerShell 5.1 writes ASCII. */
@@ -62,6 +62,8 @@ t.test("an export with garbled text is refused, and nothing is written", withIco
     t.match(await imported(redirected(text, codePage)), GARBLED, codePage);
   }
   t.match(await imported(piped(textExport)), GARBLED, "question marks");
+  const saved = Buffer.from(`\ufeff${plainExport}`, "utf16le");
+  t.match(await imported(saved), { code: 2, keys: 0, err: /not UTF-8/ }, "`>` of PowerShell 5.1 saves UTF-16");
   const dropped = await imported(textExport.replace(/\P{ASCII}/gu, ""));
   t.match(dropped, GARBLED, "dropped letters");
   t.match(dropped.err, /on purpose, remove "sample"/);

@@ -1,6 +1,6 @@
 /** The objects of an import as they arrive: one a line, each over several lines, or all in one array. */
 
-import { decode, inUtf8, type Line, lines } from "../../../runtime/encoding/text/decoding.js";
+import { buffersOf, decode, type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 
 /** An object, and the line in which it ends. `begun`: the line in which it begins, if it need not be the same. */
@@ -14,7 +14,7 @@ export const LINE_MOST = 8 * 1024 * 1024;
 
 /** Holds one object at a time in memory. */
 export async function* objectsIn(source: AsyncIterable<Uint8Array | string>): AsyncGenerator<FoundObject> {
-  const pieces = inUtf8(source);
+  const pieces = buffersOf(source);
   try {
     const head = await headOf(pieces);
     const form = formOf(head);
@@ -32,12 +32,13 @@ export async function* objectsIn(source: AsyncIterable<Uint8Array | string>): As
 /** Reads until the form is known: up to the first line end behind some text, to a bracket that opens an array, or too far. */
 export async function headOf(pieces: AsyncGenerator<Buffer>): Promise<Buffer> {
   const begun: Buffer[] = [];
+  const decoder = new TextDecoder();
   let isBlank = true;
   let size = 0;
   for (let next = await pieces.next(); !next.done; next = await pieces.next()) {
     begun.push(next.value);
-    const text = next.value.toString("latin1");
-    size += text.length;
+    const text = decoder.decode(next.value, { stream: true });
+    size += next.value.length;
     if (size > LINE_MOST) break;
     if (isBlank ? /^\s*(\[|\S.*[\r\n])/.test(text) : /[\r\n]/.test(text)) break;
     isBlank &&= text.trim() === "";

@@ -1,6 +1,6 @@
 /** Makes lines with a key and a value, as an export has them, of the rows of a table or of records in JSON. */
 
-import { inUtf8 } from "../../../runtime/encoding/text/decoding.js";
+import { buffersOf } from "../../../runtime/encoding/text/decoding.js";
 import { parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { requireObject } from "../../../runtime/validation/transactions.js";
@@ -45,13 +45,11 @@ async function* rowsIn(
   names: readonly string[],
   types: string | undefined,
 ): AsyncGenerator<FoundRecord> {
-  const pieces = inUtf8(source);
-  const head = await headOf(pieces).catch((error: unknown) => {
-    throw error instanceof Unreadable ? new Problem(`line ${error.where.line}: ${error.message}`) : error;
-  });
+  const pieces = buffersOf(source);
+  const head = await headOf(pieces);
   const all = joined(head, pieces);
   // A comment is refused where JSON is read, which says so.
-  const isJson = /^\s*(?:[[{]|\/[/*])/.test(head.toString("latin1"));
+  const isJson = /^\s*(?:[[{]|\/[/*])/.test(head.toString());
   if (!isJson) return yield* recordsOfTable(all, names, typesIn(types ?? ""));
   if (types !== undefined) throw new Problem("--types applies only to CSV, but the input is JSON");
   yield* recordsOfJson(all);

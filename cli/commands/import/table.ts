@@ -2,7 +2,7 @@
 
 import { type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
-import { causeIn, Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
@@ -65,7 +65,9 @@ async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[],
       unreadable.push(row);
       break;
     }
-    requireReadable(row, above.length === 0);
+    if (row.flaw !== undefined) throw new Problem(`line ${row.number}: ${row.flaw}`);
+    if (row.text.startsWith("```"))
+      throw new Problem(`line ${row.number}: the table is in a Markdown code fence. Remove the lines with \`\`\``);
     const match = matchOf(row, names);
     if (match === "header") return { header: headerAt(row, above, names, types), below: [] };
     if (match === "header-or-title") maybeTitle ??= row;
@@ -75,11 +77,6 @@ async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[],
   const index = above.indexOf(maybeTitle);
   const header = headerAt(maybeTitle, above.slice(0, index), names, types);
   return { header, below: [...above.slice(index + 1), ...unreadable] };
-}
-
-function requireReadable(row: RowText, isFirst: boolean): asserts row is WholeRow {
-  const flaw = row.flaw ?? (isFirst ? causeIn(row.text.slice(0, 1024), "the input") : undefined);
-  if (flaw !== undefined) throw new Problem(`line ${row.number}: ${flaw}`);
 }
 
 /** A single field that matches only in another case may be a title, such as "Product" above the header "product,price". */

@@ -1,7 +1,6 @@
 /** Cuts a script into pieces that are parsed and run at once: a line, or several where a quote or bracket is open. */
 
 import { lines } from "../../../runtime/encoding/text/decoding.js";
-import { causeIn } from "../../../runtime/encoding/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Statement } from "../statement.js";
 import { parse } from "./parse.js";
@@ -51,7 +50,6 @@ function understood(
     return { statements: parse(text) };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    const cause = causeIn(text.slice(0, 8), "the input");
-    return { problem: cause === undefined ? error : new Problem(cause) };
+    return { problem: error };
   }
 }

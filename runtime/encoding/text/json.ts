@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { shortened, unicodeEscape } from "../../support/text.js";
-import { causeIn, placeIn, Unreadable } from "./unreadable.js";
+import { placeIn, Unreadable } from "./unreadable.js";
 
 /** A text that is not JSON at all. */
 export class NotJson extends Unreadable {}
@@ -37,9 +37,8 @@ const ARRAY = /^(?:\[\s*)+(?:["'“{]|\/[/*]|\]\s*(?:,|$)|(?:-?\d[\d.eE+-]*|true
 /** Matches Markdown that is one block of code. */
 const FENCED = /^\s*```\w*\s([^`]*)```\s*$/;
 
-/** Whether a text begins like an object or array of JSON. `[section]`, `[link](...)` and `{{name}}` do not. */
+/** Whether a text begins like an object or array of JSON, apart from NULs. `[section]`, `[link](...)` and `{{name}}` do not. */
 export function beginsAsJson(text: string): boolean {
-  // UTF-16 without a mark reads as if a NUL stood beside each letter.
   const body = text.replace(FENCED, "$1").replace(COMMENTS, "").slice(0, 1000).replaceAll("\0", "");
   return OBJECT.test(body) || ARRAY.test(body);
 }
@@ -135,8 +134,6 @@ function mistakeIn(text: string, name: string, { message }: Error): NotJson {
   const first = text.length > SEARCHED_MOST ? undefined : firstMistake(text);
   if (!first) return new NotJson(`${name} is not valid JSON: ${shortened(message)}`);
   const { kind, offset, length } = first;
-  const cause = offset < 2 ? causeIn(text.slice(0, 1024), name) : undefined;
-  if (cause !== undefined) return new NotJson(cause);
   const says = MISTAKES[kind] ?? wordsFor(text, offset, text.slice(offset, offset + length));
   return new NotJson(`${name} is not valid JSON: ${says}`, placeIn(text, offset));
 }

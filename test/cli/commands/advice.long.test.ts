@@ -157,12 +157,12 @@ await t.test("a read exits with 3 in an outage, and an aborted write with 1", as
   t.match(await ayes("put", "seat", "1", "--url", database), { code: 1 });
 });
 
-await t.test("a compressed backup is named as such", async (t) => {
+await t.test("the advice for a compressed backup works", async (t) => {
   await ayes("backup", "monday.ayes");
   writeFileSync(`${folder}/monday.gz`, gzipSync(readFileSync(`${folder}/monday.ayes`)));
   for (const words of ["restore monday.gz restored", "restore monday.gz --check", "export monday.gz"]) {
     const { code, err } = await ayes(...words.split(" "));
-    t.match({ code, err }, { code: 3, err: /compressed with gzip.*gunzip -c FILE/ }, words);
+    t.match({ code, err }, { code: 3, err: /not an Ayes backup.*decompress it first/s }, words);
     t.notMatch(err, /another backup/);
   }
   writeFileSync(`${folder}/plain`, gunzipSync(readFileSync(`${folder}/monday.gz`)));

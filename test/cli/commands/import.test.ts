@@ -31,7 +31,6 @@ t.test("objects in an array, over several lines, and in other encodings", async 
     "pretty-printed objects": [ANN, BOB].map((line) => JSON.stringify(JSON.parse(line), undefined, 2)).join("\n"),
     "old Mac": `${ANN}\r${BOB}\r`,
     Windows: `\ufeff${ANN}\r\n${BOB}\r\n`,
-    "UTF-16": Buffer.from(`\ufeff${ANN}\r\n${BOB}`, "utf16le"),
     "joined files": `${ANN}\n\ufeff${BOB}\n`,
   };
   for (const [name, text] of Object.entries(forms)) {
@@ -68,6 +67,9 @@ t.test("two keys never become one", async (t) => {
   await t.rejects(importing(big), { message: /^line 2: 9007199254740993 cannot be represented exactly/ });
   const latin = Buffer.from('{"key":"cust/M\xfcller","value":1}\n{"key":"cust/M\xf6ller","value":2}\n', "latin1");
   await t.rejects(importing(latin), { message: /^line 1: the input is not UTF-8/ });
+  await t.rejects(importing(Buffer.from(`\ufeff${latin}`, "utf16le")), {
+    message: /^line 1: the input is not UTF-8.*UTF-16/,
+  });
   t.same((await cluster.scan({ prefix: "cust/" })).entries, []);
   t.same((await cluster.scan({ prefix: ["acct"] })).entries, []);
 });
@@ -84,8 +86,8 @@ const REFUSED: [string, RegExp][] = [
   [`${ANN},\n${BOB},\n`, /^line 1: the object is followed by a comma\. Remove the commas: sed/],
   ["sku,amount\n1,2\n", /^line 1: the input looks like CSV\. .*--key 'stock\/\{sku\}'/],
   ["sku;amount\n1;2\n", /^line 1: the input looks like CSV/],
-  [`\`\`\`json\n${ANN}\n\`\`\``, /^line 1: it begins with a Markdown code fence/],
-  [Buffer.from(ANN, "utf16le").toString(), /^line 1: it is UTF-16 without a byte-order mark/],
+  [`\`\`\`json\n${ANN}\n\`\`\``, /^line 1: it is not valid JSON: unexpected "```json"/],
+  [Buffer.from(ANN, "utf16le").toString(), /^line 1: it is not valid JSON: unexpected "\\u0000/],
   ['{"key":"a","value":"x}\n', /^line 1: it is not valid JSON: a string has no closing quote/],
   ['{"key":"a",\n"value":{\n', /^line 1: the object that starts here is never closed/],
   [`[${ANN}\n${BOB}]`, /^line 2: a comma is missing between two objects/],

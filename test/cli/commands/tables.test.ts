@@ -75,7 +75,7 @@ t.test("a table becomes values of text, whatever separates its fields", async (t
   const forms: Record<string, string | Uint8Array> = {
     comma: table(","),
     semicolon: `\ufeff${table(";")}`,
-    "tab in UTF-16": Buffer.from(`\ufeff${table("\t")}`, "utf16le"),
+    tab: table("\t"),
     "a title, and empty rows": `Stock;;;\r\n;;;\r\n${table(";")};;;\r\n\r\n`,
     "the separator in the first line": `sep=;\r\n${table(";")}`,
     "a column without a name and fields": table(",").replaceAll(/(?<=added|2024|-5,)\r\n/g, ",\r\n"),
@@ -159,7 +159,8 @@ const REFUSED: [string | Uint8Array, RegExp][] = [
   ["ids,name\n1,a\n", /^line 1: --key names the column "id", but the columns are ids, name\. Did you mean ids\?/],
   ["a,b\n1,2\nid,name\n1,a\n", /^line 1: this row has data but comes before the header on line 3\. Remove the row/],
   ["\nid,name,name\n", /^line 2: two columns are named "name"\. Rename one/],
-  ["```\nid,name\n1,a\n```\n", /^line 1: the input begins with a Markdown code fence/],
+  ["```\nid,name\n1,a\n```\n", /^line 1: the table is in a Markdown code fence/],
+  [Buffer.from("\ufeffid,name\n1,a\n", "utf16le"), /^line 1: the input is not UTF-8/],
   ["id,,name\n", /^line 1: column 2 has no name/],
   ['id,name\n1,"a\nb"\n2,b,c\n', /^line 4: the row has 3 fields, but the header has 2\. Put quotes/],
   ["id,name\n1\n", /^line 2: the row has 1 fields, but the header has 2\. Add/],

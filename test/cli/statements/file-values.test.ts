@@ -11,7 +11,6 @@ t.test("a file is JSON, else text, else bytes", async (t) => {
   const latin = Buffer.from("Gr\xfcn", "latin1");
   const files: [string | Buffer, Value][] = [
     ['\ufeff{"a":1}\r\n', { a: 1 }],
-    [utf16('{"a":"ü"}'), { a: "ü" }],
     ["5\n", 5],
     ["007\n", "007\n"],
     ["one\r\ntwo\r\n", "one\r\ntwo\r\n"],
@@ -36,10 +35,10 @@ t.test("what would be stored as something else is refused with its place", async
       /line 1, column 8: it is not valid JSON: a trailing comma before } is not allowed.*To store the file as text, run `jq/,
     ],
     ['// one\n{"a":1}', /comments are not allowed/],
-    ['```json\n{"a":1}\n```', /line 1: it begins with a Markdown code fence/],
+    ['```json\n{"a":1}\n```', /line 1, column 1: it is not valid JSON: unexpected "```json"/],
     [Buffer.from('{"a":"Gr\xfcn"}', "latin1"), /line 1: the input is not UTF-8/],
-    [utf16('{"a":1,}'), /a trailing comma before } is not allowed/],
-    [Buffer.from('{"a":1}', "utf16le"), /UTF-16 without a byte-order mark/],
+    [utf16('{"a":1}'), /line 1: the input is not UTF-8/],
+    [Buffer.from('{"a":1}', "utf16le"), /it is not valid JSON: unexpected "\\u0000/],
   ];
   for (const [content, message] of files) {
     t.throws(() => meaning(Buffer.from(content), "f"), { name: "Problem", message }, JSON.stringify(content));
@@ -48,7 +47,7 @@ t.test("what would be stored as something else is refused with its place", async
 
 t.test("the file of a schema holds JSON and nothing else", async (t) => {
   const schemaIn = (content: string | Buffer) => loadJson({ file: "-" }, async () => Buffer.from(content));
-  t.same(await schemaIn(utf16('{"type":"string"}')), { type: "string" });
+  t.same(await schemaIn('\ufeff{"type":"string"}'), { type: "string" });
   await t.rejects(schemaIn("type: string"), { message: /^standard input, line 1, column 1: it is not valid JSON/ });
   await t.rejects(schemaIn(Buffer.from('{"title":"Gr\xfcn"}', "latin1")), { message: /the input is not UTF-8/ });
   await t.rejects(schemaIn('{"maximum":9007199254740993}'), {

@@ -17,13 +17,12 @@ async function understood(content: string | Uint8Array): Promise<unknown[]> {
 
 const put = (key: string, value: unknown) => ({ kind: "step", step: { kind: "put", key, value: { literal: value } } });
 
-t.test("a script is the same in each encoding and with all line ends", async (t) => {
+t.test("a script is the same with a byte-order mark and with all line ends", async (t) => {
   const text = '# one\nput a "Grün"\nput b {"x":\n1}\n';
   const forms: Record<string, string | Uint8Array> = {
     Unix: text,
     Windows: `\ufeff${text.replaceAll("\n", "\r\n")}`,
     "old Mac": text.replaceAll("\n", "\r"),
-    "UTF-16": Buffer.from(`\ufeff${text}`, "utf16le"),
     "joined files": text.replace("put a", "\ufeffput a"),
   };
   for (const [name, content] of Object.entries(forms)) {
@@ -42,14 +41,6 @@ t.test("line ends and NULs within quotes are part of the text", async (t) => {
 t.test("a line that is no text is refused, and the others are understood", async (t) => {
   const found = await understood(Buffer.from('put a 1\nput t "Gr\xfcn"\nput b 2\n', "latin1"));
   t.match(found, [put("a", 1), /^2: the input is not UTF-8\. Save it as UTF-8/, put("b", 2)]);
-  t.match(await understood(Buffer.from("put a 1\n", "utf16le")), [
-    /^1: the input is UTF-16 without a byte-order mark/,
-    /^2: /,
-  ]);
-  t.match(await understood("```sh\nput a 1\n```\n"), [
-    /^1: the input begins with a Markdown code fence/,
-    put("a", 1),
-    /^3: /,
-  ]);
-  t.match(await understood(Buffer.from([0x1f, 0x8b, 8, 0, 0xff])), [/^1: the input is compressed with gzip/]);
+  t.match(await understood(Buffer.from("\ufeffput a 1", "utf16le")), [/^1: the input is not UTF-8/]);
+  t.match(await understood(Buffer.from([0x1f, 0x8b, 8, 0, 0xff])), [/^1: the input is not UTF-8/]);
 });

@@ -49,7 +49,6 @@ t.test("a comment behind a value, quotes, and files as other systems save them",
     Unix: text,
     Windows: `\ufeff${text.replaceAll("\n", "\r\n")}`,
     "old Mac": text.replaceAll("\n", "\r"),
-    "UTF-16": Buffer.from(`\ufeff${text}`, "utf16le"),
   };
   for (const [name, content] of Object.entries(forms)) {
     writeFileSync(join(folder, "commented.conf"), content);
@@ -79,7 +78,7 @@ t.test("mistakes name their place, and nothing is opened", async (t) => {
   const latin = Buffer.from("port = 1\n# M\xfcller\n", "latin1");
   const mistakes: [string | Buffer, Record<string, string>, RegExp][] = [
     [latin, {}, /wrong\.conf:2: the input is not UTF-8\. Save it as UTF-8/],
-    [Buffer.from("port = 1\n", "utf16le"), {}, /wrong\.conf:1: the file is UTF-16 without a byte-order mark/],
+    [Buffer.from("\ufeffport = 1\n", "utf16le"), {}, /wrong\.conf:1: the input is not UTF-8/],
     ["port = # none", {}, /wrong\.conf:1: port has no value/],
     ["port =", {}, /wrong\.conf:1: port has no value/],
     ["", { AYES_PORT: "x" }, /AYES_PORT: invalid value "x" for port\. Expected a port from 0 to 65535/],

@@ -15,8 +15,6 @@ function utf16(text: string, order: "le" | "be", mark = true): Buffer {
 const ENCODED: Record<string, Buffer> = {
   "UTF-8": Buffer.from(TEXT),
   "UTF-8 with its mark": Buffer.from(`\ufeff${TEXT}`),
-  "UTF-16LE": utf16(TEXT, "le"),
-  "UTF-16BE": utf16(TEXT, "be"),
 };
 
 /** Bytes that arrive one by one. */
@@ -32,7 +30,7 @@ async function linesOf(bytes: Uint8Array): Promise<(string | undefined)[]> {
   return found;
 }
 
-t.test("a byte-order mark names the encoding, for a whole file and for a stream", async (t) => {
+t.test("a byte-order mark is dropped from a whole file and from a stream", async (t) => {
   for (const [name, bytes] of Object.entries(ENCODED)) {
     t.equal(decode(bytes), TEXT, name);
     t.same(await linesOf(bytes), ['put a "Grün 🐈"', "get a"], name);
@@ -40,6 +38,7 @@ t.test("a byte-order mark names the encoding, for a whole file and for a stream"
   t.equal(decode(Buffer.alloc(0)), "");
   t.same(await linesOf(Buffer.alloc(0)), []);
   t.same(await linesOf(Buffer.from("a")), ["a"]);
+  t.same(await linesOf(Buffer.from("a\n\ufeffb")), ["a", "\ufeffb"], "the character is kept in a later line");
 });
 
 t.test("line ends of Unix, Windows and old Macs", async (t) => {
@@ -69,15 +68,10 @@ t.test("what is no text is refused by its line, and the other lines are kept", a
   const bytes = Buffer.from("one\r\ntwo\r\nM\xfcller\r\nfour", "latin1");
   t.throws(() => decode(bytes), { message: /the input is not UTF-8\. .*iconv/, where: { line: 3 } });
   t.match(await linesOf(bytes), ["one", "two", /^! the input is not UTF-8/, "four"]);
-  t.match(await linesOf(Buffer.concat([utf16("a\n", "le"), Buffer.from([0])])), ["a", /has a UTF-16 byte-order mark/]);
-  const begins: [number[], RegExp][] = [
-    [[0x1f, 0x8b, 8, 0, 0xff], /compressed with gzip.*gunzip/],
-    [[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0], /compressed with xz/],
-    [[0x28, 0xb5, 0x2f, 0xfd], /compressed with zstd/],
-    [[0x50, 0x4b, 3, 4, 0xff], /zip archive/],
-    [[0xff, 0xfe, 0, 0, 97, 0, 0, 0], /UTF-32/],
-  ];
-  for (const [start, says] of begins) t.throws(() => decode(Buffer.from(start)), { message: says });
+  for (const other of [utf16("a", "le"), utf16("a", "be"), Buffer.of(0xff, 0xfe, 0, 0), Buffer.of(0x1f, 0x8b, 8)]) {
+    t.throws(() => decode(other), { message: /the input is not UTF-8/ });
+    t.match(await linesOf(other), [/^! the input is not UTF-8/]);
+  }
 });
 
 t.test("a text of a program becomes bytes, or is refused if it would become another text", async (t) => {
@@ -160,9 +154,8 @@ const MISTAKES: [string, string, RegExp][] = [
   ['{"a":1}\n{"a":2}', "line 2, column 1", /unexpected text after the value/],
   ['{"a":"C:\\data"}', "line 1, column 6", /a backslash in a string must be written as \\\\/],
   ['{"a":"x\ty"}', "line 1, column 6", /written as \\t/],
-  ["```json\n{}\n```", "line 1", /Markdown code fence/],
-  [utf16('{"a":1}', "le", false).toString(), "line 1", /UTF-16 without a byte-order mark/],
-  [utf16('{"a":1}', "be", false).toString(), "line 1", /UTF-16 without a byte-order mark/],
+  ["```json\n{}\n```", "line 1, column 1", /unexpected "```json"/],
+  [utf16('{"a":1}', "le", false).toString(), "line 1, column 2", /unexpected "\\u0000/],
   [" \n", "line 1", /^it is empty/],
   ["[".repeat(100_000), "line 1", /not valid JSON/],
 ];

@@ -81,7 +81,10 @@ t.test("a cluster with tokens wants one of everybody, however it is told", async
     t.match(await shell.run(["get", "a", "--token-file", "around.token"]), { code: 2, err });
   }
   writeFileSync(join(folder, "around.token"), Buffer.from(`\ufeff${secret}\r\n`, "utf16le"));
-  t.match(await shell.run(["get", "a", "--token-file", "around.token"]), { code: 0 }, "UTF-16, as Windows saves it");
+  t.match(await shell.run(["get", "a", "--token-file", "around.token"]), {
+    code: 2,
+    err: /around.token:1: the input is not UTF-8/,
+  });
   writeFileSync(join(folder, ".ayesrc"), `token = ${secret}\n`);
   t.match(await shell.run(["get", "a"]), { code: 0 });
   writeFileSync(join(folder, ".ayesrc"), `url = ${CLOSED_URL}\ntoken = ${secret}\n`);

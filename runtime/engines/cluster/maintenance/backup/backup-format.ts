@@ -10,7 +10,6 @@ import type { Position } from "../../../../../actors/transaction.js";
 import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
-import { compressionOf } from "../../../../encoding/text/unreadable.js";
 import { encodeFrame, FrameReader } from "../../../../network/frames.js";
 
 /** Raised when an older program could not restore a newer backup. */
@@ -76,7 +75,7 @@ export async function* readBackup(source: AsyncIterable<Uint8Array>): AsyncGener
   for await (const piece of source) {
     rest = Buffer.concat([rest, piece]);
     if (!isTitled && rest.length >= TITLE.length) {
-      if (!rest.subarray(0, TITLE.length).equals(TITLE)) throw noBackup(rest);
+      if (!rest.subarray(0, TITLE.length).equals(TITLE)) throw noBackup();
       hash.update(TITLE);
       rest = rest.subarray(TITLE.length);
       isTitled = true;
@@ -89,18 +88,16 @@ export async function* readBackup(source: AsyncIterable<Uint8Array>): AsyncGener
       yield entry;
     }
   }
-  if (!isTitled) throw noBackup(rest);
+  if (!isTitled) throw noBackup();
   if (last?.kind !== "end")
     throw new AyesError("damaged-backup", "the backup is incomplete: it was truncated or never finished");
   if (!hash.digest().equals(rest))
     throw new AyesError("damaged-backup", "the backup is damaged: its checksum does not match");
 }
 
-function noBackup(start: Buffer): AyesError {
-  const compression = compressionOf(start.toString("latin1", 0, TITLE.length));
-  if (compression === undefined) return new AyesError("damaged-backup", "the file is not an Ayes backup");
-  const next = "nothing was written. Run the command again on the decompressed file";
-  return new AyesError("damaged-backup", `the file ${compression.replace(", or save it as text", "")}`, { next });
+function noBackup(): AyesError {
+  const next = "nothing was written. If the file is compressed, decompress it first";
+  return new AyesError("damaged-backup", "the file is not an Ayes backup", { next });
 }
 
 function* entriesIn(frames: FrameReader, bytes: Buffer, hash: Hash): Iterable<BackupEntry> {
