@@ -6,18 +6,9 @@
 import type { Release } from "../runtime/released.js";
 import type { ProgramName } from "./programs.js";
 
-export const LAST_RELEASE: Release = "0.10.0";
+export const LAST_RELEASE: Release = "0.11.0";
 
 /** `right` is an earlier release that observes the right values, or the values themselves. `changelog` is part of a line there. */
 type Correction = { right: Release | readonly string[]; changelog: string };
 
-export const CORRECTIONS: Partial<Record<ProgramName, Correction>> = {
-  "an application with little free heap stores long texts": {
-    right: "0.9.0",
-    changelog: "Recent writes no longer fill the heap of an application",
-  },
-  "a shell script at a terminal deletes keys that begin with a hash sign": {
-    right: "0.9.0",
-    changelog: '`ayes del "#general" "#random"` asks nothing again',
-  },
-};
+export const CORRECTIONS: Partial<Record<ProgramName, Correction>> = {};

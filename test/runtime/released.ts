@@ -21,6 +21,7 @@ const RELEASES = {
   "0.8.0": "86f87a80",
   "0.9.0": "94a7c20f",
   "0.10.0": "4dccf1d4",
+  "0.11.0": "c8c230e0",
 } as const;
 export type Release = keyof typeof RELEASES;
 /** The releases that run next to this checkout in the tests of rolling deployments. The older ones take turns. */
