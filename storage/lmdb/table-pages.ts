@@ -233,25 +233,33 @@ export class TablePages {
 
   /** Checks each page that the library can read when it writes these rows. A row without bytes is a deletion. */
   checkBeforeWriting(rows: Iterable<readonly [Key | number, Uint8Array | undefined]>): void {
-    let widened: Page | undefined;
+    const widened = new WeakSet<Page>();
     for (const [key, row] of rows) {
       const probe = probeFor(key);
       const leaf = this.#leafOf(probe);
       if (!leaf) return;
       const cell = cellFor(leaf.bytes, probe);
       if (cell?.flags === APART) this.#apart(cell, 0);
-      if (row || !cell || leaf === widened) continue;
-      widened = leaf;
-      for (const reverse of [true, false]) this.#checkNeighbors(leaf, reverse);
+      if (row || !cell) continue;
+      for (let page: Page | undefined = leaf; page && !widened.has(page); page = page.parent) {
+        widened.add(page);
+        this.#checkNeighbors(page);
+      }
     }
   }
 
-  /** After deletions, a leaf takes the rows of its neighbors until it is full enough. */
-  #checkNeighbors(leaf: Page, reverse: boolean): void {
-    let needed = LEAST_FILL * this.#meta.pageSize;
-    for (let next = this.#leafAfter(leaf, reverse); next; next = this.#leafAfter(next, reverse)) {
-      needed -= next.bytes.length - HEAD_BYTES - shortAt(next.bytes, 22);
-      if (needed <= 0) return;
+  /**
+   * After deletions, a leaf takes the rows of its neighbors until it is full enough. A branch page with one child left does the
+   * same, and then reads its own first leaf.
+   */
+  #checkNeighbors(page: Page): void {
+    if (!page.isLeaf) this.#leafOf(probeFor(page.low ? keyOf(page.low) : ""));
+    for (const reverse of [true, false]) {
+      let needed = LEAST_FILL * this.#meta.pageSize;
+      for (let next = this.#leafAfter(page, reverse); next; next = this.#leafAfter(next, reverse)) {
+        needed -= next.bytes.length - HEAD_BYTES - shortAt(next.bytes, 22);
+        if (needed <= 0) break;
+      }
     }
   }
 
@@ -295,7 +303,7 @@ export class TablePages {
     }
   }
 
-  /** The bounds of a leaf are keys of its parents, so a search for a bound leads to the next leaf. */
+  /** The bounds of a page are keys of its parents, so a search for a bound leads to the next leaf. */
   #leafAfter({ low, high }: Page, reverse: boolean): Page | undefined {
     const bound = reverse ? low : high;
     if (!bound) return undefined;

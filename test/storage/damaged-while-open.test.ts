@@ -3,6 +3,7 @@
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { type Cell, cellsOf, childOf } from "../../storage/lmdb/tree.js";
 import { Snapshot } from "../../storage/maintenance/snapshot.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, prepared, put } from "../contract/records.js";
@@ -78,4 +79,26 @@ t.test("a snapshot skips a damaged page, and reads the rows behind it", async (t
   snapshot.close();
   t.match(damages, [/^the data cannot be read after the value of a key/]);
   t.same([keys[0], keys.includes("key-1200"), keys.at(-1)], ["key-1000", false, "key-1399"]);
+});
+
+t.test("a deletion checks the branch page next to its own, which LMDB may merge with it", async (t) => {
+  const folder = temporaryFolder(t);
+  const keyOf = (n: number) => String(1000 + n).padEnd(300, "k");
+  const first = opened(folder);
+  first.commit({ records: [], writes: Array.from({ length: 600 }, (_, n) => put(keyOf(n), "1")) });
+  first.close();
+  const [storage, bytes] = [opened(folder), readFileSync(fileOf(folder))];
+  const pageAt = (number: number) => bytes.subarray(number * 4096, (number + 1) * 4096);
+  const childrenOf = (number: number) => cellsOf(pageAt(number), false).map(childOf);
+  const branches = [...Array(Math.floor(bytes.length / 4096)).keys()].filter(
+    (number) => number > 1 && pageAt(number)[18] === 1,
+  );
+  const root = branches.find((number) => childrenOf(number).every((child) => branches.includes(child)));
+  const [left = 0, own = 0] = childrenOf(root ?? 0);
+  const { page, key, data } = cellsOf(pageAt(childrenOf(own)[3] ?? 0), true)[0] as Cell;
+  const file = openSync(fileOf(folder), "r+");
+  writeSync(file, Buffer.of(0x40), 0, 1, left * 4096 + 21);
+  closeSync(file);
+  storage.commit({ records: [], writes: [put(page.toString("utf8", key, data), undefined)] });
+  t.throws(() => storage.close(), { code: "damaged-store" });
 });
