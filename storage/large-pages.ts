@@ -3,7 +3,7 @@
  * same rows, including `progress`, so the journal still belongs to it. A crash leaves either the old file or the new one.
  */
 
-import { closeSync, mkdirSync, statfsSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkProgress, MARK_FILE, MarkWriter, type Progress, readMark } from "./guard.js";
 import { raiseEpoch } from "./journal-recovery.js";
@@ -11,7 +11,7 @@ import { bytesOf, fileOf, openEnvironment, PAGE_BYTES } from "./lmdb/environment
 import { fencedAtStart } from "./lmdb/fence.js";
 import { newestMeta, usedBytes } from "./lmdb/free-pages.js";
 import type { LmdbOptions } from "./lmdb/options.js";
-import { addReserve, isFull, reserveFor, sharersOf } from "./lmdb/space.js";
+import { addReserve, isFull, reserveFor, sharesDisk } from "./lmdb/space.js";
 import { DataFile, keyOf, tablesAt } from "./lmdb/table-pages.js";
 import { type Cell, numberOf, soundMeta, TABLES } from "./lmdb/tree.js";
 import { mebibytes, stampOfWhole } from "./lmdb/untouched.js";
@@ -20,6 +20,7 @@ import { flushFile, isOutOfSpace, openLocked, removePath } from "./system.js";
 
 /** In the node's folder. It holds the copy, and a lock against an earlier process of this node that is still converting. */
 const WORK = "converting";
+const DRAFT = "draft";
 /** A row that is too long to share a small page can take twice its length. */
 const GROWTH = 2;
 
@@ -30,12 +31,15 @@ export function convertLargePages(options: LmdbOptions): void {
   if (!hasLargePages(folder)) return removePath(work);
   const { held: bytes } = usedBytes(fileOf(folder));
   // The nodes on one disk start at the same time.
-  const needed = sharersOf(folder, others) * (GROWTH * bytes + reserveFor(bytes));
+  const sharers = [folder, ...others.filter((other) => sharesDisk(folder, other))];
+  const lacking = (): number => {
+    const { bavail, bsize } = statfsSync(folder);
+    return sharers.reduce((sum, node) => sum + roomStillNeeded(node), 0) - bavail * bsize;
+  };
   try {
     const isConverted = locked(folder, work, (draft) => {
       removePath(draft);
-      const { bavail, bsize } = statfsSync(folder);
-      if (bavail * bsize < needed) return false;
+      if (lacking() > 0) return false;
       const says = `converts ${mebibytes(bytes)} of its storage to pages of 4 KiB`;
       report?.({ level: "info", event: "storage-conversion", says, bytes });
       convert(options, draft);
@@ -45,8 +49,20 @@ export function convertLargePages(options: LmdbOptions): void {
   } catch (error) {
     if (!isOutOfSpace(error)) throw error;
   }
-  const says = `cannot convert its storage to pages of 4 KiB, so a write can stop it. Free ${mebibytes(needed)} on the disk of ${folder}, and restart it`;
+  const says = `cannot convert its storage to pages of 4 KiB, so a write can stop it. Free ${mebibytes(Math.max(1, lacking()))} more on the disk of ${folder}, and restart it`;
   report?.({ level: "warn", event: "storage-not-converted", says, bytes });
+}
+
+function roomStillNeeded(node: string): number {
+  try {
+    if (!hasLargePages(node)) return 0;
+    const { held } = usedBytes(fileOf(node));
+    const copied = statSync(fileOf(join(node, WORK, DRAFT)), { throwIfNoEntry: false })?.size ?? 0;
+    return GROWTH * held + reserveFor(held) - copied;
+  } catch {
+    // That node reports its missing or damaged storage itself.
+    return 0;
+  }
 }
 
 function hasLargePages(folder: string): boolean {
@@ -65,7 +81,7 @@ function locked(folder: string, work: string, convert: (draft: string) => boolea
   const lock = openLocked(path);
   if (!lock) throw fencedAtStart(folder);
   try {
-    return !hasLargePages(folder) || convert(join(work, "draft"));
+    return !hasLargePages(folder) || convert(join(work, DRAFT));
   } catch (error) {
     // LMDB reports a short write as an I/O error.
     if (isFull(folder)) return false;

@@ -71,7 +71,7 @@ export class Space {
   constructor(folder: string, environment: Environment, others: readonly string[]) {
     this.#folder = folder;
     this.#environment = environment;
-    this.#sharers = sharersOf(folder, others);
+    this.#sharers = 1 + others.filter((other) => sharesDisk(folder, other)).length;
     // Appended bytes never replace others, whichever process writes at the same time.
     this.#file = openSync(fileOf(folder), "a+");
     this.#end = statSync(fileOf(folder)).size;
@@ -240,13 +240,8 @@ export function isFull(folder: string): boolean {
   return bavail * bsize < STEP_BYTES || (files > 0 && ffree === 0);
 }
 
-/** The number of nodes on the disk of this node. */
-export function sharersOf(folder: string, others: readonly string[]): number {
-  return 1 + others.filter((other) => sharesDisk(folder, other)).length;
-}
-
 /** A folder that is still to be made will be beside this one. */
-function sharesDisk(folder: string, other: string): boolean {
+export function sharesDisk(folder: string, other: string): boolean {
   try {
     const place = statSync(other, { throwIfNoEntry: false }) ?? statSync(dirname(other), { throwIfNoEntry: false });
     return place === undefined || place.dev === statSync(folder).dev;
