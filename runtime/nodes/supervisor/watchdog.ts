@@ -13,6 +13,8 @@ const CHECK_EVERY_MS = 200;
 const EXAMINE_AFTER_MS = 1000;
 /** A node may compute for this many times the watchdog's limit, even if no call waits for the result. */
 const WORK_FACTOR = 10;
+/** Work that begins this long after a restart is not the retry of the work that the restart has ended. */
+const FORGET_SPINS_MS = 3_600_000;
 
 export type WatchdogOptions = {
   isPaused(host: Host): boolean;
@@ -44,7 +46,7 @@ export class Watchdog {
   /** How often the watchdog has ended each node. */
   readonly restarts = new Map<NodeId, number>();
   /** How often it has ended each node for computing. Each time doubles the allowance, so that any finite work ends at last. */
-  readonly #spins = new Map<NodeId, number>();
+  readonly #spins = new Map<NodeId, { count: number; at: Millis }>();
   readonly #supervisor: Supervisor;
   readonly #options: Required<WatchdogOptions>;
   readonly #watches = new WeakMap<Host, Watch>();
@@ -108,7 +110,8 @@ export class Watchdog {
 
   #judge(child: Running, watch: Watch, limitMs: Millis): void {
     const { host, spec } = child;
-    const spins = this.#spins.get(spec.self) ?? 0;
+    const [now, last] = [this.#options.clock.now(), this.#spins.get(spec.self)];
+    const spins = last && now - watch.ms - last.at < FORGET_SPINS_MS ? last.count : 0;
     const isSpinning = watch.workedMs >= Math.max(WORK_FACTOR * limitMs * 2 ** spins, watch.patienceMs ?? 0);
     // As in the status, a flush counts as slow until it has lasted for `HUNG_MS`.
     if (!isSpinning && watch.idleMs < Math.max(limitMs, watch.isAtDisk ? HUNG_MS : 0)) return this.#ask(child, watch);
@@ -116,7 +119,7 @@ export class Watchdog {
     const why = (!isSpinning && watch.isAtDisk && host.control.excuse) || silence;
     if (!this.#supervisor.endSilent(spec.self, `the watchdog has ended it, because ${why}`)) return;
     this.restarts.set(spec.self, (this.restarts.get(spec.self) ?? 0) + 1);
-    if (isSpinning) this.#spins.set(spec.self, spins + 1);
+    if (isSpinning) this.#spins.set(spec.self, { count: spins + 1, at: now });
   }
 
   #examine({ control, kind, pid }: Host, silence: Silence, passedMs: Millis): void {

@@ -187,6 +187,16 @@ for (const share of [1, undefined]) {
   );
 }
 
+t.test("the allowance of a node that has been healthy for an hour is the first one again", async (t) => {
+  const scene = await Scene.begin();
+  for (const kills of [1, 2]) {
+    compute(scene, 1);
+    await scene.pass(10 * LIMIT_MS + 2000);
+    t.equal(scene.kills, kills);
+    await scene.pass(3_600_000);
+  }
+});
+
 t.test(
   "a node may compute until the deadline of the calls that were waiting, but later calls add no time",
   async (t) => {
