@@ -144,6 +144,8 @@ t.test("in-sync replicas wait for the lost one that has failed last", async (t) 
     await using cluster = await open({ data, membership: "up-set", chaos: true });
     await cluster.put("a", 1);
     for (const node of ["n2", "n3"]) {
+      // A replica that is in doubt would give the repair another reason to refuse.
+      await settled(cluster);
       await cluster.crash(node, { restart: false });
       await until("n1 commits", async () => (await cluster.put("b", node)).outcome === "committed");
     }
