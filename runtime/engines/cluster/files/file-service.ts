@@ -42,7 +42,7 @@ export class FileService {
   readonly #keepers: Keeper[];
   readonly #options: FileServiceOptions;
   readonly #open: OpenFiles;
-  /** Copies uploads to participants that were away. */
+  /** Copies uploads to replicas that were unreachable, or have got new storage. */
   #spreading: Promise<void> | undefined;
 
   constructor(options: FileServiceOptions) {
@@ -84,7 +84,7 @@ export class FileService {
   /** Gives a node that has started the contents that it lacks. */
   attend(node: NodeId): void {
     this.restorer.attend(node);
-    if (this.#options.distance) this.#spread();
+    this.#spread();
   }
 
   #keepersOf(replicas: readonly NodeId[]): Keeper[] {

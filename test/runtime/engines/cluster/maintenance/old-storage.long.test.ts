@@ -264,3 +264,13 @@ t.test("a write waits for an automatic repair, and over a connection for a manua
   await Promise.all([repaired, client.close()]);
   await serving.close();
 });
+
+t.test("an upload that was staged before a repair commits after it", async (t) => {
+  const { data, cluster } = await used(t, {});
+  const bytes = bytesOf(1);
+  await crash(cluster, "n1");
+  const file = await cluster.files.stage(bytes);
+  await cluster.repair("n1");
+  t.match(await cluster.transact([{ op: "writeFile", path: "file", content: file }]), COMMITTED);
+  t.ok(isWhole(data, "n1", bytes));
+});
