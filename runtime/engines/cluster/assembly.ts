@@ -24,6 +24,7 @@ import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
 import type { ReadQuestion } from "../../validation/reads.js";
 import { HotKeys } from "../hot-keys.js";
+import { isBeingRepaired } from "../retries.js";
 import { Commits } from "./commit/commits.js";
 import { StoreClaims } from "./commit/last-resource-decisions.js";
 import type { ClusterFacts } from "./commit/variant.js";
@@ -241,6 +242,8 @@ export class Assembly {
   }
 
   #gateOf(): WriteGate {
+    const { shape } = this.#parts;
+    const isAwaited = (node: NodeId): boolean => !this.router.isUp(node) && isBeingRepaired(node, this.repairs.tasks);
     return new WriteGate({
       router: this.router,
       commits: this.#commits,
@@ -248,6 +251,7 @@ export class Assembly {
       turns: this.turns,
       barrier: this.#barrier,
       ballots: () => this.validators.ballots,
+      underRepair: () => (shape.membership === "all" ? shape.replicas.find(isAwaited) : undefined),
       onBegin: () => this.tracing.noteBegin(),
     });
   }

@@ -6,10 +6,12 @@
  * committed. A caller that has just made the id turns that into `aborted` with `underFreshId`.
  */
 
-import type { Millis, TxnId } from "../../../actors/transaction.js";
+import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Result } from "../../api/operations.js";
 import { CANCELLED } from "../../async/abort-signals.js";
 import { Admission } from "../../async/admission.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import { poll } from "../../async/polling.js";
 import { notBegun } from "../../encoding/results.js";
 import { inSendOrder } from "../first-sends.js";
 import type { Commits } from "./commit/commits.js";
@@ -32,6 +34,8 @@ export type WriteGateOptions = {
   turns: TurnService;
   barrier: Barrier;
   ballots(): BallotBox;
+  /** Returns a replica that must vote, and is down until its repair has ended. */
+  underRepair(): NodeId | undefined;
   /** Is called for each transaction, before anything is sent to a node. */
   onBegin(): void;
 };
@@ -42,6 +46,9 @@ export class WriteGate implements RouterListener {
   readonly #additions: AdditionLine<Write>;
   /** The transactions whose votes were requested in advance, and whose commit has not been requested yet. */
   readonly #voted = new Set<TxnId>();
+  /** All writes that wait for a repair share one poll. */
+  #repaired: Promise<unknown> | undefined;
+  #isClosed = false;
 
   constructor(options: WriteGateOptions) {
     this.#options = options;
@@ -54,17 +61,28 @@ export class WriteGate implements RouterListener {
     // 1. VOTE9. A repeated send waits for the first one, whose votes this process may still be counting.
     return inSendOrder(write.txn, write.hasNewId, write.deadline, (isFirst) => {
       write.hasNewId = isFirst;
-      return this.#afterEarlierSend(write, signal);
+      // 2. A repair ends. The write would abort, and its id with it. A transaction that holds votes or a database's locks goes on.
+      const mayWait = write.asksFor === "commit" && write.decider === undefined && !this.#voted.has(write.txn);
+      const node = mayWait ? this.#options.underRepair() : undefined;
+      return node === undefined ? this.#afterRepair(write, signal) : this.#awaitRepair(node, write, signal);
     });
   }
 
-  async #afterEarlierSend(write: Write, signal: AbortSignal | undefined): Promise<Result> {
+  async #awaitRepair(node: NodeId, write: Write, signal: AbortSignal | undefined): Promise<Result> {
+    const isOver = (): boolean => this.#isClosed || this.#options.underRepair() === undefined;
+    this.#repaired ??= poll(isOver, Boolean, Number.POSITIVE_INFINITY).finally(() => (this.#repaired = undefined));
+    if ((await within(write.deadline.patienceMs(), this.#repaired)) !== TIMED_OUT)
+      return this.#afterRepair(write, signal);
+    return notBegun(write.txn, { code: "unavailable", node, detail: `${node} is being repaired` });
+  }
+
+  async #afterRepair(write: Write, signal: AbortSignal | undefined): Promise<Result> {
     const { files, turns, barrier } = this.#options;
     const { txn, deadline, asksFor } = write;
     let ticket: string | undefined;
     let isInside = false;
     try {
-      // 2. Replicas that are back get the contents of its files. 3. A transaction function that has read one of its keys goes first.
+      // 3. Replicas that are back get the contents of its files. 4. A transaction function that has read one of its keys goes first.
       //    The write can succeed without these two waits, so each takes at most half of its patience.
       const spreading = files.spreadFor(write.operations, deadline.patienceMs() / 2);
       if (spreading) await spreading;
@@ -73,14 +91,14 @@ export class WriteGate implements RouterListener {
         ticket = await turns.take(key, Math.max(1, Math.ceil(deadline.patienceMs() / 2)), { reads: false });
       if (signal?.aborted) return { outcome: "unknown", txn, why: CANCELLED };
 
-      // 4. The cluster finishes a change of its members. That change itself waits for the transactions that hold their votes.
+      // 5. The cluster finishes a change of its members. That change itself waits for the transactions that hold their votes.
       const hasVotes = asksFor === "commit" && this.#voted.delete(txn);
       const passing = barrier.pass(deadline, hasVotes);
       isInside = passing === true || (await passing);
       if (!isInside) return await notBegun(txn, { code: "changing" });
       if (asksFor === "votes") this.#voted.add(txn);
 
-      // 5. The nodes have room. A transaction with databases skips this wait: it holds locks there, and their pools limit its kind.
+      // 6. The nodes have room. A transaction with databases skips this wait: it holds locks there, and their pools limit its kind.
       if (hasVotes || asksFor === "votes" || write.decider !== undefined) return await this.#send(write);
       const refuse = (): Promise<Result> => notBegun(txn, { code: "overloaded" });
       return await this.admission.run(deadline, { send: () => this.#send(write), refuse, isServed });
@@ -96,7 +114,7 @@ export class WriteGate implements RouterListener {
     if (write.asksFor === "commit") this.#options.onBegin();
     ballots.begin(write.txn);
     try {
-      // 6. Additions to one key wait for each other, and commit as a batch. 7. The dispatcher waits for a node whose backlog is full.
+      // 7. Additions to one key wait for each other, and commit as a batch. 8. The dispatcher waits for a node whose backlog is full.
       return await this.#additions.run(write);
     } finally {
       ballots.end(write.txn);
@@ -114,6 +132,7 @@ export class WriteGate implements RouterListener {
   }
 
   onSweep(now: Millis): void {
+    this.#isClosed ||= now === Number.POSITIVE_INFINITY;
     if (now === Number.POSITIVE_INFINITY) this.#additions.close();
     else this.#additions.sweep();
   }

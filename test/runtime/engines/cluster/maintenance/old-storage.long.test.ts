@@ -274,3 +274,26 @@ t.test("an upload that was staged before a repair commits after it", async (t) =
   t.match(await cluster.transact([{ op: "writeFile", path: "file", content: file }]), COMMITTED);
   t.ok(isWhole(data, "n1", bytes));
 });
+
+t.test("a write with an id waits for a repair, and keeps its id if the deadline comes first", async (t) => {
+  const { data, cluster: first } = await used(t, {});
+  await first.close();
+  flip(fileOf(data, "n1"), ROW);
+  const { cluster } = await reopened(t, data, { autoRepair: true });
+  t.match(await cluster.put("a", 1, { id: "automatic" }), COMMITTED);
+  const serving = await serve(cluster);
+  const client = await connect(serving.url);
+  t.teardown(() => client.close().then(() => serving.close()));
+  await crash(cluster, "n2");
+  const [repaired, hurried, ...patient] = [
+    cluster.repair("n2"),
+    cluster.put("b", 1, { id: "hurried", deadlineMs: 1 }),
+    cluster.put("c", 1, { id: "embedded" }),
+    client.put("d", 1, { id: "connected" }),
+    cluster.files.write("file", bytesOf(1), { id: "file" }),
+  ];
+  t.match(await hurried, { outcome: "unknown", why: { code: "unavailable", node: "n2" } });
+  t.match(await Promise.all(patient), [COMMITTED, COMMITTED, COMMITTED]);
+  await repaired;
+  t.match(await cluster.put("b", 1, { id: "hurried" }), COMMITTED);
+});
