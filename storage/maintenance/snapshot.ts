@@ -27,11 +27,12 @@ import { isPageDamage, soundMeta } from "../lmdb/tree.js";
 import { flushToRead } from "../system.js";
 import { checkVerdict } from "../verdict.js";
 import { ownPin, type Pin } from "./pins.js";
+import { readableTables } from "./readable-tables.js";
 import { type Found, soundRows } from "./scrub.js";
 
 /**
  * A store, and the last incarnation that is known from elsewhere. `mayBeStale` ignores the verdict that it is not current.
- * `mayLackFrames` ignores the mark, and reads a damaged journal up to the damage.
+ * `mayLackFrames` ignores the mark and a damaged identity file, needs only one meta page, and reads a damaged journal up to the damage.
  * `pinned` is the `inode` of a `Pin` that another process holds for this reader.
  */
 export type Target = {
@@ -61,7 +62,8 @@ export class Snapshot {
   /** Refuses what the owner would refuse. The owner may have the store open; its later commits are not seen here. */
   constructor(target: Target) {
     const { folder, identity } = target;
-    if (!checkIdentity(folder, identity)) {
+    // The row `progress` has the identity too.
+    if (!despiteDamage(target, true, () => checkIdentity(folder, identity) !== undefined)) {
       throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
     }
     if (!target.mayBeStale) checkVerdict(folder);
@@ -69,9 +71,10 @@ export class Snapshot {
     const mark = checkedMark(target);
     this.#file = readable(folder, () => new DataFile(folder));
     try {
-      this.#pin = readable(folder, () => ownPin(this.#file, target.pinned));
+      // No owner writes to a file that the library cannot open, so that file needs no pin.
+      this.#pin = despiteDamage(target, undefined, () => readable(folder, () => ownPin(this.#file, target.pinned)));
       for (let looks = 1, last = ""; ; looks += 1) {
-        this.tables = readable(folder, () => durableTables(this.#file, mark));
+        this.tables = readable(folder, () => durableTables(this.#file, target, mark));
         const found = this.tables.progress;
         checkProgress(folder, identity, found, { mark, sinceEpoch: target.sinceEpoch });
         const progress = found ?? { ...identity, ...UNBEGUN };
@@ -170,11 +173,20 @@ export class Snapshot {
   }
 }
 
-function durableTables(file: DataFile, mark: Mark | undefined): Tables {
-  const tables = tablesAt(file, soundMeta(file.descriptor));
+function durableTables(file: DataFile, { mayLackFrames }: Target, mark: Mark | undefined): Tables {
+  const tables = mayLackFrames ? readableTables(file) : tablesAt(file, soundMeta(file.descriptor));
   // A meta page can be read before it is on disk. The owner writes the mark afterwards.
   if ((tables.progress?.commits ?? 0) > (mark?.commits ?? 0)) flushToRead(fileOf(file.folder));
   return tables;
+}
+
+function despiteDamage<T>({ mayLackFrames }: Target, fallback: T, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (mayLackFrames && error instanceof Broken && error.code === "damaged-store") return fallback;
+    throw error;
+  }
 }
 
 function checkedMark({ folder, mayLackFrames }: Target): Mark | undefined {

@@ -1,6 +1,6 @@
 /** Reads the log and the history of a node's storage as far as its damage allows, and compares them with those of the sources. */
 
-import { lackedCommit, type Readable, UNREADABLE } from "../../../../actors/changes/old-storage.js";
+import { lackedCommit, type Readable, showsLastCommit, UNREADABLE } from "../../../../actors/changes/old-storage.js";
 import { lacking, lackText } from "../../../../actors/changes/outliving.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { StoreHistory, Wanted } from "../../../../storage/maintenance/history.js";
@@ -92,5 +92,9 @@ export async function outdatedSources(
     if (commit) outdated.set(source, lackText(source, commit.txn, node));
   }
   if (outdated.size > 0 && outdated.size === sound.length) throw lacking(node, [...outdated.values()].join("; "));
+  if (!showsLastCommit(old)) {
+    const says = `the storage of ${node} is missing or too damaged to prove that the other replicas have all its commits. If their folders were put back from older copies, its new storage will lack acknowledged writes`;
+    readers.parts.options.log?.({ level: "warn", event: "commits-unchecked", says, node });
+  }
   return outdated;
 }

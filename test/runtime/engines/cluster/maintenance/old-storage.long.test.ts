@@ -1,6 +1,6 @@
 /** A repair reads the storage that it replaces: for its files, its commits, and the outcomes that only its log has. */
 
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
@@ -89,7 +89,14 @@ const HARMS: Record<string, (data: string) => void> = {
   row: (data) => flip(fileOf(data, "n1"), ROW),
   log: (data) => flip(fileOf(data, "n1"), RECORD),
   journal: (data) => flip(journalOf(data, "n1"), "payment-2"),
+  identity: (data) => flip(join(data, "nodes", "n1", "node.json"), "cluster"),
+  "magic number": (data) => overwrite(data, (bytes) => bytes.fill(0, 24, 28).fill(0, 4096 + 24, 4096 + 28)),
+  "first meta page": (data) => overwrite(data, (bytes) => bytes.fill(0, 0, 512)),
 };
+
+function overwrite(data: string, change: (bytes: Buffer) => Buffer): void {
+  writeFileSync(fileOf(data, "n1"), change(readFileSync(fileOf(data, "n1"))));
+}
 
 for (const [name, harm] of Object.entries(HARMS)) {
   t.test(`an outdated source does not replace storage with a damaged ${name}`, async (t) => {
@@ -296,4 +303,17 @@ t.test("a write with an id waits for a repair, and keeps its id if the deadline 
   t.match(await Promise.all(patient), [COMMITTED, COMMITTED, COMMITTED]);
   await repaired;
   t.match(await cluster.put("b", 1, { id: "hurried" }), COMMITTED);
+});
+
+t.test("a repair logs that it could not read the commits of the old storage", async (t) => {
+  const { data, cluster, log } = await used(t, {});
+  const warnings = () => log.filter(({ event }) => event === "commits-unchecked");
+  await crash(cluster, "n1");
+  await cluster.repair("n1");
+  t.same(warnings(), []);
+  await crash(cluster, "n2");
+  rmSync(join(data, "nodes", "n2"), { recursive: true });
+  await cluster.repair("n2");
+  t.match(warnings(), [{ level: "warn", node: "n2" }]);
+  t.match(await cluster.put("a", 1), COMMITTED);
 });
