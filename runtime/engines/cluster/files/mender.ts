@@ -14,6 +14,7 @@ import { newId } from "../../../encoding/ids.js";
 import type { Host } from "../../../nodes/hosts/host.js";
 import { isDiskFull } from "../../../support/thrown-values.js";
 import { reserveBeside } from "../data-folder/room-for-copy.js";
+import { isServing } from "../status/serving-replicas.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";
 
@@ -101,16 +102,24 @@ export class Mender {
       return taken ? "mended" : "unwanted";
     } catch (error) {
       const { code, message } = asFailure(error);
-      // All replicas remove the content of a file that has been deleted meanwhile.
-      if (code === "corrupt-data")
-        return (await host.control.call((control) => control.contentStatus(content.digest))).needed
-          ? "lost"
-          : "unwanted";
+      if (code === "corrupt-data") return (await this.#isNeeded(content.digest, host, others)) ? "lost" : "unwanted";
       throw new AyesError(code, `a file could not be restored on node ${node}: ${message}`, { node });
     } finally {
       await source.close();
       await keeper.unstage(mendingName(content.digest));
     }
+  }
+
+  /** All replicas remove the content of a file that was deleted or overwritten. A replica that catches up learns of that late. */
+  async #isNeeded(digest: Digest, host: Host, others: readonly Keeper[]): Promise<boolean> {
+    const serves = async ({ control }: Host): Promise<boolean> =>
+      isServing(await control.call((own) => own.inspect(true)));
+    const needs = async ({ control }: Host): Promise<boolean> =>
+      (await control.call((own) => own.contentStatus(digest))).needed;
+    const witnesses = (await serves(host)) ? [] : others.flatMap(({ node }) => this.#options.host(node) ?? []);
+    const denials = witnesses.map(async (other) => (await serves(other)) && !(await needs(other)));
+    const isDenied = (await Promise.all(denials.map((denial) => denial.catch(() => false)))).includes(true);
+    return !isDenied && needs(host);
   }
 
   async #stage(keeper: Keeper, source: VerifiedContent, task: Task): Promise<void> {

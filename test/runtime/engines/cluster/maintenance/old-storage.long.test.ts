@@ -317,3 +317,20 @@ t.test("a repair logs that it could not read the commits of the old storage", as
   t.match(warnings(), [{ level: "warn", node: "n2" }]);
   t.match(await cluster.put("a", 1), COMMITTED);
 });
+
+t.test("a replica that catches up reports a file as lost only if the serving replicas still need it", async (t) => {
+  const { data, cluster } = await used(t, { membership: "up-set" });
+  const [overwritten, lost] = [bytesOf(1), bytesOf(2)];
+  await cluster.files.write("overwritten", overwritten);
+  await cluster.files.write("lost", lost);
+  await cluster.close();
+  const { cluster: next } = await reopened(t, data);
+  await crash(next, "n2");
+  t.match(await next.files.write("overwritten", "new"), COMMITTED);
+  for (const node of ["n1", "n2"])
+    for (const bytes of [overwritten, lost]) rmSync(contentPath(data, node, bytes), { force: true });
+  await next.cut("n1", "n2");
+  await next.restart("n2");
+  t.match(nodeOf(await next.status(), "n2"), { state: "catching-up" });
+  t.same((await next.repair("n2")).lost, ["lost"]);
+});
