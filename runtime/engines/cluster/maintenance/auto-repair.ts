@@ -63,6 +63,7 @@ export class AutoRepair {
     // An operator may have put the latest folder of a source back.
     for (const [other, reason] of this.blocked)
       if (other === node || reason === "outdated-source") this.blocked.delete(other);
+    this.#repairs.refused.clear();
     this.#attempts = 0;
     this.#plan();
   }

@@ -42,6 +42,8 @@ const DIFFERS = "has data that differs from the other replicas";
 export class RepairService {
   /** The replicas whose automatic repair is about to begin. Writes wait for them as for a repair that is under way. */
   readonly planned = new Set<NodeId>();
+  /** The advice for each replica whose repair was refused with `stale-store`. It holds until a node starts or stops. */
+  readonly refused = new Map<NodeId, string>();
   readonly #options: RepairServiceOptions & Pick<Parts, "folder" | "shape"> & Pick<Parts["options"], "log">;
   /** What helps replicas that held other data than the rest when all were compared last. */
   readonly #odd = new Map<NodeId, string>();
@@ -64,7 +66,12 @@ export class RepairService {
   }
 
   async repair(node: NodeId, force: boolean): Promise<Repaired> {
-    const repaired = await (this.#rebuilds.get(node)?.finish(force) ?? this.#repair(node, force));
+    const repairing = this.#rebuilds.get(node)?.finish(force) ?? this.#repair(node, force);
+    const repaired = await repairing.catch((error: unknown) => {
+      const { code, next } = asAyesError(error).why;
+      if (code === "stale-store" && next !== undefined) this.refused.set(node, next);
+      throw error;
+    });
     this.#rebuilds.delete(node);
     this.#odd.delete(node);
     this.#restoreFiles();
@@ -157,8 +164,10 @@ export class RepairService {
     }
   }
 
-  /** Adds to the status of a node that it differs from the others, if nothing else is wrong with it. */
+  /** Adds to the status of a node that it differs from the others, if nothing else is wrong with it, or the advice of a refused repair. */
   marked(node: NodeStatus): NodeStatus {
+    const advice = this.refused.get(node.id);
+    if (advice !== undefined && node.state === "gave-up") return { ...node, next: advice };
     const next = this.#odd.get(node.id);
     return next === undefined || node.reason !== undefined ? node : { ...node, reason: `it ${DIFFERS}`, next };
   }

@@ -106,6 +106,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
     const end = () => log.find(({ event }) => /^auto-repair(ed|-blocked)$/.test(event));
     await until("the automatic repair has ended", () => end() !== undefined);
     t.match(end(), { event: "auto-repair-blocked", reason: "outdated-source", says: LACK.message });
+    t.match(nodeOf(await cluster.status(), "n1"), { next: /restore a backup.*`ayes repair n1 force`/ });
     await t.rejects(cluster.repair("n1"), LACK);
     await t.rejects(cluster.nodes.replace("n1"), LACK);
     t.match(await cluster.put("a", 1), { outcome: "aborted", why: { code: "unavailable" } }, "a write does not wait");
