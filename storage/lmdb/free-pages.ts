@@ -25,7 +25,7 @@ export const HEAD_BYTES = 24;
 export const NODE_BYTES = 8;
 /** Offsets in the first two pages, each of which says where the trees of one commit begin. */
 const AT = { magic: 24, version: 28, pageSize: 48, freeRoot: 88, lastPage: 144, commit: 152 };
-const META_BYTES = 160;
+export const META_BYTES = 160;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 /** The flag of a page that only points to others. */
 const BRANCH = 0x01;

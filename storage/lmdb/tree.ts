@@ -29,7 +29,7 @@ const FREE_AT = 48;
 export const MAIN_AT = 96;
 const TREE_BYTES = 48;
 const MAP_MOST = 2 ** 46;
-const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536];
+export const PAGE_SIZES: readonly number[] = [4096, 8192, 16_384, 32_768, 65_536];
 /** The flag of a tree whose keys are whole numbers. */
 const NUMBERED = 8;
 /** LMDB stores this flag next to `NUMBERED` if it has created the file with `LMDB_RESTORE=safe`. It has no effect. */

@@ -2,14 +2,12 @@
 
 import { fstatSync } from "node:fs";
 import { Broken } from "../../actors/protocol.js";
-import { HEAD_BYTES, type Meta, numberAt } from "../lmdb/free-pages.js";
+import { HEAD_BYTES, META_BYTES, type Meta, numberAt } from "../lmdb/free-pages.js";
 import { type DataFile, type Tables, tablesAt } from "../lmdb/table-pages.js";
-import { isPageDamage, MAIN_AT } from "../lmdb/tree.js";
+import { isPageDamage, MAIN_AT, PAGE_SIZES } from "../lmdb/tree.js";
 
 type Found = { meta: Meta; tables: Tables };
 
-const PAGE_SIZES: readonly number[] = [4096, 8192, 16_384, 32_768, 65_536];
-const META_BYTES = 160;
 /** Offsets in a meta page, and in the header of any other page. */
 const AT = { depth: MAIN_AT + 6, root: MAIN_AT + 40, commit: 152, written: 8 };
 
