@@ -32,7 +32,7 @@ import { checkFolder, type LmdbOptions } from "./options.js";
 import { overlaid } from "./overlay.js";
 import { NOTHING, Redo, type Share } from "./redo.js";
 import { Promised, preparedIn, Space } from "./space.js";
-import { DataFile, type Tables, tablesAt } from "./table-pages.js";
+import { DataFile, type TablePages, type Tables, tablesAt } from "./table-pages.js";
 import { soundMeta } from "./tree.js";
 import { Following, stamped, stampOfWhole } from "./untouched.js";
 
@@ -65,6 +65,8 @@ class LmdbStorage implements Storage {
   readonly #data: DataFile;
   /** The tables at the last commit. The library only writes them, because a damaged page can make it end the process. */
   #pages: Tables | undefined;
+  /** The data for reads. Its cache outlives the commits that write no data. */
+  #cached: TablePages | undefined;
   readonly #mark: MarkWriter;
   readonly #redo = new Redo();
   readonly #keys: KeyCount;
@@ -138,6 +140,7 @@ class LmdbStorage implements Storage {
   migrate(): void {
     if (this.#progress.hasInlineExpiries) return;
     if (this.scan(EXPIRIES, 1).length > 0) this.#write({ share: this.#redo.shareWithin(Number.POSITIVE_INFINITY) });
+    this.#cached = undefined;
     const migration = new ExpiryMigration(this.#folder, this.#tables);
     while (!this.#progress.hasInlineExpiries) {
       this.#transact(() => {
@@ -152,7 +155,7 @@ class LmdbStorage implements Storage {
   }
 
   get(key: Key): Stored | undefined {
-    if (!this.#redo.has(key)) return this.#read(() => this.#placed.data.get(key));
+    if (!this.#redo.has(key)) return this.#read(() => this.#rows.get(key));
     const row = this.#redo.get(key);
     return row && openedRow(this.#folder, key, row);
   }
@@ -167,9 +170,12 @@ class LmdbStorage implements Storage {
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
     const open = (key: Key, row: Uint8Array) => openedRow(this.#folder, key, row);
-    return this.#read(() =>
-      overlaid(this.#placed.data.range(range, reverse), this.#redo, { range, limit, reverse }, open),
-    );
+    return this.#read(() => overlaid(this.#rows.range(range, reverse), this.#redo, { range, limit, reverse }, open));
+  }
+
+  get #rows(): TablePages {
+    this.#cached ??= this.#placed.data;
+    return this.#cached;
   }
 
   get #placed(): Tables {
@@ -427,6 +433,7 @@ class LmdbStorage implements Storage {
   #settle({ rows, numbers }: Share): void {
     this.#read(() => this.#placed.data.checkBeforeWriting(rows));
     this.#keys.placing(rows);
+    if (rows.length > 0) this.#cached = undefined;
     for (const [key, row] of rows) {
       if (row === undefined) this.#tables.data.removeSync(Buffer.from(key));
       else this.#tables.data.putSync(Buffer.from(key), row as Buffer);

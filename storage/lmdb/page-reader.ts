@@ -10,7 +10,7 @@ import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
 import { type Progress, readMark } from "../guard.js";
 import { hasCommitAfter, type Meta, newestMeta } from "./free-pages.js";
 import { DataFile, type TablePages, tablesAt } from "./table-pages.js";
-import { CACHED_PAGES, notRenewed, type TableReader } from "./table-reader.js";
+import { notRenewed, type TableReader } from "./table-reader.js";
 
 /** The store has committed since the reader was renewed. The read can be repeated after `renew`. */
 export class SnapshotOvertaken extends Error {}
@@ -36,7 +36,7 @@ export class PageReader implements TableReader {
     // A read can overlap the write of a meta page. A second read that agrees has seen the whole write.
     if (!meta || !newestMeta(file.descriptor)?.first.equals(meta.first)) return undefined;
     this.#meta = meta;
-    const { progress, data, changes } = tablesAt(file, meta, CACHED_PAGES);
+    const { progress, data, changes } = tablesAt(file, meta);
     if (!progress) throw new RangeError('the row "progress" is missing');
     // A meta page can be read before it is on disk. The owner writes the mark afterwards.
     if (progress.commits > (readMark(file.folder)?.commits ?? 0)) return undefined;

@@ -50,8 +50,10 @@ type Page = Place & {
   sound: boolean[] | undefined;
 };
 
-/** A full cache takes in the leaf of only every 16th read of a single row, because a new buffer costs as much as the read. */
+/** The cache takes in the leaf of only every 16th read of a single row, because a new buffer costs as much as the read. */
 const ADMIT_EVERY = 16;
+/** The cache of the data holds up to 8 MiB of leaves, and as many branch pages. */
+export const CACHED_PAGES = 2048;
 /** LMDB merges or refills a leaf that is less than a quarter full. */
 const LEAST_FILL = 0.25;
 
@@ -87,8 +89,8 @@ export type Tables = Record<"data" | "log" | "changes", TablePages> & {
   progress: Progress | undefined;
 };
 
-/** `cachedMost` applies to the data. Damage throws a `RangeError` or a `SyntaxError`. */
-export function tablesAt(file: DataFile, meta: Meta, cachedMost?: number): Tables {
+/** Damage throws a `RangeError` or a `SyntaxError`. */
+export function tablesAt(file: DataFile, meta: Meta): Tables {
   const rows = new TablePages(file, meta, treeAt(meta.first, MAIN_AT)).cellsFrom(Buffer.alloc(0));
   const main = new Map(Array.from(rows, ({ cell, value }) => [keyOf(cell).toString(), value]));
   const tableOf = (name: string, most?: number): TablePages => {
@@ -98,7 +100,7 @@ export function tablesAt(file: DataFile, meta: Meta, cachedMost?: number): Table
   };
   const row = main.get("progress");
   const progress = row && PROGRESS_ROW.decode(row);
-  const [data, log, changes] = [tableOf("data", cachedMost), tableOf("log"), tableOf("changes")];
+  const [data, log, changes] = [tableOf("data", CACHED_PAGES), tableOf("log"), tableOf("changes")];
   return { commit: meta.commit, progress, data, log, changes };
 }
 
@@ -269,8 +271,7 @@ export class TablePages {
     let page = this.#top();
     while (page && !page.isLeaf) {
       const index = childFor(page.bytes, probe);
-      const isPassing = page.height === 2 && !page.children[index] && this.#leaves.length >= this.#cachedMost;
-      if (isPassing && ++this.#misses % ADMIT_EVERY !== 0) {
+      if (page.height === 2 && !page.children[index] && ++this.#misses % ADMIT_EVERY !== 0) {
         this.#scratch ??= Buffer.allocUnsafeSlow(this.#meta.pageSize);
         return cellFor(this.#read(childOf(cellAt(page.bytes, index, false)), true, this.#scratch), probe);
       }

@@ -3,7 +3,7 @@
 import type { Key, KeyRange, Stored } from "../../actors/transaction.js";
 import type { Progress } from "../guard.js";
 import { type Environment, type Moment, openEnvironment, presentOf, recordOf } from "./environment.js";
-import { DataFile, TablePages } from "./table-pages.js";
+import { CACHED_PAGES, DataFile, TablePages } from "./table-pages.js";
 import { soundMeta, treeAt } from "./tree.js";
 
 export interface TableReader {
@@ -16,9 +16,6 @@ export interface TableReader {
   rest(): void;
   close(): void;
 }
-
-/** A reader caches up to 8 MiB of leaves, and as many branch pages. */
-export const CACHED_PAGES = 2048;
 
 export function notRenewed(): never {
   throw new Error("a reader reads only what it has renewed");
