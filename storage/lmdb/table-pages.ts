@@ -50,7 +50,7 @@ type Page = Place & {
   sound: boolean[] | undefined;
 };
 
-/** The cache takes in the leaf of only every 16th read of a single row, because a new buffer costs as much as the read. */
+/** After its first 16 leaves, the cache takes in that of every 16th read of a single row. A new buffer costs as much as the read. */
 const ADMIT_EVERY = 16;
 /** The cache of the data holds up to 8 MiB of leaves, and as many branch pages. */
 export const CACHED_PAGES = 2048;
@@ -271,7 +271,8 @@ export class TablePages {
     let page = this.#top();
     while (page && !page.isLeaf) {
       const index = childFor(page.bytes, probe);
-      if (page.height === 2 && !page.children[index] && ++this.#misses % ADMIT_EVERY !== 0) {
+      const isPassing = page.height === 2 && !page.children[index] && this.#leaves.length >= ADMIT_EVERY;
+      if (isPassing && ++this.#misses % ADMIT_EVERY !== 0) {
         this.#scratch ??= Buffer.allocUnsafeSlow(this.#meta.pageSize);
         return cellFor(this.#read(childOf(cellAt(page.bytes, index, false)), true, this.#scratch), probe);
       }
