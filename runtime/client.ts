@@ -75,7 +75,6 @@ export {
   type OpenedParticipant,
   type ParticipantSetup,
   type PreparedProcess,
-  type PromisingProgram,
   participantContract,
   type TestFunction,
 } from "./participants/contract/contract.js";

@@ -124,7 +124,7 @@ const entries = new Set([
   "runtime/nodes/hosts/process-entry.ts",
   "runtime/engines/cluster/examiner/examiner-entry.ts",
   "test/package/types/payloads.ts",
-  "test/package/types/released.ts",
+  "test/package/types/generic.ts",
   "test/fuzz/fuzz.ts",
   "test/full-disk/run.ts",
   "test/formats/make.ts",

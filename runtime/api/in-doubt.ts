@@ -2,7 +2,7 @@
 
 import type { Outcome, ProtocolName } from "../../actors/transaction.js";
 import type { Key } from "./composite-keys.js";
-import type { PromisedBranch } from "./participants.js";
+import type { PreparedBranch } from "./participants.js";
 
 /** What the log of one node says about an in-doubt transaction. */
 export type DoubtEvidence = {
@@ -77,7 +77,7 @@ export type Doubt = {
   /** The files that it has locked. */
   files?: string[];
   /** Its prepared transactions in databases and other external participants. */
-  stores?: readonly PromisedBranch[];
+  stores?: readonly PreparedBranch[];
   /** How many reads are waiting for it at each node. Writes do not wait, but abort. */
   readers: Record<string, number>;
   /** What the log of each node says about it. */

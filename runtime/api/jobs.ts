@@ -145,10 +145,6 @@ export type WorkOptions<T = unknown> = {
   strict?: boolean | undefined;
   /** Another queue, or its name. The commit that dead-letters a job also sends a `FailureNotice` to that queue. Default: none. */
   onFailure?: string | { readonly name: string; readonly drain: unknown } | undefined;
-  /** @deprecated Use `concurrency`. If both are given, `atOnce` is used. */
-  atOnce?: number | undefined;
-  /** @deprecated Use `backoffMs`. If both are given, `pauseMs` is used. */
-  pauseMs?: number | ((attempt: number) => number) | undefined;
 };
 
 /** The type of `job.transaction` that fits every store. For its exact type, write `Job<Data, typeof app.transaction>`. */

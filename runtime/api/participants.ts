@@ -69,9 +69,6 @@ export type PreparedBranch = BranchId & {
   locks?: readonly string[];
 };
 
-/** @deprecated Use `PreparedBranch`. */
-export type PromisedBranch = PreparedBranch;
-
 /** A problem with a participant's configuration, as `check` reports it. */
 export type Finding = {
   /** `true`: the participant cannot be used, and Ayes throws an `invalid` error. `false`: Ayes logs a warning. */
@@ -86,10 +83,16 @@ export type Finding = {
   next: string;
 };
 
-/** The methods of a participant, apart from the one that has two names. */
-interface ParticipantMethods<Handle, Begun> {
+/**
+ * Implement this interface to make a resource of your own take part in two-phase commit. Once a branch is prepared, it must
+ * survive any crash, and every process that uses the resource must be able to list it with `prepared` and resolve it with `end`.
+ * `participantContract` tests these rules.
+ */
+export interface CustomParticipant<Handle> {
   /** Begins a branch, on the first `t.join` of a transaction. Rejects if the participant is unavailable. */
-  begin(id: BranchId, options: BranchOptions): Promise<Begun>;
+  begin(id: BranchId, options: BranchOptions): Promise<CustomBranch<Handle>>;
+  /** Lists the prepared branches of this scope, or of all scopes. Recovery calls it about once a second. */
+  prepared(scope?: string): Promise<PreparedBranch[]>;
   /**
    * Commits or rolls back a prepared branch, and resolves once the branch is no longer prepared. Does nothing if the branch has
    * already ended or never existed. If it rejects, Ayes calls it again later.
@@ -113,39 +116,17 @@ interface ParticipantMethods<Handle, Begun> {
   readonly decider?: Decider<Handle>;
 }
 
-/**
- * Implement this interface to make a resource of your own take part in two-phase commit. Once a branch is prepared, it must
- * survive any crash, and every process that uses the resource must be able to list it with `prepared` and resolve it with `end`.
- * `participantContract` tests these rules.
- */
-export interface CustomParticipant<Handle> extends ParticipantMethods<Handle, CustomBranch<Handle>> {
-  /** Lists the prepared branches of this scope, or of all scopes. Recovery calls it about once a second. */
-  prepared(scope?: string): Promise<PreparedBranch[]>;
-}
-
-/** A participant with the deprecated method names `promised` and `promise`. In new code, use `CustomParticipant`. */
-export interface Participant<Handle> extends ParticipantMethods<Handle, Branch<Handle>> {
-  /** @deprecated Use `prepared`, which `CustomParticipant` declares. If a participant has both methods, Ayes calls this one. */
-  promised(scope?: string): Promise<PreparedBranch[]>;
-}
-
-/** What `postgres`, `mysql` and `pglite` return. It is both a `CustomParticipant` and a `Participant`. */
-export interface DatabaseParticipant<Handle> extends ParticipantMethods<Handle, DatabaseBranch<Handle>> {
+/** What `postgres`, `mysql` and `pglite` return. */
+export interface DatabaseParticipant<Handle> extends CustomParticipant<Handle> {
   /**
    * Lists the transactions that Ayes has prepared in this database, for this scope or for all scopes. MariaDB and MySQL
    * also list those of the server's other databases, with `isElsewhere`.
    */
   prepared(scope?: string): Promise<PreparedBranch[]>;
-  /** @deprecated Use `prepared`. */
-  promised(scope?: string): Promise<PreparedBranch[]>;
 }
 
-/** A participant with the current method names, the deprecated ones, or a mix of both. */
-export type AnyParticipant<Handle> = ParticipantMethods<Handle, CustomBranch<Handle> | Branch<Handle>> &
-  (Pick<CustomParticipant<Handle>, "prepared"> | Pick<Participant<Handle>, "promised">);
-
-/** The members of a branch, apart from the method that has two names. */
-interface BranchMethods<Handle> {
+/** The part of a transaction that runs in a `CustomParticipant`. */
+export interface CustomBranch<Handle> {
   /** What `t.join` resolves with, such as a database client or the transaction object of an ORM. */
   readonly handle: Handle;
   /** `true` if the branch will certainly not vote `"unchanged"`. The cluster then prepares in parallel, which saves a flush. */
@@ -165,10 +146,6 @@ interface BranchMethods<Handle> {
    * recovery takes over.
    */
   end(ending: Ending | "unknown"): Promise<void>;
-}
-
-/** The part of a transaction that runs in a `CustomParticipant`. */
-export interface CustomBranch<Handle> extends BranchMethods<Handle> {
   /**
    * Votes in the first phase of the commit.
    *
@@ -178,15 +155,6 @@ export interface CustomBranch<Handle> extends BranchMethods<Handle> {
    */
   prepare(): Promise<"prepared" | "unchanged">;
 }
-
-/** A branch with the deprecated method name `promise`. In new code, use `CustomBranch`. */
-export interface Branch<Handle> extends BranchMethods<Handle> {
-  /** @deprecated Use `prepare`, which `CustomBranch` declares. If a branch has both methods, Ayes calls this one. */
-  promise(): Promise<"promised" | "unchanged">;
-}
-
-/** The part of a transaction that runs in a `DatabaseParticipant`. */
-export interface DatabaseBranch<Handle> extends CustomBranch<Handle>, Branch<Handle> {}
 
 /** An entry in a decision log. */
 export type Decision = {
@@ -267,7 +235,7 @@ export interface DecidingBranch<Handle> {
 }
 
 /** Databases and custom participants by name, as `open`, `connect` and `join` take them. `t.join(name)` uses these names. */
-export type Stores = { readonly [name: string]: AnyParticipant<unknown> | Decider<unknown> };
+export type Stores = { readonly [name: string]: CustomParticipant<unknown> | Decider<unknown> };
 
 /** The type of `stores` when the application has passed none. `t.join` then accepts no name. */
 export type NoStores = Record<never, never>;

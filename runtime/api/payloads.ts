@@ -17,7 +17,7 @@ export type Stored<T> = Refined<T, Converted<T>>;
 
 /**
  * This is `Exact` for a known type, and `Generic` while it depends on a type parameter. A plain conditional type would not be assignable
- * to `Generic`, so generic wrappers that were written for 0.1.0 would not compile. `test/package/types/released.ts` has such wrappers.
+ * to `Generic`, so generic wrappers would not compile, and a `Cluster` would be no `Store`. `test/package/types/generic.ts` has such wrappers.
  *
  * For a type parameter, the compiler only knows that the index is a string, so the lookup gives `Generic`. The second part adds nothing to
  * a known type. It allows inference, and covers a `Generic` that is itself a lookup, such as `Payloads[Name]`.

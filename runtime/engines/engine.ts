@@ -5,7 +5,6 @@
  */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { Keeping } from "../api/cluster/backups.js";
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { Turns } from "../api/cluster/turns.js";
@@ -146,7 +145,7 @@ export interface ClusterEngine extends Engine {
 
 /** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */
 export type ClusterAdmin = Pick<Store, "metrics"> &
-  Omit<Cluster, keyof Store | keyof Constraining | keyof Keeping | OfEveryCluster | "traffic">;
+  Omit<Cluster, keyof Store | keyof Constraining | OfEveryCluster | "traffic">;
 
 /** Checks a transaction for an engine without nodes, which has no commit protocol to choose. */
 export function checkWithoutProtocol(

@@ -236,8 +236,7 @@ export function checkDrain(queue: NamedQueue, handler: unknown, options: unknown
 }
 
 export function checkPolicy(options: unknown): Policy {
-  // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
-  const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
+  const current = requireObject(options, "the options");
   if (current.retryLimit !== undefined) {
     throw new AyesError(
       "invalid",
@@ -256,7 +255,7 @@ export function checkPolicy(options: unknown): Policy {
     return check(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
   };
   return {
-    concurrency: atOnce === undefined ? integer("concurrency", 1, 1000) : checkInteger(atOnce, "atOnce", 1, 1000),
+    concurrency: integer("concurrency", 1, 1000),
     globalConcurrency: globalConcurrency === undefined ? undefined : integer("globalConcurrency", 1, MILLION),
     rateLimit: rateLimit === undefined ? undefined : checkRateLimit(rateLimit),
     deadlineMs: integer("deadlineMs", 1, DAY_MS),
@@ -264,9 +263,9 @@ export function checkPolicy(options: unknown): Policy {
     keepMs: integer("keepMs", 0, LIMITS.ttlMs),
     keepFailedMs: current.keepFailedMs === undefined ? undefined : integer("keepFailedMs", 0, LIMITS.ttlMs),
     maxAttempts: integer("maxAttempts", 1, MILLION),
-    backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
+    backoffMs: checkBackoff(backoffMs, "backoffMs"),
     strict,
-    hasOwnBackoff: typeof (pauseMs ?? current.backoffMs) === "function",
+    hasOwnBackoff: typeof current.backoffMs === "function",
   };
 }
 

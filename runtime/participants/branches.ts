@@ -2,7 +2,14 @@
 
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, reasonOf, type Why } from "../api/errors.js";
-import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
+import type {
+  BranchId,
+  BranchOptions,
+  CustomBranch,
+  DecidingBranch,
+  Isolation,
+  JoinOptions,
+} from "../api/participants.js";
 import { Deadline, TIMED_OUT, within } from "../async/deadline.js";
 import type { NoticingPromise } from "../async/noticing-promise.js";
 import { compact } from "../support/defined-properties.js";
@@ -16,7 +23,6 @@ import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
-import type { AnyBranch } from "./method-names.js";
 import type { Voter } from "./two-phase-commit.js";
 import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
 import type { WriteKeysIn } from "./voter.js";
@@ -28,7 +34,7 @@ const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "r
 /** Our statement timeout expires at most 300 ms before the deadline. A statement that is cancelled earlier has met the application's own limit. */
 const OWN_TIMEOUT_MARGIN_MS = 400;
 
-type Begun = AnyBranch<unknown> | DecidingBranch<unknown>;
+type Begun = CustomBranch<unknown> | DecidingBranch<unknown>;
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
 
 /** The keys of a transaction, where they are rows in the participant `store`. */
@@ -43,7 +49,7 @@ export class Branches {
   isCommitted = false;
   readonly #joined = new Map<string, Joined>();
   /** The branches that vote, which are all but that of the deciding database. */
-  readonly #voting = new Map<string, AnyBranch<unknown>>();
+  readonly #voting = new Map<string, CustomBranch<unknown>>();
   readonly #begun = new Map<string, Begun>();
   /** The participants whose `begin` has not returned yet. */
   readonly #beginning = new Set<string>();

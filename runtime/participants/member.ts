@@ -2,7 +2,7 @@
 
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log, LogEntry } from "../api/log.js";
-import type { AnyParticipant, Decider, Finding, Stores } from "../api/participants.js";
+import type { CustomParticipant, Decider, Finding, Stores } from "../api/participants.js";
 import { Admission } from "../async/admission.js";
 import { Lazy } from "../async/lazy.js";
 import { type WarningCode, warnOnce } from "../diagnostics/warnings.js";
@@ -14,7 +14,6 @@ import type { DecidingAdapter } from "./database/adapter.js";
 import { MissingTable } from "./database/decision-rows.js";
 import { layoutOf } from "./database/layout.js";
 import { factsOf, named, namedError } from "./error-labels.js";
-import { canListPrepared } from "./method-names.js";
 
 const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
 /** The requests that may wait in the pool. A pool cannot withdraw a request, so it also serves those that have timed out. */
@@ -34,7 +33,7 @@ export class Member {
   readonly label: string;
   readonly store: Stores[string];
   /** The store as one that promises, unless it was made to decide. */
-  readonly participant: AnyParticipant<unknown> | undefined;
+  readonly participant: CustomParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
   /** The transactions and reads that wait for a connection of its pool. */
@@ -91,7 +90,7 @@ export class Member {
     this.#tell(findings);
   }
 
-  get asParticipant(): AnyParticipant<unknown> {
+  get asParticipant(): CustomParticipant<unknown> {
     if (this.participant) return this.participant;
     throw new AyesError("invalid", `${this.label} cannot prepare transactions`);
   }
@@ -193,9 +192,11 @@ export function requireStores(stores: Stores): void {
       const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with ${ADAPTERS.calls}`;
       throw new AyesError("invalid", detail);
     }
-    if ("decides" in store || canListPrepared(store)) continue;
-    const detail = `participant ${JSON.stringify(name)} has no prepared() method. Add one that lists its prepared transactions, so that Ayes can resolve them after a crash`;
-    throw new AyesError("invalid", detail);
+    if ("decides" in store || (typeof store.prepared === "function" && !Reflect.get(store, "promised"))) continue;
+    const detail = Reflect.get(store, "promised")
+      ? "has a promised() method, which Ayes does not call. Rename it to prepared(), and promise() of its branches to prepare()"
+      : "has no prepared() method. Add one that lists its prepared transactions, so that Ayes can resolve them after a crash";
+    throw new AyesError("invalid", `participant ${JSON.stringify(name)} ${detail}`);
   }
 }
 

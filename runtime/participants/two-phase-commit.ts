@@ -10,7 +10,7 @@ import { asAyesError } from "../api/errors.js";
 import type { Result } from "../api/operations.js";
 import type { CustomBranch, Ending } from "../api/participants.js";
 import { refusalOf } from "./branch-errors.js";
-import type { Vote } from "./method-names.js";
+import type { Vote } from "./vote.js";
 
 export type Voter = {
   /** The participant's name in the decision. An attached folder has none, because it has a row of its own in the cluster. */

@@ -2,13 +2,13 @@
 
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
-import type { Ending } from "../api/participants.js";
+import type { CustomBranch, Ending } from "../api/participants.js";
 import { TIMED_OUT, within, withinOrThrow } from "../async/deadline.js";
 import type { KeyBranch } from "./database/adapter.js";
 import { keyBranchOf } from "./database/adapter.js";
 import { PreparingBranch } from "./database/branch.js";
 import { withinText } from "./error-labels.js";
-import { type AnyBranch, prepareBranch, type Vote } from "./method-names.js";
+import { prepareBranch, type Vote } from "./vote.js";
 
 /** A participant that does not end its branch within this time is left to recovery. */
 export const END_WITHIN_MS = 5000;
@@ -29,11 +29,11 @@ type Options = {
 };
 
 export class VotingBranch {
-  readonly #branch: AnyBranch<unknown>;
+  readonly #branch: CustomBranch<unknown>;
   readonly #options: Options;
   readonly #awaitsDecision: boolean;
 
-  constructor(branch: AnyBranch<unknown>, options: Options) {
+  constructor(branch: CustomBranch<unknown>, options: Options) {
     this.#branch = branch;
     this.#options = options;
     this.#awaitsDecision = branch instanceof PreparingBranch && branch.canAwaitDecision;

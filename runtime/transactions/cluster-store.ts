@@ -13,7 +13,6 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly tracing: Cluster["tracing"];
   readonly decisions: Cluster["decisions"];
   readonly turns: Cluster["turns"];
-  readonly keeping: Cluster["keeping"];
   readonly nodes: Cluster["nodes"];
   readonly protocol: ClusterEngine["protocol"];
 
@@ -26,7 +25,6 @@ export class ClusterStore extends EngineStore implements Cluster {
     this.tracing = admin.tracing;
     this.decisions = admin.decisions;
     this.turns = capabilities.turns;
-    this.keeping = admin.keeping;
     this.nodes = admin.nodes;
     this.protocol = engine.protocol;
   }
@@ -34,8 +32,8 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly constraints: Cluster["constraints"] = () => this.#constraints.constraints();
   readonly constrain: Cluster["constrain"] = (...args) => this.#constraints.constrain(...args);
   readonly unconstrain: Cluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
-  readonly backup: Cluster["backup"] = () => this.keeping.backup();
-  readonly compact: Cluster["compact"] = (...args) => this.keeping.compact(...args);
+  readonly backup: Cluster["backup"] = () => this.#admin.backup();
+  readonly compact: Cluster["compact"] = (...args) => this.#admin.compact(...args);
   readonly status: Cluster["status"] = (options) => this.#admin.status(options);
   readonly locks: Cluster["locks"] = () => this.#admin.locks();
   readonly log: Cluster["log"] = (...args) => this.#admin.log(...args);

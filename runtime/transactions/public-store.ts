@@ -70,7 +70,7 @@ const ADVICE =
   'The application did not check this result. Check the `outcome` of every result, or pass { aborts: "throw" } to open, connect or join';
 
 /** The parts of a cluster that commit nothing. */
-const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "keeping", "nodes"] as const;
+const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "nodes"] as const;
 
 const stores = new WeakMap<Store, Store>();
 

@@ -46,10 +46,10 @@ if (browser) {
     await visit.open("transactions");
     // Change the filter in the same task as the address, ahead of the browser's `hashchange`.
     await page.getByRole("searchbox", { name: "key or file" }).evaluate((search) => {
-      search.ownerDocument.location.hash = "#/lab";
+      search.ownerDocument.location.hash = "#/tours";
       Object.assign(search, { value: "late" }).dispatchEvent(new Event("input", { bubbles: true }));
     });
-    t.match(await page.evaluate("location.hash"), /^#\/lab$/);
+    t.match(await page.evaluate("location.hash"), /^#\/tours$/);
     await visit.see("main h1", "Guided tours");
   });
 
@@ -91,8 +91,8 @@ if (browser) {
     await visit.see(cluster, "All is well");
   });
 
-  t.test("the old address for stepping leads to the playground, whose rows are numbered", async (t) => {
-    await visit.open("step");
+  t.test("the rows of the playground are numbered", async (t) => {
+    await visit.open("playground");
     await visit.see("main h1", "Playground");
     await visit.see(".playground[aria-busy=false] .times text");
     t.same((await page.locator(".times text").allTextContents()).slice(0, 2), ["1", "2"]);

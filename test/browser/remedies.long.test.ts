@@ -82,7 +82,7 @@ if (browser) {
   });
 
   t.test("the partition tour's link turns on “A timeout means dead”", async (t) => {
-    await visit.open("lab");
+    await visit.open("tours");
     await visit.see(".tour h2");
     await visit.press("Start", "[data-lab=partition]");
     for (const step of [1, 2]) await visit.press("Do it", `[data-next="${step}"]`);

@@ -184,7 +184,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     await engine.transact([{ op: "add", key: "x/6", delta: 5 }]);
     t.strictSame(await valuesOf(engine, "x/4", "x/5", "x/6"), [2, undefined, 5]);
     const { export: exporter } = engine.capabilities;
-    const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.keeping.backup());
+    const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.backup());
     for await (const { key, expiresAt } of exporter?.entries() ?? [])
       Object.assign(expiries, { [String(key)]: expiresAt });
     t.strictSame(Object.fromEntries(Object.entries(expiries).filter(([key]) => key.startsWith("x/"))), {

@@ -105,13 +105,6 @@ t.test("each crash point is listed", async (t) => {
   );
 });
 
-t.test("deprecated names appear only in the changelog", async (t) => {
-  for (const name of [/\batOnce\b/, /\bpauseMs\b/, /\bkeeping\.(backup|compact)/, /\bpromised?\(\)/]) {
-    const pages = allPages().filter((page) => name.test(textOf(page)));
-    t.same(pages, ["CHANGELOG.md"], String(name));
-  }
-});
-
 t.test("each property and each code of an error", async (t) => {
   const page = textOf("docs/reference/errors.md");
   const properties = membersOf("AyesError").map((name) => `error.${name}`);

@@ -1,6 +1,6 @@
 /** A database with a primary and a synchronous standby, as the failover tests see it. */
 
-import type { Participant } from "../../runtime/client.js";
+import type { CustomParticipant } from "../../runtime/client.js";
 import type { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 
 export type Client = { query(text: string): Promise<unknown> };
@@ -11,7 +11,7 @@ export type Database = {
   /** The statements by which a transaction is prepared, and by which a prepared transaction is committed. */
   readonly statements: { prepare: RegExp; commitPrepared: RegExp };
   /** Makes a store with its own pool, which `stop` closes. */
-  store(role: "prepares" | "decides"): Participant<Client>;
+  store(role: "prepares" | "decides"): CustomParticipant<Client>;
   /** Runs a statement as an administrator on the current primary, without the address. */
   query(text: string): Promise<Record<string, unknown>[]>;
   preparedTransactions(): Promise<unknown[]>;

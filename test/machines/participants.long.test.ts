@@ -88,9 +88,9 @@ t.test("what needs all replicas on one machine is refused in words", async (t) =
   t.teardown(() => cluster.close());
   t.match(await cluster.files.write("a.txt", "small"), { outcome: "committed" });
   t.equal(await (await cluster.files.read("a.txt")).text(), "small");
-  await t.rejects(cluster.keeping.compact(), { code: "invalid" });
+  await t.rejects(cluster.compact(), { code: "invalid" });
   const entries: BackupEntry[] = [];
-  for await (const entry of readBackup(cluster.keeping.backup())) entries.push(entry);
+  for await (const entry of readBackup(cluster.backup())) entries.push(entry);
   t.match(entries[0], { shape: { replicas: ["B", "C"] } }, "a participant sends the backup, for as many replicas");
   await t.rejects(cluster.nodes.add(), { code: "invalid" });
   t.match(await cluster.verify(), {

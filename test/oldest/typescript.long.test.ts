@@ -10,7 +10,7 @@ import { t } from "../tap.js";
 import { NO_LIBRARIES, PACKAGE } from "./libraries.js";
 
 const COMPILER = fileURLToPath(new URL("node_modules/typescript/bin/tsc", PACKAGE));
-const PROGRAMS = ["released.ts", "payloads.ts"];
+const PROGRAMS = ["generic.ts", "payloads.ts"];
 
 t.test("TypeScript 5.2 compiles the programs against our declarations", { skip: NO_LIBRARIES }, async (t) => {
   const folder = temporaryFolder(t);

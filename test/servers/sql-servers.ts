@@ -2,7 +2,7 @@
 
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { mysql, type Participant, postgres } from "../../runtime/client.js";
+import { type CustomParticipant, mysql, postgres } from "../../runtime/client.js";
 import { sample } from "../sample.js";
 import type { Test } from "../tap.js";
 import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
@@ -27,7 +27,7 @@ export type Database = {
   /** For the command line, as the administrator. */
   url: string;
   /** A participant with a pool of its own. `options` are those of the driver's pool. `adapters` can be another release's. */
-  store(options?: object, decides?: boolean, adapters?: typeof ADAPTERS): Participant<Handle>;
+  store(options?: object, decides?: boolean, adapters?: typeof ADAPTERS): CustomParticipant<Handle>;
   /** Runs statements as the administrator, and resolves with the rows of a single query. */
   query(text: string): Promise<Record<string, unknown>[]>;
 };

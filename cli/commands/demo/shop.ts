@@ -2,8 +2,9 @@
 
 import { join } from "node:path";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import type { Participant } from "../../../runtime/api/participants.js";
+import type { CustomParticipant } from "../../../runtime/api/participants.js";
 import { open, pglite } from "../../../runtime/client.js";
+import type { Vote } from "../../../runtime/participants/vote.js";
 import { openPglite, type Pglite, type Tx } from "./pglite.js";
 
 /** The moment at which the program kills itself: after PGlite has promised, or after the cluster has decided. */
@@ -12,7 +13,7 @@ export type Moment = "promised" | "decided";
 export const ITEM = "tea";
 export const STOCK = 10;
 
-type Stores = { orders: Participant<Tx> };
+type Stores = { orders: CustomParticipant<Tx> };
 
 export type Seen = { orders: string[]; stock: number; invoices: string[] };
 
@@ -65,7 +66,7 @@ export class Shop {
 }
 
 /** A store whose program dies at this moment, as by `kill -9`. */
-function dying(store: Participant<Tx>, moment: Moment): Participant<Tx> {
+function dying(store: CustomParticipant<Tx>, moment: Moment): CustomParticipant<Tx> {
   const die = (): Promise<never> => {
     process.kill(process.pid, "SIGKILL");
     return new Promise(() => undefined);
@@ -73,10 +74,10 @@ function dying(store: Participant<Tx>, moment: Moment): Participant<Tx> {
   return {
     begin: async (id, options) => {
       const branch = await store.begin(id, options);
-      const promise = () => branch.promise().then((vote) => (moment === "promised" ? die() : vote));
-      return { handle: branch.handle, promise, end: () => die() };
+      const prepare = (): Promise<Vote> => branch.prepare().then((vote) => (moment === "promised" ? die() : vote));
+      return { handle: branch.handle, prepare, end: () => die() };
     },
-    promised: (scope) => store.promised(scope),
+    prepared: (scope) => store.prepared(scope),
     end: (id, ending) => store.end(id, ending),
     check: () => store.check(),
   };

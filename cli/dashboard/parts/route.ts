@@ -6,12 +6,6 @@ import { tryOr } from "../../../runtime/support/thrown-values.js";
 /** `#/transactions/ID?node=n1` is the view `transactions`, the subject `ID`, and what the view asks for. */
 export type Route = { view: string; subject: string | undefined; query: URLSearchParams; hash: string };
 
-/** Addresses of earlier releases, and the views that have replaced them. */
-const MOVED: ReadonlyMap<string, string> = new Map([
-  ["step", "playground"],
-  ["lab", "tours"],
-]);
-
 export const route = signal(read());
 addEventListener("hashchange", () => {
   route.value = read();
@@ -37,8 +31,7 @@ export function refine(query: Record<string, string>): void {
 function read(): Route {
   const { hash } = location;
   const [path = "", asked = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  const [named = "", subject] = path.split("/", 2);
-  const view = MOVED.get(named) ?? named;
+  const [view = "", subject] = path.split("/", 2);
   const query = new URLSearchParams(asked);
   return { view, subject: subject === undefined ? undefined : decoded(subject), query, hash };
 }

@@ -86,8 +86,6 @@ export interface Cluster<Joined = NoStores>
   readonly decisions: Decisions;
   /** Low-level queues for contended keys. `transaction()` uses them automatically. */
   readonly turns: Turns;
-  /** @deprecated Call `backup()` and `compact()` on the cluster itself. */
-  readonly keeping: Keeping;
   /** Adds, removes and replaces replicas while the cluster is running. */
   readonly nodes: Nodes;
   /**

@@ -1,10 +1,10 @@
 /** Outcomes that a cluster keeps for stores outside of it. Programs with `stores` use these calls by themselves. */
 
 import type { Operation, TransactOptions } from "../operations.js";
-import type { Ending, Judge, PromisedBranch } from "../participants.js";
+import type { Ending, Judge, PreparedBranch } from "../participants.js";
 
 /** A prepared transaction that recovery has found in a participant. */
-export type LeftBranch = PromisedBranch & {
+export type LeftBranch = PreparedBranch & {
   /** Why it could not be committed or rolled back yet. */
   problem?: string;
 };
@@ -18,7 +18,7 @@ export type StoreReport = {
   /** The oldest 100 transactions that are prepared and not yet committed or rolled back. */
   promised: readonly LeftBranch[];
   /** Transactions that were prepared under an earlier name of the participant, and resolved since the last report. */
-  renamed?: readonly PromisedBranch[];
+  renamed?: readonly PreparedBranch[];
   /**
    * Prepared transactions of another cluster or group whose process has ended. Their decision log may be lost. Those with a `problem`
    * have our scope, but are in a database that this process was not given.

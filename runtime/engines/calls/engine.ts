@@ -29,13 +29,10 @@ export class DelegatingEngine implements ClusterEngine {
     const { constraints, constrain, unconstrain, ...admin } = others;
     const { traffic: files, turns, folders, decisions, nodes } = parts;
     const constraining = { constraints, constrain, unconstrain };
-    const [tracing, keeping] = [
-      { ...parts.tracing, observe, record },
-      { ...parts.keeping, backup },
-    ];
+    const tracing = { ...parts.tracing, observe, record };
     this.capabilities = { files, turns, count, listKeys, commitDelayMs: 0, constraints: constraining, ...own };
     this.doubt = parts.doubt;
-    this.admin = { ...admin, folders, decisions, nodes, tracing, keeping, share };
+    this.admin = { ...admin, folders, decisions, nodes, tracing, backup, share };
     this.snapshot = (query, options) => snapshot(query, options);
     this.transact = transact;
     this.changes = changes;

@@ -14,8 +14,8 @@ import { type Grant, includes, type Role } from "./roles.js";
 type Made =
   | ("get" | "read" | "scan" | "scanAll" | "watch" | "put" | "del" | "clear" | "update" | "transaction" | "files")
   | ("queue" | "send" | "work" | "schedule" | "unschedule" | "uploads")
-  | ("backup" | "compact" | "collection" | "dashboard" | "share" | "close" | typeof Symbol.asyncDispose);
-type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "keeping" | "nodes";
+  | ("backup" | "collection" | "dashboard" | "share" | "close" | typeof Symbol.asyncDispose);
+type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "nodes";
 
 /** The calls of a cluster and of its parts that are one question and one answer. */
 export type Parts = Pick<Cluster, "traffic" | "folders" | "doubt" | "decisions" | "turns" | "nodes"> & {
@@ -24,7 +24,6 @@ export type Parts = Pick<Cluster, "traffic" | "folders" | "doubt" | "decisions" 
     keys(prefix?: Key, limit?: number): Promise<Key[]>;
   };
   tracing: Pick<Cluster["tracing"], "trace" | "traces">;
-  keeping: Omit<Cluster["keeping"], "backup">;
   /** A backup as it crosses a connection: piece by piece, with an empty one at the end. */
   backups: { open(): Promise<string>; read(id: string): Promise<Uint8Array>; close(id: string): Promise<void> };
   jobs: DispatchCalls;
@@ -59,7 +58,6 @@ type RowsOf<P extends keyof Parts, End extends string = ""> = {
 type Table = { [Name in keyof Parts["cluster"]]: CallRow } & RowsOf<"traffic"> &
   RowsOf<"backups", "Backup"> &
   RowsOf<"jobs", "Jobs"> &
-  RowsOf<"keeping"> &
   RowsOf<"folders", "Folder"> &
   RowsOf<"tracing"> &
   RowsOf<"doubt", "Doubt"> &
@@ -128,7 +126,7 @@ export const CALLS = {
   openBackup: { ...RULE, part: "backups", name: "open", takes: [] },
   readBackup: { ...RULE, part: "backups", name: "read", takes: ["any"], deadlineMs: DISK_MS },
   closeBackup: { ...RULE, part: "backups", name: "close", takes: ["any"] },
-  compact: { ...RULE, part: "keeping", takes: ["node?"], deadlineMs: STORE_MS },
+  compact: { ...RULE, takes: ["node?"], deadlineMs: STORE_MS },
 
   attachFolder: { ...RULE, part: "folders", name: "attach", takes: ["any", "folder"], deadlineMs: DISK_MS },
   detachFolder: { ...RULE, part: "folders", name: "detach", takes: ["any"], deadlineMs: DISK_MS },
@@ -196,8 +194,8 @@ export function perform(parts: Answering, method: Method, args: readonly unknown
 
 /** A cluster taken apart for `perform`. */
 export function partsOf(cluster: Cluster): Omit<Parts, "backups" | "jobs"> {
-  const { traffic, folders, tracing, doubt, decisions, turns, keeping, nodes } = cluster;
-  return { cluster, traffic, folders, tracing, doubt, decisions, turns, keeping, nodes };
+  const { traffic, folders, tracing, doubt, decisions, turns, nodes } = cluster;
+  return { cluster, traffic, folders, tracing, doubt, decisions, turns, nodes };
 }
 
 /** Parts whose calls are all answered by one function. */

@@ -20,13 +20,16 @@ import { statusOf } from "./status/status.js";
 export type Guards = { opened(): Assembly; withChaos(): Assembly };
 
 export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }: Guards): ClusterAdmin {
-  const { tracing, decisions, folders, backups: keeping, nodes, inspection, faults } = assembly;
+  const { tracing, decisions, folders, backups, nodes, inspection, faults } = assembly;
   const status: ClusterAdmin["status"] = async (options) => describeCluster(parts, opened(), options?.quick === true);
   const queues = clusterStatsReader(() => opened().sharing);
   return {
     tracing,
     decisions,
-    ...(parts.distance ? distantParts(parts.distance, assembly) : { folders, keeping }),
+    folders,
+    backup: () => backups.backup(),
+    compact: (...args) => backups.compact(...args),
+    ...(parts.distance && distantParts(parts.distance, assembly)),
     nodes,
     status,
     async metrics() {

@@ -13,7 +13,6 @@ import { SharedRuns } from "../../async/shared-runs.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
-import { listPrepared } from "../../participants/method-names.js";
 import type { ClaimedJob, Ending, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
 import { needsLease } from "../job-store.js";
 import { BATCH_SIZE, commit, entriesOf, inBatches, readAll } from "../key-requests.js";
@@ -214,7 +213,7 @@ export class PendingCommits {
     for (const { name, asParticipant } of voters) {
       const own = left.filter(({ databases }) => databases.includes(name));
       // Recovery reports a database that does not respond.
-      const prepared = own.length > 0 && (await within(ANSWER_MS, listPrepared(asParticipant)).catch(() => undefined));
+      const prepared = own.length > 0 && (await within(ANSWER_MS, asParticipant.prepared()).catch(() => undefined));
       if (!prepared || prepared === TIMED_OUT) continue;
       for (const { txn } of own) {
         if (prepared.some((branch) => branch.txn === txn)) this.#mayRecover = true;

@@ -3,7 +3,7 @@
  * loaded only when a test runs.
  */
 
-import type { AnyParticipant, BranchId, Finding, Participant } from "../../api/participants.js";
+import type { BranchId, CustomParticipant, Finding } from "../../api/participants.js";
 
 /** The function that defines a test: `test` of `node:test` or tap, or `test` or `it` of Vitest, Jest or Mocha. */
 export type TestFunction = (name: string, work: () => Promise<void>) => unknown;
@@ -11,10 +11,8 @@ export type TestFunction = (name: string, work: () => Promise<void>) => unknown;
 /**
  * Tells `participantContract` how to use your participant. The tests read and write entries, each of which has a name and a text.
  * A name consists of at most 40 letters, digits and `-`. If you omit an optional function, the tests that need it are skipped.
- *
- * To annotate a setup, pass the type of your participant as the second argument: `ParticipantSetup<Handle, MyParticipant>`.
  */
-export type ParticipantSetup<Handle, Tested = Participant<Handle>> = {
+export type ParticipantSetup<Handle, Tested = CustomParticipant<Handle>> = {
   /** Opens the participant with new connections, as another process would. `about` has the scope and name that branches will use. */
   open(about: Omit<BranchId, "txn">): Promise<OpenedParticipant<Handle, Tested>>;
   /** Set it to `true` if only one process at a time can open the participant. */
@@ -44,7 +42,7 @@ export type ParticipantSetup<Handle, Tested = Participant<Handle>> = {
 };
 
 /** What `open` of a `ParticipantSetup` resolves with. */
-export type OpenedParticipant<Handle, Tested = Participant<Handle>> = {
+export type OpenedParticipant<Handle, Tested = CustomParticipant<Handle>> = {
   participant: Tested;
   /** Writes an entry outside any transaction, using the same connection pool as the participant. */
   write?(name: string, text: string): Promise<unknown>;
@@ -59,9 +57,6 @@ export type PreparedProcess = {
   /** Tells the process to call `end("committed")` on its branch, and resolves once it has tried. The process may be paused by SIGSTOP. */
   commit(): Promise<unknown>;
 };
-
-/** @deprecated Use `PreparedProcess`. */
-export type PromisingProgram = PreparedProcess;
 
 type Need = "isShared" | "fail" | "restart" | "start" | "unfit" | "signals";
 
@@ -101,10 +96,7 @@ export type Rule = keyof typeof RULES;
  * @param test Your test runner's `test` or `it` function.
  * @param setup How to open the participant, and how to read and write an entry in it.
  */
-export function participantContract<Handle>(
-  test: TestFunction,
-  setup: ParticipantSetup<Handle, AnyParticipant<Handle>>,
-): void {
+export function participantContract<Handle>(test: TestFunction, setup: ParticipantSetup<Handle>): void {
   for (const [rule, [name, ...needs]] of Object.entries(RULES) as [Rule, readonly [string, ...Need[]]][]) {
     const reason = needs.map((need) => lackOf(need, setup)).find((lack) => lack !== undefined);
     if (reason !== undefined) skip(test, name, reason);
@@ -113,7 +105,7 @@ export function participantContract<Handle>(
 }
 
 /** Says why a test cannot have what it needs. */
-function lackOf<Handle>(need: Need, setup: ParticipantSetup<Handle, AnyParticipant<Handle>>): string | undefined {
+function lackOf<Handle>(need: Need, setup: ParticipantSetup<Handle>): string | undefined {
   if (need === "isShared") return setup.isExclusive ? "only one process at a time can open the participant" : undefined;
   if (need === "signals") return process.platform === "win32" ? "Windows cannot pause a process; use WSL 2" : undefined;
   return setup[need] === undefined ? `the setup has no \`${need}\`` : undefined;

@@ -1,8 +1,8 @@
 /** What each rule of the contract demands of a participant. */
 
 import { notStrictEqual, ok, strictEqual } from "node:assert";
-import type { AnyParticipant } from "../../api/participants.js";
-import { type AnyBranch, listPrepared, prepareBranch } from "../method-names.js";
+import type { CustomBranch, CustomParticipant } from "../../api/participants.js";
+import { prepareBranch } from "../vote.js";
 import type { Rule } from "./contract.js";
 import { newName, type Part, Scene, type Setup } from "./scene.js";
 
@@ -214,7 +214,7 @@ const KEEPING: Record<Rule, Keeping> = {
     const { id } = part;
     await scene.endOwn(part, "unknown");
     const scope = [...scene.scope].reverse().join("");
-    const listed = await listPrepared(participant, scope);
+    const listed = await participant.prepared(scope);
     ok(!listed.some(({ txn }) => txn === id.txn), "`prepared` lists a branch of another scope");
     for (const other of [{ scope }, { txn: scene.newBranch().txn }, { store: "other" }]) {
       await scene.end(participant, { ...id, ...other }, "aborted");
@@ -287,7 +287,7 @@ const KEEPING: Record<Rule, Keeping> = {
 
 async function requireOutcome<Handle>(
   scene: Scene<Handle>,
-  participant: AnyParticipant<Handle>,
+  participant: CustomParticipant<Handle>,
   { id, name }: Pick<Part<unknown>, "id" | "name">,
   ending: "committed" | "aborted",
 ): Promise<void> {
@@ -300,8 +300,8 @@ async function requireOutcome<Handle>(
 /** Writes an entry that another branch has promised. Resolves with whether it has promised that too, and not ended. */
 async function changesToo<Handle>(
   scene: Scene<Handle>,
-  participant: AnyParticipant<Handle>,
-  branch: AnyBranch<Handle>,
+  participant: CustomParticipant<Handle>,
+  branch: CustomBranch<Handle>,
   name: string,
 ): Promise<boolean> {
   const writing = scene.during("write", scene.setup.write(branch.handle, name, "second"));

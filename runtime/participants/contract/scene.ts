@@ -2,21 +2,21 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AnyParticipant, BranchId, Ending, PreparedBranch } from "../../api/participants.js";
+import type { BranchId, CustomBranch, CustomParticipant, Ending, PreparedBranch } from "../../api/participants.js";
 import { within, withinOrThrow } from "../../async/deadline.js";
 import { newId } from "../../encoding/ids.js";
-import { type AnyBranch, listPrepared, prepareBranch } from "../method-names.js";
+import { prepareBranch } from "../vote.js";
 import type { OpenedParticipant, ParticipantSetup, PreparedProcess } from "./contract.js";
 
 const PATIENCE_MS = 60_000;
 const DEADLINE_MS = 10_000;
 const AGAIN_MS = 20;
 
-export type Setup<Handle> = ParticipantSetup<Handle, AnyParticipant<Handle>>;
-type Opened<Handle> = OpenedParticipant<Handle, AnyParticipant<Handle>>;
+export type Setup<Handle> = ParticipantSetup<Handle>;
+type Opened<Handle> = OpenedParticipant<Handle>;
 
 /** A branch under way, with an entry that it may write. */
-export type Part<Handle> = { id: BranchId; branch: AnyBranch<Handle>; name: string };
+export type Part<Handle> = { id: BranchId; branch: CustomBranch<Handle>; name: string };
 
 export class Scene<Handle> {
   readonly setup: Setup<Handle>;
@@ -52,7 +52,7 @@ export class Scene<Handle> {
   }
 
   /** The store as another program has it. One that only one program can have is closed first. */
-  async openElsewhere(): Promise<AnyParticipant<Handle>> {
+  async openElsewhere(): Promise<CustomParticipant<Handle>> {
     if (this.setup.isExclusive) await this.close();
     return (await this.open()).participant;
   }
@@ -67,7 +67,7 @@ export class Scene<Handle> {
     return id;
   }
 
-  async begin(participant: AnyParticipant<Handle>, deadlineMs = DEADLINE_MS): Promise<Part<Handle>> {
+  async begin(participant: CustomParticipant<Handle>, deadlineMs = DEADLINE_MS): Promise<Part<Handle>> {
     const id = this.newBranch();
     const branch = await this.during("begin", participant.begin(id, { deadlineMs }));
     return { id, branch, name: newName() };
@@ -81,14 +81,14 @@ export class Scene<Handle> {
   }
 
   /** A branch that has written its entry. */
-  async write(participant: AnyParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
+  async write(participant: CustomParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
     const part = await this.begin(participant);
     await this.during("write", this.setup.write(part.branch.handle, part.name, text));
     return part;
   }
 
   /** A branch that has written its entry and promised it. */
-  async promise(participant: AnyParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
+  async promise(participant: CustomParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
     const part = await this.write(participant, text);
     strictEqual(
       await this.during("prepare", prepareBranch(part.branch)),
@@ -98,7 +98,7 @@ export class Scene<Handle> {
     return part;
   }
 
-  end(participant: AnyParticipant<Handle>, id: BranchId, ending: Ending): Promise<void> {
+  end(participant: CustomParticipant<Handle>, id: BranchId, ending: Ending): Promise<void> {
     return this.during(`participant.end(id, "${ending}")`, participant.end(id, ending));
   }
 
@@ -108,14 +108,14 @@ export class Scene<Handle> {
   }
 
   /** This branch in the list of promises. */
-  async listed(participant: AnyParticipant<Handle>, { txn }: BranchId): Promise<PreparedBranch | undefined> {
-    const all = await this.during("prepared", listPrepared(participant, this.scope));
+  async listed(participant: CustomParticipant<Handle>, { txn }: BranchId): Promise<PreparedBranch | undefined> {
+    const all = await this.during("prepared", participant.prepared(this.scope));
     const found = all.filter((branch) => branch.txn === txn);
     ok(found.length < 2, "`prepared` lists the same branch more than once");
     return found[0];
   }
 
-  async requireListed(participant: AnyParticipant<Handle>, id: BranchId): Promise<PreparedBranch> {
+  async requireListed(participant: CustomParticipant<Handle>, id: BranchId): Promise<PreparedBranch> {
     const found = await this.listed(participant, id);
     ok(found, "`prepared` does not list a branch that is still prepared");
     const { scope, txn, store } = found;
@@ -124,14 +124,14 @@ export class Scene<Handle> {
   }
 
   /** Requires that it is listed, and held by no connection: a server needs a moment to see that one was closed. */
-  async requireFree(participant: AnyParticipant<Handle>, id: BranchId): Promise<void> {
+  async requireFree(participant: CustomParticipant<Handle>, id: BranchId): Promise<void> {
     while ((await this.requireListed(participant, id)).isHeld) {
       this.#step = "`isHeld` to become false after the connection was closed";
       await sleep(AGAIN_MS);
     }
   }
 
-  async requireEnded(participant: AnyParticipant<Handle>, id: BranchId): Promise<void> {
+  async requireEnded(participant: CustomParticipant<Handle>, id: BranchId): Promise<void> {
     strictEqual(
       await this.listed(participant, id),
       undefined,

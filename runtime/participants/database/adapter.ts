@@ -8,7 +8,7 @@ import { AyesError, type Why } from "../../api/errors.js";
 import type {
   BranchId,
   BranchOptions,
-  DatabaseBranch,
+  CustomBranch,
   DatabaseParticipant,
   Decider,
   DecidingBranch,
@@ -34,7 +34,7 @@ export interface DecidingAdapter<Handle> extends Decider<Handle> {
 /** A database that can also prepare transactions. It falls back to its `decider` where the server's settings forbid that. */
 export interface PreparingAdapter<Handle> extends DatabaseParticipant<Handle> {
   readonly decider: DecidingAdapter<Handle>;
-  begin(id: BranchId, options: BranchOptions): Promise<DatabaseBranch<Handle> & KeyBranch>;
+  begin(id: BranchId, options: BranchOptions): Promise<CustomBranch<Handle> & KeyBranch>;
   endAcknowledged(id: BranchId, ending: Ending): Promise<boolean>;
 }
 

@@ -1,7 +1,7 @@
 /** What the branches of all adapters share: the handle, its gate, and the statements that write keys before the vote or the commit. */
 
 import type { NoticingPromise } from "../../async/noticing-promise.js";
-import { deprecatedVote, type Vote } from "../method-names.js";
+import type { Vote } from "../vote.js";
 import type { Closing, KeyBranch, Row } from "./adapter.js";
 import type { Statement } from "./fragment.js";
 import type { Gate } from "./statement-gate.js";
@@ -84,11 +84,6 @@ export abstract class PreparingBranch<Handle> extends AdapterBranch<Handle, KeyS
   awaitsDecision = false;
 
   abstract prepare(): Promise<Vote>;
-
-  /** @deprecated Use `prepare`. */
-  promise(): Promise<"promised" | "unchanged"> {
-    return this.prepare().then(deprecatedVote);
-  }
 
   protected async writeKeys(): Promise<void> {
     if (!this.appended) return;

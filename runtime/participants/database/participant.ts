@@ -11,11 +11,6 @@ export abstract class AdapterParticipant<Handle> {
   abstract prepared(scope?: string): Promise<PreparedBranch[]>;
   abstract endAcknowledged(id: BranchId, ending: Ending): Promise<boolean>;
 
-  /** @deprecated Use `prepared`. */
-  promised(scope?: string): Promise<PreparedBranch[]> {
-    return this.prepared(scope);
-  }
-
   async end(id: BranchId, ending: Ending): Promise<void> {
     await this.endAcknowledged(id, ending);
   }

@@ -1,11 +1,11 @@
 /** A branch in MariaDB or MySQL, which keeps its connection until it has ended. */
 
-import type { DatabaseBranch, Ending } from "../../api/participants.js";
+import type { CustomBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { type KeyStatements, PreparingBranch } from "../database/branch.js";
 import type { NamedBranch } from "../database/branch-name.js";
 import type { Statement } from "../database/fragment.js";
-import type { Vote } from "../method-names.js";
+import type { Vote } from "../vote.js";
 import type { Connection } from "./connection.js";
 import { end, prepare, rollBack } from "./prepared-transactions.js";
 import type { UnlistedTransactions } from "./xa/unlisted-transactions.js";
@@ -18,7 +18,7 @@ type BranchParts = {
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class MysqlBranch extends PreparingBranch<object> implements DatabaseBranch<object> {
+export class MysqlBranch extends PreparingBranch<object> implements CustomBranch<object> {
   readonly #connection: Connection;
   readonly #id: NamedBranch;
   readonly #parts: BranchParts;

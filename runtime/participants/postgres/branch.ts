@@ -1,12 +1,12 @@
 /** A branch in PostgreSQL, which votes with PREPARE TRANSACTION and keeps its connection until it has ended. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js";
+import type { BranchId, CustomBranch, Ending } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import { PreparingBranch } from "../database/branch.js";
 import type { Statement } from "../database/fragment.js";
-import type { Vote } from "../method-names.js";
+import type { Vote } from "../vote.js";
 import { type Begun, HEARTBEAT, rowsOf, type Session, UNREPLICATED } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";
 import { finish, hold, letGo, ownerOf, prepare } from "./prepared-transactions.js";
@@ -28,7 +28,7 @@ export type BranchParts<Handle> = {
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements DatabaseBranch<Handle> {
+export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements CustomBranch<Handle> {
   readonly #parts: BranchParts<Handle>;
   readonly #session: Session<Handle>;
   readonly #own: OwnStatements;

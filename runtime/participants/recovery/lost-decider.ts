@@ -3,11 +3,10 @@
 import { AyesError } from "../../api/errors.js";
 import type { Doubt, Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
-import type { AnyParticipant, Ending, Judge, PreparedBranch } from "../../api/participants.js";
+import type { CustomParticipant, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { checkOrder } from "../../validation/heuristic-decisions.js";
 import { checkId } from "../../validation/transactions.js";
 import type { Member } from "../member.js";
-import { listPrepared } from "../method-names.js";
 import { withStoreDoubts } from "./in-doubt-list.js";
 import { isInOtherDatabase } from "./other-databases.js";
 import { laneOf } from "./reports.js";
@@ -19,7 +18,7 @@ export type LostOptions = {
   log: Log | undefined;
 };
 
-type Lost = { store: string; label: string; participant: AnyParticipant<unknown>; branch: PreparedBranch };
+type Lost = { store: string; label: string; participant: CustomParticipant<unknown>; branch: PreparedBranch };
 
 /** Ends all promises of this transaction to other deciders. Undefined when there are none. */
 export async function endLost(
@@ -60,6 +59,6 @@ async function requireDecided(judge: Judge | undefined, txn: string, outcome: En
 
 async function promisedIn({ name: store, label, participant }: Member, txn: string): Promise<Lost[]> {
   if (!participant) return [];
-  const promised = await listPrepared(participant);
+  const promised = await participant.prepared();
   return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, label, participant, branch }));
 }

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Claim, LeftBranch, StoreReport } from "../../api/cluster/decisions.js";
 import { AyesError } from "../../api/errors.js";
-import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
+import type { CustomParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
@@ -15,7 +15,6 @@ import { compact } from "../../support/defined-properties.js";
 import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js";
 import { factsOf, withinText } from "../error-labels.js";
 import type { Member } from "../member.js";
-import { listPrepared } from "../method-names.js";
 import { isInOtherDatabase, OTHER_DATABASE } from "./other-databases.js";
 
 /**
@@ -261,7 +260,7 @@ export class Recovery {
     const seen = { store, promised: [], renamed: [], strange: [], recovered, ...compact({ scope, problem }) };
     if (!participant || problem !== undefined) return seen;
     try {
-      const all = await this.#answerOf(store, () => listPrepared(participant));
+      const all = await this.#answerOf(store, () => participant.prepared());
       listed.set(store, all);
       const own = all.filter(({ isElsewhere }) => !isElsewhere);
       const orphans = await this.#orphansAmong(own);
@@ -286,7 +285,7 @@ export class Recovery {
 
   /** Ends a promise that was left behind, if somebody here can say how, and notes what became of it. */
   async #treat(
-    participant: AnyParticipant<unknown>,
+    participant: CustomParticipant<unknown>,
     branch: PreparedBranch,
     isLeft: boolean,
     seen: Seen,
@@ -325,7 +324,7 @@ export class Recovery {
   /** Ends a promise as the decider says. Resolves with the reason when that cannot be done now. */
   async #end(
     { store: name, recovered }: Seen,
-    participant: AnyParticipant<unknown>,
+    participant: CustomParticipant<unknown>,
     { scope, txn, store }: PreparedBranch,
     judge: Judge,
   ): Promise<string | undefined> {

@@ -20,9 +20,10 @@ export class ConnectionResources implements FileTraffic {
   readonly #foreseen = new Set<string>();
   #left = false;
 
-  constructor({ traffic, keeping, decisions }: Pick<Cluster, "traffic" | "keeping" | "decisions">) {
+  constructor(cluster: Pick<Cluster, "traffic" | "backup" | "decisions">) {
+    const { traffic, decisions } = cluster;
     this.#traffic = traffic;
-    this.backups = new Backups(keeping);
+    this.backups = new Backups(cluster);
     this.decisions = facadeOf(decisions, {
       foresee: (...asked) => this.#foresee(decisions, ...(asked as Parameters<Decisions["foresee"]>)),
     });

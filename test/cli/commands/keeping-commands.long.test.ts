@@ -36,7 +36,7 @@ await source.files.copy("docs/large", "docs/again");
 
 async function textOf(cluster: Cluster): Promise<string> {
   let text = "";
-  for await (const line of exported(readBackup(cluster.keeping.backup()))) text += line;
+  for await (const line of exported(readBackup(cluster.backup()))) text += line;
   return text;
 }
 

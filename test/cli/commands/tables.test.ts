@@ -27,7 +27,7 @@ function importing(text: string | Uint8Array, key: string, types?: string, skip 
 /** What `ayes export` reads. Takes longer than the rest of a test, so tests share one. */
 async function backup(): Promise<BackupEntry[]> {
   const entries: BackupEntry[] = [];
-  for await (const entry of readBackup(cluster.keeping.backup())) entries.push(entry);
+  for await (const entry of readBackup(cluster.backup())) entries.push(entry);
   return entries;
 }
 

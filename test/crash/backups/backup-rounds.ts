@@ -40,7 +40,7 @@ async function backedUp(place: string, cluster: Cluster, load: BackupLoad): Prom
   const { acknowledged } = load;
   const killer = new Killer(cluster, await cluster.status());
   try {
-    await writeBackup(cluster.keeping.backup(), `${place}.ayes`);
+    await writeBackup(cluster.backup(), `${place}.ayes`);
   } finally {
     await killer.end();
   }

@@ -7,7 +7,6 @@ import type { Judge, Stores } from "../../../runtime/client.js";
 import { EtcdJudge } from "../../../runtime/engines/etcd/decision-log.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../../runtime/network/etcd/client.js";
-import { listPrepared } from "../../../runtime/participants/method-names.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
@@ -209,7 +208,7 @@ export class StoreLane {
     try {
       for (const store of all) {
         if ("decides" in store) continue;
-        for (const branch of await listPrepared(store, scope)) {
+        for (const branch of await store.prepared(scope)) {
           await store.end(branch, await judge.verdict(branch.txn));
           this.fates.overruled += 1;
         }
@@ -260,7 +259,7 @@ const OVERRULED_AGAIN_MS = 500;
 
 /** Any step of the commits. */
 function stepOf({ decides, ...places }: Places): Step {
-  const calls = decides ? (["promise", "end", "commit"] as const) : (["promise", "end"] as const);
+  const calls = decides ? (["prepare", "end", "commit"] as const) : (["prepare", "end"] as const);
   const stores = Object.keys(places).filter((name) => name !== decides);
   const call = pick(calls);
   return {

@@ -1,6 +1,6 @@
 /** Strikes a program at a named step of its commits: before or after a store promises, decides or ends. */
 
-const WATCHED = ["promise", "commit", "end"] as const;
+const WATCHED = ["prepare", "commit", "end"] as const;
 
 export type Step = {
   when: "before" | "after";

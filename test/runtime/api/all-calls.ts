@@ -169,11 +169,6 @@ const OF_TURNS: Calls<Cluster["turns"]> = {
   end: (turns) => turns.end("nobody's"),
 };
 
-const OF_KEEPING: Calls<Cluster["keeping"]> = {
-  backup: (keeping) => iterate(keeping.backup()),
-  compact: (keeping) => keeping.compact("n2"),
-};
-
 const OF_NODES: Calls<Cluster["nodes"]> = {
   add: (nodes) => nodes.add("n3"),
   remove: (nodes) => nodes.remove("n3"),
@@ -295,7 +290,6 @@ export function callsOf(given: Cluster | Transaction, dir: string): (() => void)
     ...ofPart(given.doubt, OF_DOUBT, dir),
     ...ofPart(given.decisions, OF_DECISIONS, dir),
     ...ofPart(given.turns, OF_TURNS, dir),
-    ...ofPart(given.keeping, OF_KEEPING, dir),
     ...ofPart(given.nodes, OF_NODES, dir),
   ];
 }

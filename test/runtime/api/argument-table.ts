@@ -171,7 +171,6 @@ export const ofParts = (staged: object): { [Name in PartsOf<ayes.Cluster>]: Rows
   turns: { take: [["turn", 10, { others: ["another turn"] }]] },
   nodes: { add: [["n1", { at: undefined }]], replace: [["nobody", { at: undefined }]] },
   folders: {},
-  keeping: {},
 });
 
 export const ofAttached = (): Omit<Rows<ayes.AttachedCluster>, "listKeys"> => {

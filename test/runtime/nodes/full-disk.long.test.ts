@@ -78,7 +78,7 @@ for (const [hosts, way] of sample([["threads", FILES] as const, ["processes", VA
     const before = sizeOf(data);
     // A dashboard asks for the status meanwhile, which must not make the other nodes take the room for the copy.
     const asking = setInterval(() => void cluster.status(), 100);
-    const compacted = await cluster.keeping.compact().finally(() => clearInterval(asking));
+    const compacted = await cluster.compact().finally(() => clearInterval(asking));
     t.ok(compacted.every(({ after, before }) => after <= before));
     t.ok(sizeOf(data) < before / 2, "the disk has its room back");
     await fill(t, cluster, way, "b", kept);

@@ -1,15 +1,15 @@
 /** A store in memory that keeps the contract of participants, unless it is told to break a rule of it. */
 
 import type {
-  Branch,
   BranchId,
   BranchOptions,
+  CustomBranch,
+  CustomParticipant,
   Ending,
   Finding,
   OpenedParticipant,
-  Participant,
   ParticipantSetup,
-  PromisedBranch,
+  PreparedBranch,
 } from "../../../runtime/client.js";
 
 /** What it does wrong. */
@@ -84,7 +84,7 @@ export class FaultyStore {
     const participant = new FaultyParticipant(this);
     const branch = await participant.begin(id, { deadlineMs: 1000 });
     await branch.handle.write(name, text);
-    await branch.promise();
+    await branch.prepare();
     let wake = () => {};
     const kill = (signal: string) => {
       if (signal === "SIGKILL" && this.fault === "dies with its program") this.promised.delete(keyOf(id));
@@ -117,7 +117,7 @@ export class FaultyStore {
   }
 }
 
-class FaultyParticipant implements Participant<Handle> {
+class FaultyParticipant implements CustomParticipant<Handle> {
   readonly store: FaultyStore;
   readonly pool: Connection[] = Array.from({ length: POOL }, () => ({}));
   readonly ended = new Map<string, Promised>();
@@ -132,7 +132,7 @@ class FaultyParticipant implements Participant<Handle> {
     return new FaultyBranch(this, id, connection, options);
   }
 
-  async promised(scope: string): Promise<PromisedBranch[]> {
+  async prepared(scope: string): Promise<PreparedBranch[]> {
     const { fault, promised } = this.store;
     if (fault === "hides promises") return [];
     const ours = [...promised.values()].filter(({ id }) => fault === "lists others" || id.scope === scope);
@@ -181,7 +181,7 @@ class FaultyParticipant implements Participant<Handle> {
   }
 }
 
-export class FaultyBranch implements Branch<Handle> {
+export class FaultyBranch implements CustomBranch<Handle> {
   readonly handle: Handle;
   readonly #participant: FaultyParticipant;
   readonly #id: BranchId;
@@ -192,7 +192,7 @@ export class FaultyBranch implements Branch<Handle> {
     this.handle = new Handle(participant.store, id.txn, connection, options);
   }
 
-  async promise(): Promise<"promised" | "unchanged"> {
+  async prepare(): Promise<"prepared" | "unchanged"> {
     const { writes, connection } = this.handle;
     const { store } = this.#participant;
     if (writes.size === 0 && store.fault !== "keeps what was only read") {
@@ -202,7 +202,7 @@ export class FaultyBranch implements Branch<Handle> {
     const promised = { id: this.#id, since: Date.now(), writes, connection };
     connection.promised = promised;
     store.promised.set(keyOf(this.#id), promised);
-    return "promised";
+    return "prepared";
   }
 
   async end(ending: Ending | "unknown"): Promise<void> {

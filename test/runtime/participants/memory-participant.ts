@@ -1,23 +1,23 @@
 /** A store for tests of the engine: what it has promised outlives the programs that use it, and it can be made to fail. */
 
 import type {
-  Branch,
   BranchId,
+  CustomBranch,
+  CustomParticipant,
   Decider,
   Decision,
   Ending,
   Finding,
-  Participant,
-  PromisedBranch,
+  PreparedBranch,
 } from "../../../runtime/api/participants.js";
 
 export type Entries = Map<string, unknown>;
-type Promised = PromisedBranch & { writes: Entries };
+type Promised = PreparedBranch & { writes: Entries };
 
 /** Moments at which a store can be made to fail or to hang. */
 export type Moment = "begin" | "promise" | "end" | "promised" | "check";
 
-export class PlainStore implements Participant<Entries> {
+export class PlainStore implements CustomParticipant<Entries> {
   readonly committed: Entries = new Map();
   readonly promises = new Map<string, Promised>();
   readonly findings: Finding[] = [];
@@ -27,7 +27,7 @@ export class PlainStore implements Participant<Entries> {
   readonly ends: string[] = [];
   begun = 0;
 
-  async begin(id: BranchId): Promise<Branch<Entries>> {
+  async begin(id: BranchId): Promise<CustomBranch<Entries>> {
     await this.trouble.get("begin")?.();
     this.begun += 1;
     const writes: Entries = new Map();
@@ -36,11 +36,11 @@ export class PlainStore implements Participant<Entries> {
       get hasWritten() {
         return writes.size > 0;
       },
-      promise: async () => {
+      prepare: async () => {
         await this.trouble.get("promise")?.();
         if (writes.size === 0) return "unchanged";
         this.promises.set(id.txn, { ...id, since: Date.now(), isHeld: true, writes });
-        return "promised";
+        return "prepared";
       },
       end: async (ending) => {
         this.ends.push(ending);
@@ -51,7 +51,7 @@ export class PlainStore implements Participant<Entries> {
     };
   }
 
-  async promised(scope?: string): Promise<PromisedBranch[]> {
+  async prepared(scope?: string): Promise<PreparedBranch[]> {
     await this.trouble.get("promised")?.();
     return [...this.promises.values()]
       .filter((branch) => scope === undefined || branch.scope === scope)

@@ -7,8 +7,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { BranchId, OpenedParticipant, PromisingProgram } from "../../../runtime/client.js";
-import { prepareBranch } from "../../../runtime/participants/method-names.js";
+import type { BranchId, OpenedParticipant, PreparedProcess } from "../../../runtime/client.js";
+import { prepareBranch } from "../../../runtime/participants/vote.js";
 
 /** What a module has to export to be opened here. `options` come as JSON. */
 export type Entries<Options, Handle> = {
@@ -26,7 +26,7 @@ export async function startProgram(
   branch: BranchId,
   name: string,
   text: string,
-): Promise<PromisingProgram> {
+): Promise<PreparedProcess> {
   const told = JSON.stringify({ entries, options, branch, name, text });
   const child = spawn(process.execPath, [PROGRAM, told], { stdio: ["pipe", "pipe", "inherit"] });
   const lines = createInterface({ input: child.stdout });

@@ -22,7 +22,7 @@ t.test("compacted under writes", async (t) => {
       if (outcome === "committed") written.push(value);
     }
   })();
-  t.equal((await cluster.keeping.compact()).length, 3);
+  t.equal((await cluster.compact()).length, 3);
   isOver = true;
   await writing;
   await until("the watch has seen the last one", () => seen.includes(written.at(-1)));

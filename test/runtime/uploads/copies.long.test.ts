@@ -107,7 +107,7 @@ for (const way of ["restore", "import"]) {
     const [shell, app] = [new Shell(t, folder), await open({ data: `${folder}/original`, replicas: 1 })];
     const scene = new Scene(app);
     const key = await scene.write();
-    await writeFile(`${folder}/backup.ayes`, app.keeping.backup());
+    await writeFile(`${folder}/backup.ayes`, app.backup());
     await app.close();
     if (way === "restore") await shell.run(["restore", "backup.ayes", "copy"]);
     const copy = await open({ data: `${folder}/${way === "restore" ? "copy" : "empty"}`, replicas: 1 });

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
-import { join, type Participant, postgres } from "ayes";
+import { type CustomParticipant, join, postgres } from "ayes";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { pgTable, text } from "drizzle-orm/pg-core";
 import { Pool } from "pg";
@@ -20,7 +20,7 @@ const FATAL_SALE = 10;
 const UNPROMOTED_MS = 1500;
 const PATIENCE_MS = 120_000;
 
-type Library<Tx> = { store: Participant<Tx>; insert(tx: Tx, id: string, item: string): Promise<unknown> };
+type Library<Tx> = { store: CustomParticipant<Tx>; insert(tx: Tx, id: string, item: string): Promise<unknown> };
 
 const orders = pgTable("orders", { id: text("id").primaryKey(), item: text("item").notNull() });
 

@@ -3,7 +3,7 @@
 import { PGlite } from "@electric-sql/pglite";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
-import { type Decider, mysql, type Participant, pglite, postgres } from "ayes";
+import { type CustomParticipant, type Decider, mysql, pglite, postgres } from "ayes";
 import { sql } from "drizzle-orm";
 import { mysqlTable, varchar } from "drizzle-orm/mysql-core";
 import { drizzle as drizzleOverMysql2 } from "drizzle-orm/mysql2";
@@ -24,7 +24,7 @@ export type Places = {
   mariadb: { socketPath: string; user: string; database: string };
 };
 
-type Store<Tx> = Participant<Tx> | Decider<Tx>;
+type Store<Tx> = CustomParticipant<Tx> | Decider<Tx>;
 type Opened<Tx> = {
   store: Store<Tx>;
   close(): unknown;

@@ -2,7 +2,7 @@
 
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
-import { join, type Participant, postgres } from "ayes";
+import { type CustomParticipant, join, postgres } from "ayes";
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import knex from "knex";
@@ -16,7 +16,7 @@ import { type Database, ORDERS, TIMEOUT_MS, usePostgres } from "../harness.js";
 /** Runs a statement in a nested transaction, and calls `then` before that transaction ends. */
 type Nest<Tx> = (db: Tx, statement: string, then: () => void) => Promise<unknown>;
 
-async function expectSavepoints<Tx>(database: Database, db: Participant<Tx>, nest: Nest<Tx>): Promise<void> {
+async function expectSavepoints<Tx>(database: Database, db: CustomParticipant<Tx>, nest: Nest<Tx>): Promise<void> {
   await using app = await join({ db }, { aborts: "throw" });
   const insert = (id: string) => `insert into orders values ('${id}', 'tea')`;
   const fail = () => {

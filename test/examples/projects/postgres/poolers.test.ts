@@ -2,7 +2,7 @@
 
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
-import { join, type Participant, postgres } from "ayes";
+import { type CustomParticipant, join, postgres } from "ayes";
 import { sql as drizzleSql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import knex from "knex";
@@ -17,12 +17,12 @@ import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js
 import { ORDERS, POLLING, TIMEOUT_MS } from "../harness.js";
 
 type Options = PgBouncerServer["options"];
-type Library = { db: Participant<unknown>; insert(tx: unknown, id: string): PromiseLike<unknown> };
+type Library = { db: CustomParticipant<unknown>; insert(tx: unknown, id: string): PromiseLike<unknown> };
 
 const COUNT = 30;
 const INSERT = "insert into orders values ($1, 'tea')";
 
-function library<Tx>(db: Participant<Tx>, insert: (tx: Tx, id: string) => PromiseLike<unknown>): Library {
+function library<Tx>(db: CustomParticipant<Tx>, insert: (tx: Tx, id: string) => PromiseLike<unknown>): Library {
   return { db, insert } as Library;
 }
 

@@ -110,7 +110,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     const { exported } = await import("../../../../cli/commands/export/exporter.js");
     const { readBackup } = await import("../../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
     const move = (lines: AsyncIterable<string>, to: Target) => new Importer(to, 0).run(objectsIn(Readable.from(lines)));
-    t.match(await move(exported(readBackup(cluster.keeping.backup())), target), { keys: 151 });
+    t.match(await move(exported(readBackup(cluster.backup())), target), { keys: 151 });
     // A cluster is a store, too.
     const lastIn = async (store: Store) => (await store.get(["n", 149])).value;
     t.same(await lastIn(target), 149);

@@ -81,7 +81,7 @@ export class History {
   async #beginLate(): Promise<void> {
     if (this.#late.length === LATE_MOST) return;
     const key = this.#freeKey();
-    const earlier = (await this.#keys.promised()).map(({ txn }) => txn);
+    const earlier = (await this.#keys.prepared()).map(({ txn }) => txn);
     let vote: ((commits: boolean) => void) | undefined;
     this.#slow.trouble.set("promise", async () => {
       const commits = await new Promise((resolve) => {
@@ -96,7 +96,7 @@ export class History {
     // Another process overrules a transaction that stays prepared for long. Then it counts as aborted.
     const ending = (this.shops[0] as Group<Stores>).transaction(work, { ...GENEROUS, maxAttempts: 1 });
     const isNew = ({ txn }: { txn: string }) => !earlier.includes(txn);
-    await until("the keys are prepared", async () => !!vote && (await this.#keys.promised()).some(isNew));
+    await until("the keys are prepared", async () => !!vote && (await this.#keys.prepared()).some(isNew));
     const end = async (commits: boolean) => {
       vote?.(commits);
       return (await ending).outcome === "committed";

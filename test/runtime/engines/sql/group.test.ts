@@ -181,7 +181,7 @@ t.test("while the store that decides is away, no other one does, and what it has
   const txn = newId();
   const branch = await stores.stock.begin({ scope: "of-orders", txn, store: "stock" });
   branch.handle.set("1", -1);
-  await branch.promise();
+  await branch.prepare();
   const { cart: _, ...both } = stores;
   await using shop = await defaultDeadlines.open({ temporary: true, replicas: 1, stores: both });
   t.match(await shop.doubt.list(), [{ txn, waitingFor: ["store stock"] }]);

@@ -64,7 +64,7 @@ for (const kind of sampledKinds("MySQL")) {
         (await t.join("slow")).set("order", 1);
         t.put("late", 1);
       }, GENEROUS);
-      await until("the keys are prepared", async () => (await keys.promised()).length > 0);
+      await until("the keys are prepared", async () => (await keys.prepared()).length > 0);
       await first.put("early", 1, GENEROUS);
       const impatient = database.store(isPostgres ? { statement_timeout: 900 } : {});
       await using fresh = await defaultDeadlines.join({ keys: impatient });

@@ -3,7 +3,7 @@
 import { join as joinPath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Decider, type Participant, sqlite } from "../../../../runtime/client.js";
+import { type CustomParticipant, type Decider, sqlite } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
@@ -12,7 +12,7 @@ import { type Test, t } from "../../../tap.js";
 
 const HOUR_MS = 3_600_000;
 
-type Database = { store(): Participant<unknown> | Decider<unknown>; query(text: string): Promise<unknown> };
+type Database = { store(): CustomParticipant<unknown> | Decider<unknown>; query(text: string): Promise<unknown> };
 
 async function checkRetention(t: Test, { store, query }: Database) {
   const age = (hours: number) => query(`update ayes_changes set made = made - ${hours * HOUR_MS}`);

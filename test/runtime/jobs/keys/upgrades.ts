@@ -70,7 +70,7 @@ async function storeEveryState(old: Store, queue: string) {
   const head = await send("g1", { group: "g" });
   await failOnce(old, queue, 2, { maxAttempts: 1 });
   const retrying = await send("retrying");
-  await failOnce(old, queue, 1, { pauseMs: HOUR_MS });
+  await failOnce(old, queue, 1, { backoffMs: HOUR_MS });
   const behind = [
     await send("g2", { group: "g" }),
     await send("g3", { group: "g", id: "g3" }),
@@ -162,7 +162,7 @@ const CASES = {
     const workers = [];
     for (const release of [old, shop]) {
       await release.send("leases", runs.length);
-      workers.push(release.work("leases", handler, { atOnce: 1 }));
+      workers.push(release.work("leases", handler, { concurrency: 1 }));
       await until("the job runs", () => runs.length === workers.length);
     }
     workers.push(...[old, shop].map((release) => release.work("leases", handler)));
@@ -186,7 +186,7 @@ const CASES = {
 
   async "the release runs plain jobs, or leaves them in their table"(t, { old, shop, sharesJobs }) {
     const seen: unknown[] = [];
-    await using _ = old.work("plain", ({ data }) => void seen.push(data), { atOnce: 1 });
+    await using _ = old.work("plain", ({ data }) => void seen.push(data), { concurrency: 1 });
     const kinds = [{}, { id: "a" }, { group: "g" }, { group: "g" }, { delayMs: 200 }];
     for (const [index, options] of kinds.entries()) await shop.send("plain", index, options);
     if (sharesJobs) await until("all have run", () => seen.length === kinds.length);

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { type Participant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
+import { type CustomParticipant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
@@ -87,7 +87,7 @@ for (const kind of sampledKinds("MariaDB")) {
         for (const data of numbers(8)) txns.push(String((await sender.send("q", data)).txn));
         const transaction = await begin(t, small);
         await sender.send("q", 0, { transaction });
-        const decider = small.store({}, true) as Participant<Handle> & Pick<DecidingAdapter<Handle>, "forget">;
+        const decider = small.store({}, true) as CustomParticipant<Handle> & Pick<DecidingAdapter<Handle>, "forget">;
         // The plan of a DELETE depends on how many of its rows are left, and another process may have removed some.
         for (const count of [3, 7, 8, 8]) await decider.forget(txns.slice(0, count));
         t.same(await small.query(`select txn from ayes_decisions where txn in ('${txns.join("', '")}')`), []);

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { PATIENCE_MS, until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import type { Participant } from "../../../../runtime/client.js";
+import type { CustomParticipant } from "../../../../runtime/client.js";
 import { Poll } from "../../../../runtime/jobs/tables/wake-ups/poll.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
 import { q } from "../../../../runtime/participants/database/fragment.js";
@@ -345,7 +345,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     const database = await server.database();
     const app = await appOn(t, database);
     await app.send("old", 0, { priority: 1 });
-    const { keys, jobs } = database.store({}, true) as Participant<Handle> &
+    const { keys, jobs } = database.store({}, true) as CustomParticipant<Handle> &
       Pick<DecidingAdapter<Handle>, "keys" | "jobs">;
     const sql = sqlOf(keys.dialect, jobs.dialect, await keys.make());
     const run = async (poll = new Poll(), tookMs = 0) => {

@@ -35,13 +35,13 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       const branch = await begin({ isolation: "serializable", deadlineMs: 3210 });
       t.not((await ask("select @@max_statement_time as most", branch.handle))[0]?.most, 0);
       await branch.handle.query(change);
-      await branch.promise();
+      await branch.prepare();
       await branch.end(ending);
       t.same(await settings(), before, ending);
     }
     await (await begin()).end("aborted");
     t.same(await settings(), before, "not promised");
-    await (await begin()).promise();
+    await (await begin()).prepare();
     t.same(await settings(), before, "unchanged");
   });
 
@@ -51,7 +51,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       const before = await count();
       const branch = await begin();
       await branch.handle.query(text);
-      if ((await branch.promise()) === "promised") await branch.end("committed");
+      if ((await branch.prepare()) === "prepared") await branch.end("committed");
       return (await count()) - before - 2;
     };
     t.equal(await costOf(change), 3);
@@ -67,10 +67,10 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       "select count(*) from stock, (select distinct n from stock order by n) as other for update",
       reading.handle,
     );
-    t.equal(await reading.promise(), "unchanged");
+    t.equal(await reading.prepare(), "unchanged");
     const writing = await begin();
     await ask("select touched()", writing.handle);
-    t.equal(await writing.promise(), "promised");
+    t.equal(await writing.prepare(), "prepared");
     await writing.end("committed");
     t.equal((await ask("select n from stock where id = 2"))[0]?.n, 3);
   });
@@ -91,9 +91,9 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       code: "conflict",
       detail: /deadlock/i,
     });
-    const refused = await victim.promise().catch((error: unknown) => error);
+    const refused = await victim.prepare().catch((error: unknown) => error);
     t.match(store.explain?.(refused), { code: "conflict" });
-    t.equal(await winner.promise(), "promised");
+    t.equal(await winner.prepare(), "prepared");
     await winner.end("aborted");
   });
 
@@ -104,7 +104,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     await t.rejects(branch.handle.query("create table other (id int)"), { message: /^XAER_RMFAIL/ });
     await t.rejects(branch.handle.query("/* hidden */ commit"), { message: /^XAER_RMFAIL/ });
     branch.handle.release();
-    t.equal(await branch.promise(), "promised");
+    t.equal(await branch.prepare(), "prepared");
     await t.rejects(async () => branch.handle.query(change), { code: "invalid" });
     await branch.end("aborted");
   });
@@ -117,7 +117,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     await branch.handle.query("insert into stock values (8, 8)");
     await branch.handle.rollback();
     await branch.handle.execute("commit");
-    await branch.promise();
+    await branch.prepare();
     await branch.end("committed");
     t.same(
       (await ask("select id from stock where id > 2")).map(({ id }) => id),
@@ -131,8 +131,8 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       const other = mysql(odd as Pool);
       const branch = await begin({}, other);
       await branch.handle.query(change);
-      await branch.promise();
-      t.equal((await other.promised(SCOPE)).length, 1);
+      await branch.prepare();
+      t.equal((await other.prepared(SCOPE)).length, 1);
       await branch.end("aborted");
       await odd.end();
     }
@@ -153,7 +153,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
       await pool.query("rollback");
       const branch = await begin();
       await branch.handle.query(change);
-      t.equal(await branch.promise(), "promised");
+      t.equal(await branch.prepare(), "prepared");
       await branch.end("aborted");
     },
   );
@@ -162,11 +162,11 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const { database, socketPath, user } = server.options;
     const proxy = await FaultProxy.to(socketPath);
     const far = createPool({ ...proxy.options, user, database });
-    const listed = async () => (await store.promised(SCOPE)).length;
+    const listed = async () => (await store.prepared(SCOPE)).length;
     const first = await begin({}, mysql(far));
     await first.handle.query(change);
     const cutPromise = proxy.mute();
-    const promise = first.promise();
+    const promise = first.prepare();
     await until("it has promised", async () => (await listed()) === 1);
     cutPromise();
     await t.rejects(promise, { message: /Connection lost|ECONNRESET/ });
@@ -174,7 +174,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const [before] = await ask("select n from stock where id = 1");
     const second = await begin({}, mysql(far));
     await second.handle.query(change);
-    t.equal(await second.promise(), "promised");
+    t.equal(await second.prepare(), "prepared");
     const cutEnd = proxy.mute();
     const end = second.end("committed");
     await until("it has committed", async () => (await listed()) === 0);

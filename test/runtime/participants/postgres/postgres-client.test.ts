@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Branch, type Participant, postgres } from "../../../../runtime/client.js";
+import { type CustomBranch, type CustomParticipant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
 import { defaultDeadlines, join } from "../../../fixture.js";
@@ -15,9 +15,9 @@ import { type Test, t } from "../../../tap.js";
 const DEADLINE_MS = 60_000;
 const SCOPE = "0123456789abcdef";
 
-type Begun = { branch: Branch<PoolClient>; id: { scope: string; txn: string; store: string } };
+type Begun = { branch: CustomBranch<PoolClient>; id: { scope: string; txn: string; store: string } };
 
-async function begin(store: Participant<PoolClient>, deadlineMs = DEADLINE_MS): Promise<Begun> {
+async function begin(store: CustomParticipant<PoolClient>, deadlineMs = DEADLINE_MS): Promise<Begun> {
   const id = { scope: SCOPE, txn: newId(), store: "orders" };
   return { id, branch: await store.begin(id, { deadlineMs }) };
 }
@@ -227,7 +227,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     });
     client.release();
     t.equal(await count("kept"), 0);
-    await branch.promise();
+    await branch.prepare();
     await branch.end("committed");
     t.same([await count("kept"), await count("undone")], [1, 0]);
     const late = client.query("insert into orders values ('late')");
@@ -239,7 +239,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { branch } = await begin(store);
     const { rows } = await branch.handle.query("show statement_timeout");
     t.same(rows, [{ statement_timeout: "1min" }]);
-    t.equal(await branch.promise(), "unchanged");
+    t.equal(await branch.prepare(), "unchanged");
     t.same((await pool.query("show statement_timeout")).rows, [{ statement_timeout: "0" }]);
   });
 
@@ -261,7 +261,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { store } = storeOf(t, { max: 1 });
     const { branch } = await begin(store);
     await branch.handle.query("insert into orders values ('one')");
-    await branch.promise();
+    await branch.prepare();
     await t.rejects(begin(store, 50), { code: "unavailable", message: /no free connection in its pool within 50 ms/ });
     await branch.end("committed");
     t.equal(await count("one"), 1);
@@ -274,12 +274,12 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { branch, id } = await begin(store);
     await branch.handle.query("insert into orders values ('lost')");
     const { rows } = await branch.handle.query<{ pid: number }>("select pg_backend_pid() as pid");
-    await branch.promise();
+    await branch.prepare();
     await outside.query("select pg_terminate_backend($1, 60000)", [rows[0]?.pid]);
-    await until("it is known to be lost", async () => (await store.promised(SCOPE))[0]?.isHeld === false);
-    t.match(await store.promised(SCOPE), [{ ...id, locks: ["orders"] }]);
+    await until("it is known to be lost", async () => (await store.prepared(SCOPE))[0]?.isHeld === false);
+    t.match(await store.prepared(SCOPE), [{ ...id, locks: ["orders"] }]);
     await branch.end("committed");
-    t.same([await count("lost"), await store.promised(SCOPE)], [1, []]);
+    t.same([await count("lost"), await store.prepared(SCOPE)], [1, []]);
   });
 
   await t.test("a server that does not answer is let go at once", async (t) => {
@@ -289,12 +289,12 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { rows } = await branch.handle.query<{ pid: number }>("select pg_backend_pid() as pid");
     const pid = rows[0]?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
-    const promising = t.rejects(branch.promise(), { message: /Client was closed|Connection terminated/ });
+    const promising = t.rejects(branch.prepare(), { message: /Client was closed|Connection terminated/ });
     await branch.end("unknown");
     process.kill(pid, "SIGCONT");
     await promising;
-    await until("nothing holds it", async () => !(await store.promised(SCOPE))[0]?.isHeld);
+    await until("nothing holds it", async () => !(await store.prepared(SCOPE))[0]?.isHeld);
     await store.end(id, "aborted");
-    t.same([await count("hangs"), await store.promised(SCOPE)], [0, []]);
+    t.same([await count("hangs"), await store.prepared(SCOPE)], [0, []]);
   });
 });

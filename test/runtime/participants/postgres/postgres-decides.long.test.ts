@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { PGlite } from "@electric-sql/pglite";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Decider, type LogEntry, type Participant, pglite, postgres } from "../../../../runtime/client.js";
+import { type CustomParticipant, type Decider, type LogEntry, pglite, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { PostgresDecider } from "../../../../runtime/participants/postgres/decider.js";
 import { type Pool as AnyPool, PoolDatabase } from "../../../../runtime/participants/postgres/drivers/pg-pool.js";
@@ -23,7 +23,7 @@ const STOPPING = fileURLToPath(new URL("./stopping-program.js", import.meta.url)
 const KINDS = ["PostgreSQL", "PGlite"] as const;
 
 type Client = { query(text: string): Promise<{ rows: unknown[] }> };
-type Scene = { orders: Participant<Client>; client: Client };
+type Scene = { orders: CustomParticipant<Client>; client: Client };
 
 async function sceneOf(t: Test, kind: (typeof KINDS)[number]): Promise<Scene> {
   if (kind === "PostgreSQL") {
@@ -265,7 +265,7 @@ t.test(
       return promises.length === 1 && sessions.length === 1;
     });
     const [decider, participant] = [postgres(orders, { decides: true }), postgres(stock)];
-    for (const branch of await participant.promised(await decider.scope())) {
+    for (const branch of await participant.prepared(await decider.scope())) {
       const verdict = await decider.verdict(branch.txn);
       t.equal(verdict, "aborted");
       await participant.end(branch, verdict);

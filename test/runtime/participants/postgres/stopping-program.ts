@@ -14,7 +14,7 @@ if (told === undefined) process.exit(0); // Started by somebody who takes it for
 const places = JSON.parse(told) as Record<"orders" | "stock", PoolConfig>;
 const pools = { orders: new Pool(places.orders), stock: new Pool(places.stock) };
 for (const pool of Object.values(pools)) pool.on("error", () => undefined);
-const steps = new StoreSteps({ when: "after", call: "promise", hit: 1, delayMs: 0 }, () => {
+const steps = new StoreSteps({ when: "after", call: "prepare", hit: 1, delayMs: 0 }, () => {
   process.kill(process.pid, "SIGSTOP");
 });
 const stock = steps.watch("stock", postgres(pools.stock));

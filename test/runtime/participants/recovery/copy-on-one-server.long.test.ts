@@ -4,9 +4,9 @@ import { createPool as createMariadbPool } from "mariadb";
 import { createPool } from "mysql2/promise";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
-import { type Decider, mysql, type Participant } from "../../../../runtime/client.js";
+import { type CustomParticipant, type Decider, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { listPrepared, prepareBranch } from "../../../../runtime/participants/method-names.js";
+import { prepareBranch } from "../../../../runtime/participants/vote.js";
 import { connect, generous, join, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import type { MariadbServer } from "../../../servers/mariadb-server.js";
@@ -34,18 +34,18 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
     const commit = (txn: string) => log.query(`insert into ayes_decisions values ('${txn}', 'committed stock')`);
 
     /** Leaves a prepared transaction, as a process does that dies. */
-    async function leave(stock: Participant<Handle>, { txn = newId(), scope = ownScope, use = "shop2" } = {}) {
+    async function leave(stock: CustomParticipant<Handle>, { txn = newId(), scope = ownScope, use = "shop2" } = {}) {
       const branch = await stock.begin({ scope, txn, store: "stock" }, { deadlineMs: 60_000 });
       await branch.handle.query(`use ${use}`);
       await branch.handle.query(`insert into shop2.sold values ('${txn}')`);
       await prepareBranch(branch);
       await branch.end("unknown");
-      await until("its session has ended", async () => !(await listPrepared(stock)).some(({ isHeld }) => isHeld));
+      await until("its session has ended", async () => !(await stock.prepared()).some(({ isHeld }) => isHeld));
       return txn;
     }
 
     /** Opening runs recovery, and the list waits for a scan. */
-    async function recoverWith(stores: Record<string, Participant<Handle>>) {
+    async function recoverWith(stores: Record<string, CustomParticipant<Handle>>) {
       await using app = await join({ log: decider, ...stores }, QUIET);
       return await app.doubt.list();
     }
@@ -60,7 +60,7 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
         const pool = poolOf("shop2");
         t.teardown(() => pool.end());
         await (pool as Handle).query("use shop3");
-        const txn = await leave(mysql(pool) as Participant<Handle>, { use: "shop3" });
+        const txn = await leave(mysql(pool) as CustomParticipant<Handle>, { use: "shop3" });
         await commit(txn);
         await recoverWith({ stock: staging.store() });
         t.ok(await isPrepared(txn), "the copy leaves it alone");
@@ -76,7 +76,7 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
           const connection = await pool.getConnection();
           await connection.changeUser({ database: "shop3" });
           await connection.release();
-          const txn = await leave(mysql(pool) as Participant<Handle>);
+          const txn = await leave(mysql(pool) as CustomParticipant<Handle>);
           await commit(txn);
           await recoverWith({ stock: staging.store() });
           t.ok(await isPrepared(txn), "the copy leaves it alone");
@@ -87,14 +87,14 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
       await t.test(`${driver}: a pool without a default database recovers its own transactions`, async (t) => {
         const [pool, restarted] = [poolOf(), poolOf()];
         t.teardown(() => Promise.all([pool.end(), restarted.end()]));
-        const stock = mysql(pool) as Participant<Handle>;
-        await listPrepared(stock);
+        const stock = mysql(pool) as CustomParticipant<Handle>;
+        await stock.prepared();
         await (pool as Handle).query("use shop3");
         const txn = await leave(stock);
         await commit(txn);
         await recoverWith({ stock: staging.store() });
         t.ok(await isPrepared(txn), "the copy leaves it alone");
-        await recoverWith({ stock: mysql(restarted) as Participant<Handle> });
+        await recoverWith({ stock: mysql(restarted) as CustomParticipant<Handle> });
         t.ok(await isSold(txn));
       });
     }
@@ -176,7 +176,7 @@ for (const setting of [0, 1])
     const branch = await shop.store().begin({ scope: "scope", txn: newId(), store: "stock" }, { deadlineMs: 60_000 });
     await branch.handle.query("insert into sold values (1)");
     await prepareBranch(branch);
-    const listed = await listPrepared(shop.store({ database: "SHOP1" }));
+    const listed = await shop.store({ database: "SHOP1" }).prepared();
     await branch.end("aborted");
     t.match(listed, [{ isElsewhere: setting === 0 ? true : undefined }]);
   });

@@ -1,4 +1,4 @@
-/** Public names that were renamed: the new names work, and the deprecated ones work as before, without a warning. */
+/** The options `concurrency` and `backoffMs` of a worker, and the calls `backup` and `compact`, in each kind of client. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../../cli/terminal/polling.js";
@@ -7,7 +7,7 @@ import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/
 import { restricted } from "../../../runtime/server/access/restricted.js";
 import { connect, open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
-import { warningsWith } from "./warnings.js";
+import { takeWarning } from "./warnings.js";
 
 const opened = await open({ temporary: true, replicas: 1 });
 const serving = await serve(opened);
@@ -54,43 +54,39 @@ async function retryWith(cluster: Cluster, options: WorkOptions): Promise<void> 
   };
   const worker = cluster.work(queue, handler, options);
   await until("the second attempt has started", () => attempts >= 2);
+  await takeWarning(`of queue ${queue} failed`);
   await worker.close();
 }
 
 for (const [name, cluster] of Object.entries({ open: opened, connect: connected })) {
-  t.test(`${name}: concurrency and atOnce`, async (t) => {
+  t.test(`${name}: concurrency`, async (t) => {
     t.equal(await concurrencyWith(cluster, { concurrency: 3 }, 3), 3);
-    t.equal(await concurrencyWith(cluster, { atOnce: 3 }, 3), 3);
-    t.equal(await concurrencyWith(cluster, { concurrency: 5, atOnce: 2 }, 2), 2, "the old name wins");
-    t.equal(await concurrencyWith(cluster, { concurrency: 2, atOnce: undefined }, 2), 2);
   });
 
-  t.test(`${name}: backoffMs and pauseMs`, async (t) => {
+  t.test(`${name}: backoffMs`, async (t) => {
     const called: string[] = [];
     const backoff = (option: string) => (attempt: number) => called.push(`${option} ${attempt}`);
     await retryWith(cluster, { backoffMs: backoff("backoffMs") });
-    await retryWith(cluster, { pauseMs: backoff("pauseMs") });
-    await retryWith(cluster, { backoffMs: backoff("backoffMs"), pauseMs: backoff("pauseMs") });
-    t.same(called, ["backoffMs 1", "pauseMs 1", "pauseMs 1"]);
+    t.same(called, ["backoffMs 1"]);
   });
 }
 
-t.test("an error names the spelling that was used, and never suggests a deprecated one", async (t) => {
+t.test("an error names the option", async (t) => {
   const work = (options: object) => () => opened.work("refused", () => undefined, options);
-  for (const option of ["concurrency", "atOnce", "backoffMs", "pauseMs"]) {
+  for (const option of ["concurrency", "backoffMs"]) {
     for (const value of [-1, null]) {
       t.throws(work({ [option]: value }), { code: "invalid", message: new RegExp(`^${option} must be an integer`) });
     }
   }
   t.throws(work({ concurency: 1 }), { message: /did you mean "?concurrency/i });
-  for (const option of ["atonce", "pausMs", "other"]) {
-    t.throws(work({ [option]: 1 }), { code: "invalid", message: /^(?!.*(atOnce|pauseMs))/ });
+  for (const option of ["atOnce", "pauseMs"]) {
+    t.throws(work({ [option]: 1 }), { code: "invalid", message: new RegExp(`unknown field "${option}"`) });
   }
 });
 
-t.test("backup() and compact() are on the cluster and on keeping", async (t) => {
+t.test("backup() and compact() work in each kind of client", async (t) => {
   await opened.put("a", 1);
-  for (const calls of [opened, connected, throwing].flatMap((cluster) => [cluster, cluster.keeping])) {
+  for (const calls of [opened, connected, throwing]) {
     let entries = 0;
     for await (const _ of readBackup(calls.backup())) entries += 1;
     t.ok(entries > 0);
@@ -99,15 +95,8 @@ t.test("backup() and compact() are on the cluster and on keeping", async (t) => 
   }
 });
 
-t.test("backup() and compact() need the role admin under both names", async (t) => {
+t.test("backup() and compact() need the role admin", async (t) => {
   const client = restricted(opened, { grant: { role: "client" }, chaos: false });
-  for (const calls of [client, client.keeping]) {
-    t.throws(() => calls.backup(), { code: "forbidden" });
-    await t.rejects(calls.compact(), { code: "forbidden" });
-  }
-});
-
-t.test("the deprecated names cause no warning", async (t) => {
-  const others = warningsWith("").filter((warning) => !warning.includes("the first attempt fails"));
-  t.same(others, []);
+  t.throws(() => client.backup(), { code: "forbidden" });
+  await t.rejects(client.compact(), { code: "forbidden" });
 });

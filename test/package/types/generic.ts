@@ -1,4 +1,4 @@
-/** Generic code that compiles against `49f7c745`, and must therefore compile against every later release. It never runs. */
+/** Generic wrappers that applications write, and that must compile. This code never runs. */
 
 import type {
   Cluster,
