@@ -3,13 +3,14 @@
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Log } from "../../runtime/api/log.js";
+import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { whyAway } from "../statements/families/status.js";
 import { embedded } from "../statements/link.js";
 import { ReplayNotices } from "../statements/replay-notices.js";
 import type { Command } from "../terminal/command.js";
 import { isInteractive } from "../terminal/confirm.js";
-import { type OpenOptions, open, printWarning, urlOf } from "../terminal/engine.js";
+import { type OpenOptions, open, printWarning } from "../terminal/engine.js";
 import { refuseIgnoredOptions } from "../terminal/leading-options.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
@@ -86,7 +87,7 @@ function withAddress(cluster: Cluster, url: string): Cluster {
 
 /** Leads to the cluster that has the folder open already, if it can be found. */
 async function refuseSecond(error: unknown, folder = "ayes-data"): Promise<never> {
-  const url = error instanceof AyesError && error.code === "in-use" ? await urlOf(folder) : undefined;
+  const url = error instanceof AyesError && error.code === "in-use" ? liveNoteIn(folder)?.url : undefined;
   if (url === undefined) throw error;
   throw new AyesError("in-use", `the data folder ${folder} is in use by the cluster at ${url}`, {
     next: `open a prompt on that cluster with \`ayes repl ${url}\``,

@@ -49,17 +49,6 @@ export function printWarning(message: string): void {
   process.stderr.write(`warning: ${printable(message)}\n`);
 }
 
-/** The URL of the cluster that has a folder open. A server before 0.5.0 is found only if commands would talk to it. */
-export async function urlOf(folder: string): Promise<string | undefined> {
-  const note = liveNoteIn(folder);
-  if (note?.cwd !== undefined) return note.url;
-  const url = placeOf(undefined);
-  const cluster = await connect(url).catch(() => undefined);
-  const data = (await cluster?.status().catch(() => undefined))?.data;
-  await cluster?.close();
-  return data === resolve(folder) ? url : undefined;
-}
-
 type UseStore<T> = (store: EngineStore, engine: UrlEngine) => Promise<T>;
 
 /** When missing tables are created. With `never`, a database without keys is refused. */

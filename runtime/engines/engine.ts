@@ -139,7 +139,7 @@ type OfEveryCluster = "files" | "constraints" | "turns" | "count" | "listKeys";
 export interface ClusterEngine extends Engine {
   readonly capabilities: Capabilities & Required<Pick<Capabilities, OfEveryCluster>>;
   readonly admin: ClusterAdmin;
-  /** The cluster's default protocol. Servers up to 0.3.0 do not report it. */
+  /** The cluster's default protocol. */
   readonly protocol?: ProtocolName | undefined;
 }
 

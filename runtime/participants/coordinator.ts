@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Outcome } from "../../actors/transaction.js";
 import type { Claim, Decisions, StoreReport, StoreStep } from "../api/cluster/decisions.js";
-import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
+import { AyesError, causeOf, type Why } from "../api/errors.js";
 import type { Doubt, Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
 import type { Operation, Result, TransactOptions } from "../api/operations.js";
@@ -71,9 +71,6 @@ export class Coordinator {
   readonly #shared = new Map<string, string>();
   /** Whether the cluster was tracing at the last report. An embedded cluster receives the steps in any case. */
   #traces = false;
-  #foresees = true;
-  /** A cluster of an older release reports no claims, and cannot prepare. */
-  #hasClaims = false;
   #isClosed = false;
   #home: Member | undefined;
 
@@ -91,7 +88,7 @@ export class Coordinator {
       note: (task, error) => this.noteTask(undefined, task, error),
       forget: (judge, txns) => this.#delete(judge, txns),
       report: (seen) => this.#report(seen),
-      settle: async (...decided) => options.audience?.settle?.(...decided),
+      settle: async (...decided) => options.audience?.settle(...decided),
     });
   }
 
@@ -161,7 +158,7 @@ export class Coordinator {
 
   /** Whether the cluster can prepare a transaction that a database decides. */
   get canPrepare(): boolean {
-    return this.#hasClaims && (this.#options.canPrepare ?? false);
+    return this.#options.canPrepare ?? false;
   }
 
   /** The scope in the names of prepared branches: the cluster's if the cluster can prepare, and otherwise the deciding database's. */
@@ -212,12 +209,9 @@ export class Coordinator {
     if (steps.length > 0 && (isAlone || this.#traces)) void audience?.tell(txn, steps).catch(() => undefined);
   }
 
-  /** Has the replicas vote while the participants prepare. A cluster of an older release refuses that. */
+  /** Has the replicas vote while the participants prepare. */
   foresee(operations: readonly Operation[], options: TransactOptions): void {
-    if (!this.#foresees) return;
-    this.#options.audience?.foresee(operations, options).catch((error: unknown) => {
-      if (asAyesError(error).code === "invalid") this.#foresees = false;
-    });
+    void this.#options.audience?.foresee(operations, options).catch(() => undefined);
   }
 
   withdraw(txn: string): void {
@@ -226,12 +220,12 @@ export class Coordinator {
 
   /** Resolves with the position at which the replicas have prepared a transaction, or with undefined if they never will. */
   async promised(txn: string): Promise<string | undefined> {
-    return this.#options.audience?.promised?.(txn).catch(() => undefined);
+    return this.#options.audience?.promised(txn).catch(() => undefined);
   }
 
   /** Sends the deciding database's outcome to the replicas. If it is lost, they ask for it. */
   settle(txn: string, ending: Outcome): void {
-    const told = this.#options.audience?.settle?.(txn, ending, this.#shared.get(txn));
+    const told = this.#options.audience?.settle(txn, ending, this.#shared.get(txn));
     told?.then(() => this.#shared.delete(txn)).catch(() => undefined);
   }
 
@@ -314,10 +308,9 @@ export class Coordinator {
   async #report(seen: readonly StoreReport[]): Promise<readonly Claim[]> {
     this.#log.take(seen);
     this.reports.take(seen);
-    const { traces = false, claims } = (await this.#options.audience?.report(seen)) ?? {};
+    const { traces = false, claims = [] } = (await this.#options.audience?.report(seen)) ?? {};
     this.#traces = traces;
-    this.#hasClaims = claims !== undefined;
-    return claims ?? [];
+    return claims;
   }
 
   async #examine(member: Member): Promise<void> {
@@ -336,7 +329,7 @@ export class Coordinator {
   async #forget(judge: Judge, txns: readonly string[]): Promise<void> {
     const { audience, judge: cluster } = this.#options;
     const shared = judge === cluster ? [] : txns.filter((txn) => this.#shared.has(txn));
-    await Promise.all(shared.map((txn) => audience?.settle?.(txn, "committed", this.#shared.get(txn))));
+    await Promise.all(shared.map((txn) => audience?.settle(txn, "committed", this.#shared.get(txn))));
     for (const txn of shared) this.#shared.delete(txn);
     await this.#delete(judge, txns);
   }

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import type { Key } from "../../../runtime/api/composite-keys.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
+import { liveNoteIn } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
 import type {
   History,
   Past,
@@ -19,7 +20,7 @@ import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { folderInUse, urlOf } from "../../terminal/engine.js";
+import { folderInUse } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { count, none, type OutputFlags, output, port } from "../../terminal/options.js";
 import { isFile } from "../../terminal/place.js";
@@ -139,10 +140,10 @@ async function serve(history: History, port: number, { json }: DebugFlags): Prom
   await served.close();
 }
 
-/** Names the URL of the cluster that has the folder open, if it is the one that this command would talk to. */
+/** Names the URL of the cluster that has the folder open. */
 async function withUrl(error: unknown, folder: string): Promise<never> {
   if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-  const where = await urlOf(folder);
+  const where = liveNoteIn(folder)?.url;
   if (where === undefined) throw folderInUse(error, folder);
   throw new Problem(`${withoutAdvice(error)}. Inspect the running cluster at ${where}`);
 }

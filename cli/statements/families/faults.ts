@@ -3,7 +3,6 @@
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
-import { AyesError } from "../../../runtime/api/errors.js";
 import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
 import { listed } from "../../../runtime/support/text.js";
 import { pointsOf } from "../../../runtime/validation/crash-points.js";
@@ -205,15 +204,8 @@ async function changeLink(cluster: Cluster, { between, state }: LinkStatement): 
   return { kind: "done", text, facts: { between, link: state } };
 }
 
-/** Throws if the node was not restarted and does not respond. A server up to 0.9.0 leaves a silent node as it is, and reports no error. */
 function stateAfterRestart(status: NodeStatus | undefined, restarted: boolean): string {
   // A replica of an up-set may run for long before it serves.
   if (status?.state === "catching-up") return `is running but not serving requests yet: ${whyAway(status)}`;
-  if (restarted) return "is up";
-  if (status === undefined || status.state === "up") return "is up and responding, so it was not restarted";
-  const { id: node, state, next } = status;
-  throw new AyesError("unavailable", `${node} was not restarted (its state is ${state})`, {
-    node,
-    ...(next && { next }),
-  });
+  return restarted ? "is up" : "is up and responding, so it was not restarted";
 }

@@ -62,18 +62,15 @@ export interface Decisions extends Omit<Judge, "orphans"> {
     /** Whether the cluster is tracing, and wants steps to be reported with `tell()`. */
     traces: boolean;
     /** Transactions that are waiting for one of the reported deciding databases. Answer them with `settle()`. */
-    claims?: readonly Claim[];
+    claims: readonly Claim[];
   }>;
   /**
    * Resolves with the position of a transaction once the replicas have prepared it. The deciding database may then
-   * commit. Resolves with undefined if the replicas will never prepare it. Older clusters do not have this method.
+   * commit. Resolves with undefined if the replicas will never prepare it.
    */
-  promised?(txn: string): Promise<string | undefined>;
-  /**
-   * Tells the replicas the outcome from the deciding database. It does nothing if they already know the outcome. Older
-   * clusters do not have this method.
-   */
-  settle?(txn: string, ending: Ending, position?: string): Promise<void>;
+  promised(txn: string): Promise<string | undefined>;
+  /** Tells the replicas the outcome from the deciding database. It does nothing if they already know the outcome. */
+  settle(txn: string, ending: Ending, position?: string): Promise<void>;
   /** Reports the steps of the participants in a transaction, for its trace. */
   tell(txn: string, steps: readonly StoreStep[]): Promise<void>;
 }

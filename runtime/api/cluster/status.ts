@@ -92,8 +92,8 @@ export type NodeDetails = {
   slowestFlushMs: number;
   /** The time of the last flush, in milliseconds since 1970. */
   flushedAt?: number;
-  /** The last four records that the node has written or replayed, oldest first. Absent if the node runs an older version. */
-  logTail?: readonly LogTailEntry[];
+  /** The last four records that the node has written or replayed, oldest first. */
+  logTail: readonly LogTailEntry[];
 };
 
 /** A record of a node's write-ahead log, without its contents. */

@@ -123,7 +123,7 @@ export class EnginePart {
 
 function neitherCanPrepare({ name, remedy }: Member): AyesError {
   const label = `database ${JSON.stringify(name)}`;
-  const detail = `${label} cannot prepare transactions, so it cannot commit together with keys or files that are kept in etcd, or in a cluster that uses an external decision log (register), three-phase commit or an older release`;
+  const detail = `${label} cannot prepare transactions, so it cannot commit together with keys or files that are kept in etcd, or in a cluster that uses an external decision log (register) or three-phase commit`;
   const separately = `use ${label} only in transactions without keys and files`;
   return new AyesError("invalid", detail, { next: remedy ? `${separately}, or ${remedy}` : separately });
 }

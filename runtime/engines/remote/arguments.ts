@@ -21,9 +21,10 @@ import { checkId, OPTION_FIELDS, requireObject } from "../../validation/transact
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, CALLS, type Method } from "../calls/table.js";
+import { OLDEST_PEER } from "./wire-format.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
-type Crossing = { write(given: unknown, args?: readonly unknown[]): unknown; read(crossed: unknown): unknown };
+type Crossing = { write(given: unknown): unknown; read(crossed: unknown): unknown };
 
 const asGiven = (given: unknown): unknown => given;
 
@@ -47,8 +48,7 @@ const ARGUMENTS: Record<ArgumentKind, Crossing> = {
   readOptions: checked(checkReadOptions),
   snapshot: { write: writeQuery, read: readQuery },
   snapshotOptions: { write: checkReadOptions, read: readSnapshotOptions },
-  // Asks for entries in their short form. Servers up to 0.9.0 ignore this argument, and their clients do not send it.
-  short: { write: () => true, read: asGiven },
+  short: { write: () => true, read: requireShort },
   changesQuery: { write: writeChangesQuery, read: asGiven },
   // Limits hold for a transaction as a whole, so the link's client checks both together before they cross.
   operations: { write: asGiven, read: readEntries },
@@ -93,8 +93,8 @@ export function readArguments(method: Method, args: readonly unknown[]): unknown
   return CALLS[method].takes.map((kind, index) => ARGUMENTS[kind].read(args[index]));
 }
 
-export function writeAnswer(method: Method, answer: unknown, args: readonly unknown[]): unknown {
-  return ANSWERS[method]?.write(answer, args) ?? answer;
+export function writeAnswer(method: Method, answer: unknown): unknown {
+  return ANSWERS[method]?.write(answer) ?? answer;
 }
 
 export function readAnswer(method: Method, answer: unknown): unknown {
@@ -117,6 +117,13 @@ function readQuery(query: unknown): SnapshotQuery {
 /** The cluster checks these options, and leaves the values encoded for the reply. */
 function readSnapshotOptions(options: unknown = {}): object {
   return Object.assign(requireObject(options, "the options"), { [UNDECODED]: true });
+}
+
+/** A client that does not ask for the short form of entries would misread them. */
+function requireShort(isShort: unknown): void {
+  if (isShort === true) return;
+  const detail = `this client runs a release of Ayes before ${OLDEST_PEER}, which the server does not support`;
+  throw new AyesError("invalid", detail, { next: "upgrade the client" });
 }
 
 function writeChangesQuery(query: unknown): ChangesQuery {
@@ -173,16 +180,16 @@ type ShortEntry = [key: Key, value: CoreValue | undefined, version: string | und
 const encode: Convert = (entry) => ({ ...entry, value: writeIfAny(entry.value) });
 const decode: Convert = (entry) => ({ ...entry, value: readIfAny(entry.value as CoreValue | undefined) });
 
-function writeSnapshot(answer: unknown, [, , isShort]: readonly unknown[] = []): unknown {
+function writeSnapshot(answer: unknown): unknown {
   const shortened = ({ key, value, version }: ReadResult): ShortEntry => [key, writeIfAny(value), version];
-  return convertSnapshot(answer as Snapshot, encode, isShort === true ? shortened : encode);
+  return convertSnapshot(answer as Snapshot, encode, shortened);
 }
 
 function readSnapshot(answer: unknown): unknown {
   const { replica, read, waited, position } = answer as Snapshot;
-  return convertSnapshot(answer as Snapshot, decode, (entry: ReadResult | ShortEntry) => {
-    if (!Array.isArray(entry)) return decode(entry);
-    return { key: entry[0], value: readIfAny(entry[1]), version: entry[2], replica, read, waited, position };
+  return convertSnapshot(answer as Snapshot, decode, (entry) => {
+    const [key, value, version] = entry as unknown as ShortEntry;
+    return { key, value: readIfAny(value), version, replica, read, waited, position };
   });
 }
 

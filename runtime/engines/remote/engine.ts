@@ -12,6 +12,7 @@ import { Deadline } from "../../async/deadline.js";
 import { underFreshId } from "../../encoding/results.js";
 import { RemoteDispatcher } from "../../jobs/keys/dispatch/remote-dispatcher.js";
 import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
+import { messageOf } from "../../support/thrown-values.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkTransaction } from "../../validation/transactions.js";
 import { DelegatingEngine } from "../calls/engine.js";
@@ -23,6 +24,7 @@ import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
 import { LiveCoordinators } from "./live-coordinators.js";
 import { withWindows } from "./transfer-window.js";
+import { OLDEST_PEER } from "./wire-format.js";
 
 /** How long to wait for a cluster that is being opened. */
 const OPENING_MS = 15_000;
@@ -40,9 +42,20 @@ export async function connectRemote(
 ): Promise<RemoteEngine> {
   const parsed = parseUrl(url, options);
   const link = await dialPatiently(parsed, options, openingMs);
-  const engine = new RemoteEngine(new LinkCalls(parsed, options, link), 2 * link.delayMs);
+  const calls = new LinkCalls(parsed, options, link);
+  if (link.release === undefined) await refuseUnsupported(calls, parsed);
+  const engine = new RemoteEngine(calls, 2 * link.delayMs);
   engine.protocol = link.protocol;
   return engine;
+}
+
+/** A server that names no release is supported only if it knows the latest field of a query. The query has no keys, so nothing is read. */
+async function refuseUnsupported(calls: LinkCalls, { origin }: URL): Promise<void> {
+  const refusal = await calls.call("snapshot", [{ expiries: true }], DEFAULT_DEADLINE_MS).catch(messageOf);
+  if (!String(refusal).includes('unknown field "expiries"')) return;
+  calls.close();
+  const detail = `the server at ${origin} runs a release of Ayes before ${OLDEST_PEER}, which this client does not support. Nothing was written`;
+  throw new AyesError("other-version", detail, { next: "upgrade the server" });
 }
 
 export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
@@ -56,7 +69,7 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
     };
     super(parts, streams, {
       commitDelayMs,
-      jobStore: (keys, outages) => new KeyJobStore(keys, outages, new RemoteDispatcher(parts.jobs, keys, outages)),
+      jobStore: (keys, outages) => new KeyJobStore(keys, outages, new RemoteDispatcher(parts.jobs, outages)),
     });
   }
 }
@@ -108,10 +121,9 @@ async function ask(calls: LinkCalls, method: Method, args: readonly unknown[], s
 /** All that crosses was checked here: what the other end does not know is newer than it. */
 function refuseOlder(error: unknown): never {
   const { code, message } = asAyesError(error);
-  const flaw = code === "invalid" ? /unknown (?:method|field) "(\w+)"|begins with U\+0000/.exec(message) : undefined;
-  if (!flaw) throw error;
-  const unknown = flaw[1] === undefined ? "jobs or idempotency keys of transaction functions" : `\`${flaw[1]}\``;
-  const detail = `the server runs an older release of Ayes than this client, and does not support ${unknown}`;
+  const unknown = code === "invalid" ? /unknown (?:method|field) "(\w+)"/.exec(message)?.[1] : undefined;
+  if (unknown === undefined) throw error;
+  const detail = `the server runs an older release of Ayes than this client, and does not support \`${unknown}\``;
   throw new AyesError("other-version", detail, { next: "upgrade the server" });
 }
 
@@ -130,14 +142,8 @@ async function transact(
     );
   const sendAs = async (txn: string): Promise<Result> => {
     try {
-      const asked = { ...how, id: txn };
-      const send = (how: object) => ask(calls, "transact", [crossing, how], signal) as Promise<Result>;
-      if (options?.retry !== false) return await send(asked);
-      // An older server has nothing that it would try again.
-      return await send({ ...asked, retry: false }).catch((error: unknown) => {
-        if (asAyesError(error).code !== "other-version") throw error;
-        return send(asked);
-      });
+      const asked = options?.retry === false ? { ...how, id: txn, retry: false } : { ...how, id: txn };
+      return (await ask(calls, "transact", [crossing, asked], signal)) as Result;
     } catch (error) {
       if (!(error instanceof AyesError) || ERRORS[error.code].class !== "unknown") throw error;
       return { outcome: "unknown", txn, why: error.why };

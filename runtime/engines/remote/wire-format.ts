@@ -10,20 +10,23 @@ import { METHODS, type Method } from "../calls/table.js";
 export const LINK_PATH = "/v1/link";
 /** The protocol in the header `upgrade`. */
 export const LINK_NAME = "ayes";
-/** VOTE10. The header with a random secret that all connections of one client share. Servers up to 0.3.0 ignore it. */
+/** VOTE10. The header with a random secret that all connections of one client share. */
 export const CLIENT_HEADER = "ayes-client";
 /** Raised when a change breaks older clients or servers. */
 export const LINK_VERSION = 4;
+/** The oldest release that may be at the other end of a link. */
+export const OLDEST_PEER = "0.11.0";
 
 /** The first frame of a server. */
 export type Greeting = {
   ayes: number;
   cluster: string;
+  release?: string;
   /** How long its coordinator waits between the phases of a transaction. */
   delayMs?: number;
-  /** VOTE7. The name of this connection, for the ids that the client makes. Servers up to 0.2.0 send none. */
+  /** VOTE7. The name of this connection, for the ids that the client makes. */
   connection?: string;
-  /** The cluster's default protocol. Servers up to 0.3.0 send none. */
+  /** The cluster's default protocol. */
   protocol?: ProtocolName;
 };
 /** A call, with a number that its client has chosen. */

@@ -31,6 +31,7 @@ import {
   writeBatch,
 } from "../../engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
+import { VERSION as RELEASE } from "../../support/version.js";
 import { textbookOn } from "../../transactions/textbook.js";
 import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
@@ -82,7 +83,13 @@ export class ServedLink {
     const { backups, decisions } = this.#resources;
     this.#parts = { ...partsOf(cluster), traffic: this.#resources, backups, decisions, jobs: this.#jobs };
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINK_NAME}\r\n\r\n`);
-    const greeting: Greeting = { ayes: LINK_VERSION, cluster: name, connection: this.#name, ...textbookOn(cluster) };
+    const greeting: Greeting = {
+      ayes: LINK_VERSION,
+      release: RELEASE,
+      cluster: name,
+      connection: this.#name,
+      ...textbookOn(cluster),
+    };
     socket.write(encodeFrame(delayMs === undefined ? greeting : { ...greeting, delayMs }));
     // The close event follows.
     socket.on("error", () => {});
@@ -206,7 +213,7 @@ export class ServedLink {
     if (!isMethod(method)) throw new AyesError("invalid", `unknown method ${JSON.stringify(method.slice(0, 40))}`);
     const read = readArguments(method, args);
     if (method === "transact") return this.#transact(read[0] as Operation[], read[1] as TransactOptions);
-    return writeAnswer(method, await perform(this.#parts, method, read), read);
+    return writeAnswer(method, await perform(this.#parts, method, read));
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {

@@ -25,7 +25,7 @@ import { CommitTurn } from "./commit-turn.js";
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
 
-/** How a wait for a turn has failed. An older server gives no turns, and neither does one for a token that is limited to some keys. */
+/** How a wait for a turn has failed. A server gives no turns to a token that is limited to some keys. */
 type Failure = "no-turns" | "too-many" | undefined;
 
 /** The turns among the functions of this process, for each engine that gives none. */

@@ -3,7 +3,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { firstCrash } from "../../../cli/commands/repl.js";
-import { FAULTS } from "../../../cli/statements/families/faults.js";
 import { wildcardHint } from "../../../cli/statements/families/wildcards.js";
 import { poll } from "../../../cli/terminal/polling.js";
 import { readSettings } from "../../../cli/terminal/settings-file.js";
@@ -40,14 +39,6 @@ t.test("an id that has run before", async (t) => {
   await run("restart c1");
   t.match(await run("tx --deadline 60000 add stock -1"), /^committed/m);
   t.equal((await cluster.get("stock")).value, -2);
-});
-
-t.test("a restart fails if a server up to 0.9.0 leaves the node silent", async (t) => {
-  const status = await cluster.status();
-  const nodes = status.nodes.map((node) => ({ ...node, state: "silent", next: "restart its process" }));
-  const older = { status: async () => ({ ...status, nodes }), restart: async () => undefined };
-  const restart = FAULTS.handlers.restart({ kind: "restart", node: "n1" }, { cluster: async () => older } as never);
-  await t.rejects(restart, { code: "unavailable", message: /n1 was not restarted.*silent.*restart its process/is });
 });
 
 t.test("the banner suggests a first crash only with --chaos", async (t) => {

@@ -160,6 +160,8 @@ const OF_DECISIONS: Calls<Cluster["decisions"]> = {
   decisions: (decisions) => decisions.decisions(),
   forget: (decisions) => decisions.forget(["nobody's"]),
   report: (decisions) => decisions.report([]),
+  promised: (decisions) => decisions.promised("nobody's"),
+  settle: (decisions) => decisions.settle("nobody's", "aborted"),
   tell: (decisions) => decisions.tell("nobody's", []),
 };
 

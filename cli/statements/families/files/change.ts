@@ -5,7 +5,7 @@ import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat, ListFilesQuery, TransactionFiles } from "../../../../runtime/api/files.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
-import type { FileOperation, Operation } from "../../../../runtime/api/operations.js";
+import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { mayPass, retryBackoffMs } from "../../../../runtime/engines/retries.js";
 import { Attempt } from "../../../../runtime/transactions/attempt.js";
 import { Stagings } from "../../../../runtime/transactions/files/stagings.js";
@@ -103,21 +103,9 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   try {
     return await cluster.transact(written, options);
   } catch (error) {
-    if (isOfModes(error)) return cluster.transact(written.map(withoutMode), options);
     if (!(error instanceof AyesError) || error.code !== "too-large") throw error;
     throw new TooMuch(`${error.message}. ${IN_PARTS}`);
   }
-}
-
-/** A server of the first release does not keep modes. */
-function isOfModes(error: unknown): boolean {
-  return error instanceof AyesError && error.code === "invalid" && /unknown field "mode"/.test(error.message);
-}
-
-function withoutMode(operation: Operation): Operation {
-  if (operation.op !== "writeFile") return operation;
-  const { mode: _, ...rest } = operation;
-  return rest;
 }
 
 /** The files do not fit into one transaction, and nothing was written. */

@@ -1,77 +1,63 @@
-/** Uses the dispatcher of a cluster's server. A server of an earlier release has none, and this process then dispatches for itself. */
+/** Uses the dispatcher of a cluster's server. */
 
 import { ERRORS } from "../../../api/error-codes.js";
 import { type AyesError, asAyesError, isTransient } from "../../../api/errors.js";
 import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
-import type { Claim, KeyAccess } from "../../job-store.js";
+import type { Claim } from "../../job-store.js";
 import type { ClaimOrder } from "../claiming.js";
 import { type DispatchCalls, readClaim, type Subscription } from "./calls.js";
 import type { Claimant, Dispatcher } from "./dispatcher.js";
-import { LocalDispatcher } from "./local-dispatcher.js";
 import { INITIAL_EVENTS, NOT_NOTIFIED, type Subscriber } from "./notifications.js";
 
 /** A call waits for the connection by itself, so the backoff after a failure can be short. */
 const RETRY_MS = 250;
-/** How often to check whether a server of an earlier release has been upgraded. */
-const UPGRADE_CHECK_MS = 30_000;
 
-/** `leaveLocal` is set while the subscription is with the local dispatcher. */
-type Subscribed = { queue: string; subscriber: Subscriber; leaveLocal?: (() => void) | undefined };
+type Subscribed = { queue: string; subscriber: Subscriber };
 
 export class RemoteDispatcher implements Dispatcher {
   readonly #calls: DispatchCalls;
-  readonly #local: LocalDispatcher;
   readonly #health: LoopHealth;
   readonly #subscriptions = new Map<number, Subscribed>();
   readonly #numbers = new Map<Subscriber, number>();
   readonly #updates = new Rounds(() => this.#update());
   #count = 0;
-  #isServerOlder = false;
   #isPolling = false;
   #mayHaveMissedEvents = false;
 
-  constructor(calls: DispatchCalls, keys: KeyAccess, outages: Outages) {
+  constructor(calls: DispatchCalls, outages: Outages) {
     this.#calls = calls;
-    this.#local = new LocalDispatcher(keys, outages);
     this.#health = outages.loop(NOT_NOTIFIED);
   }
 
   async claim(order: ClaimOrder, claimant: Claimant): Promise<Claim> {
-    if (this.#isServerOlder) return this.#local.claim(order, claimant);
     const { subscriber } = claimant;
     try {
       return readClaim(order.queue, await this.#calls.claim(order, subscriber && this.#numbers.get(subscriber)));
     } catch (thrown) {
       const error = asAyesError(thrown);
       if (mayHaveClaimed(error)) claimant.onLost();
-      if (error.code !== "other-version") throw error;
-      this.#dispatchLocally();
-      return this.#local.claim(order, claimant);
+      throw error;
     }
   }
 
   subscribe(queue: string, subscriber: Subscriber): () => void {
     const number = ++this.#count;
-    const subscribed: Subscribed = { queue, subscriber };
-    this.#subscriptions.set(number, subscribed);
+    this.#subscriptions.set(number, { queue, subscriber });
     this.#numbers.set(subscriber, number);
-    if (this.#isServerOlder) subscribed.leaveLocal = this.#local.subscribe(queue, subscriber);
-    else this.#updates.wake(0);
+    this.#updates.wake(0);
     return () => {
       this.#subscriptions.delete(number);
       this.#numbers.delete(subscriber);
-      subscribed.leaveLocal?.();
-      if (!this.#isServerOlder) this.#updates.wake(0);
+      this.#updates.wake(0);
     };
   }
 
   /** It waits for no call, because the server may be unreachable. The subscriptions end with the connection. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#subscriptions.clear();
     this.#health.reset();
     void this.#updates.close();
-    return this.#local.close();
   }
 
   /** Sends all subscriptions to the server. Resolves with when to do that again. */
@@ -82,20 +68,14 @@ export class RemoteDispatcher implements Dispatcher {
       return this.#retryMsAfter(asAyesError(error));
     }
     this.#health.reset();
-    this.#isServerOlder = false;
-    for (const subscribed of this.#subscriptions.values()) {
-      subscribed.leaveLocal?.();
-      subscribed.leaveLocal = undefined;
-      if (this.#mayHaveMissedEvents) for (const event of INITIAL_EVENTS) subscribed.subscriber(event);
-    }
+    if (this.#mayHaveMissedEvents)
+      for (const { subscriber } of this.#subscriptions.values()) for (const event of INITIAL_EVENTS) subscriber(event);
     this.#mayHaveMissedEvents = false;
     if (!this.#isPolling) void this.#poll();
     return undefined;
   }
 
   #retryMsAfter(error: AyesError): number | undefined {
-    if (error.code === "other-version") this.#dispatchLocally();
-    if (this.#isServerOlder) return error.code === "closed" ? undefined : UPGRADE_CHECK_MS;
     if (this.#subscriptions.size === 0) return undefined;
     // The claims report an outage.
     return isTransient(error.why, "minutes") ? RETRY_MS : this.#health.failed(error);
@@ -115,13 +95,6 @@ export class RemoteDispatcher implements Dispatcher {
         for (const event of events) this.#subscriptions.get(number)?.subscriber(event);
     }
     this.#isPolling = false;
-  }
-
-  #dispatchLocally(): void {
-    this.#isServerOlder = true;
-    this.#updates.wake(UPGRADE_CHECK_MS);
-    for (const subscribed of this.#subscriptions.values())
-      subscribed.leaveLocal ??= this.#local.subscribe(subscribed.queue, subscribed.subscriber);
   }
 }
 

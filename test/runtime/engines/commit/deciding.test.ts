@@ -103,7 +103,7 @@ for (const [how, begin] of Object.entries({ embedded, connected })) {
         const id = newId();
         const options = { id, decision: { stores: [], decider: `any/${scope}` }, deadlineMs: 60_000 };
         const sent = shop.transact([{ op: "put", key: `left/${id}`, value: 1 }], options).catch(() => undefined);
-        t.ok(await shop.decisions.promised?.(id));
+        t.ok(await shop.decisions.promised(id));
         return { id, sent };
       };
       const [committed, left] = [await promised("of-orders"), await promised("of-cart")];

@@ -18,18 +18,18 @@ t.test("the replicas hold a transaction until the store has decided it", async (
 
   const first = newId();
   const committing = begin(first);
-  const position = await decisions.promised?.(first);
+  const position = await decisions.promised(first);
   t.match(position, /\.\d+$/);
   t.equal(await Promise.race([committing, cluster.status().then(() => "open")]), "open", "nobody has decided it");
-  await decisions.settle?.(first, "committed", position);
+  await decisions.settle(first, "committed", position);
   t.match(await committing, { outcome: "committed", txn: first, position });
   t.match(await cluster.get("a"), { value: 1, version: first });
-  await decisions.settle?.(first, "committed", position);
+  await decisions.settle(first, "committed", position);
   t.match(await cluster.outcome(first), { outcome: "committed" }, "what is told again changes nothing");
 
   const second = newId();
   const waiting = begin(second);
-  t.ok(await decisions.promised?.(second));
+  t.ok(await decisions.promised(second));
   const [doubt] = await cluster.doubt.list();
   t.match(doubt, { txn: second, objections: {} });
   t.ok(doubt?.waitingFor.includes("store orders"), "people are told which store is waited for");

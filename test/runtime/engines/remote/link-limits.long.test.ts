@@ -92,7 +92,7 @@ t.test("a frame that does not end, and a reader that takes nothing, end their li
   await next();
   await sleep(2 * PATIENCE_MS);
   const scans = Array.from({ length: 20 }, (_, id) => {
-    return { id, method: "snapshot", args: [{ scans: [{ prefix: "large/" }] }] };
+    return { id, method: "snapshot", args: [{ scans: [{ prefix: "large/" }] }, {}, true] };
   });
   socket.pause();
   socket.write(encodeFrame(scans));

@@ -154,7 +154,9 @@ t.test("a client that reads nothing does not keep a server from closing", async 
   const { socket, next } = await rawLink(t, brief.port);
   await next();
   socket.write(
-    encodeFrame(Array.from({ length: 100 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["large"] }] }))),
+    encodeFrame(
+      Array.from({ length: 100 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["large"] }, {}, true] })),
+    ),
   );
   await passing(100);
   await brief.close();

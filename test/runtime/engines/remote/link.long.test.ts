@@ -92,7 +92,11 @@ t.test("thousands of calls share one connection", async (t) => {
 t.test("calls of one turn go in one frame, and so do their answers", async (t) => {
   const { socket, next } = await rawLink(t, serving.port);
   t.match(await next(), { ayes: LINK_VERSION, cluster: String });
-  const calls = Array.from({ length: 50 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["absent"] }] }));
+  const calls = Array.from({ length: 50 }, (_, id) => ({
+    id,
+    method: "snapshot",
+    args: [{ keys: ["absent"] }, {}, true],
+  }));
   socket.write(encodeFrame(calls));
   let frames = 0;
   for (let replies = 0; replies < calls.length; frames += 1) replies += ((await next()) as unknown[]).length;
@@ -152,16 +156,21 @@ t.test("bad calls are refused one by one", async (t) => {
     ["close", [], "invalid", /unknown method "close"/],
     ["__proto__", [], "invalid", /unknown method/],
     ["snapshot", [], "invalid", /query must be an object/],
-    ["snapshot", [{}], "invalid", /must have keys or scans/],
-    ["snapshot", [{ keys: [""] }], "invalid", /must not be empty/],
-    ["snapshot", [{ keys: "a" }], "invalid", /must be an array/],
-    ["snapshot", [{ keys: ["a"] }, 1], "invalid", /options must be an object/],
-    ["snapshot", [{ keys: ["a"] }, { undecoded: true }], "invalid", /unknown field "undecoded"/],
-    ["snapshot", [{ keys: ["a"] }, { read: "dirty" }], "invalid", /read must be/],
-    ["snapshot", [{ keys: ["a"] }, { deadlineMs: -1 }], "invalid", /deadlineMs must be/],
-    ["snapshot", [{ keys: ["a"] }, { signal: {} }], "invalid", /signal/],
-    ["snapshot", [{ keys: ["a"], held: [{ is: "equals", key: "a", value: "?" }] }], "invalid", /is not valid JSON/],
-    ["snapshot", [{ scans: [{ limit: 0 }] }], "invalid", /limit must be an integer from 1 to 10000/],
+    ["snapshot", [{}, {}, true], "invalid", /must have keys or scans/],
+    ["snapshot", [{ keys: [""] }, {}, true], "invalid", /must not be empty/],
+    ["snapshot", [{ keys: "a" }, {}, true], "invalid", /must be an array/],
+    ["snapshot", [{ keys: ["a"] }, 1, true], "invalid", /options must be an object/],
+    ["snapshot", [{ keys: ["a"] }, { undecoded: true }, true], "invalid", /unknown field "undecoded"/],
+    ["snapshot", [{ keys: ["a"] }, { read: "dirty" }, true], "invalid", /read must be/],
+    ["snapshot", [{ keys: ["a"] }, { deadlineMs: -1 }, true], "invalid", /deadlineMs must be/],
+    ["snapshot", [{ keys: ["a"] }, { signal: {} }, true], "invalid", /signal/],
+    [
+      "snapshot",
+      [{ keys: ["a"], held: [{ is: "equals", key: "a", value: "?" }] }, {}, true],
+      "invalid",
+      /is not valid JSON/,
+    ],
+    ["snapshot", [{ scans: [{ limit: 0 }] }, {}, true], "invalid", /limit must be an integer from 1 to 10000/],
     ["transact", [[put(1)]], "invalid", /JSON text or bytes/],
     ["transact", [[put("{")]], "invalid", /is not valid JSON/],
     ["transact", [[put("[".repeat(100_000) + "]".repeat(100_000))]], "invalid", /deeper than 256/],
@@ -181,10 +190,8 @@ t.test("bad calls are refused one by one", async (t) => {
     socket.write(encodeFrame([{ id, method, args }]));
     t.match(await next(), [{ id, error: { code, detail: says } }], `${method}: ${says}`);
   }
-  socket.write(encodeFrame([{ id: 99, method: "snapshot", args: [{ keys: ["a"] }] }]));
-  t.match(await next(), [{ id: 99, ok: { entries: [{ key: "a" }] } }], "and the next one is served");
   socket.write(encodeFrame([{ id: 100, method: "snapshot", args: [{ keys: ["absent"] }, {}, true] }]));
-  t.match(await next(), [{ id: 100, ok: { entries: [["absent", undefined, undefined]] } }], "in short form on request");
+  t.match(await next(), [{ id: 100, ok: { entries: [["absent", undefined, undefined]] } }], "and the next one is served");
 });
 
 t.test("a bad frame ends the link and changes nothing", async (t) => {
@@ -212,7 +219,7 @@ t.test("more calls than one connection may have are refused", async (t) => {
   await next();
   socket.write(
     encodeFrame(
-      Array.from({ length: 5000 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["a"] }, GENEROUS] })),
+      Array.from({ length: 5000 }, (_, id) => ({ id, method: "snapshot", args: [{ keys: ["a"] }, GENEROUS, true] })),
     ),
   );
   const replies: { error?: { code: string } }[] = [];

@@ -1,30 +1,26 @@
-/** A new program or command on a server that has not been upgraded yet. The server here speaks as those of the first release do. */
+/** A client and a server of which one is too old for the other. The server here knows only some calls and fields. */
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { LinkCalls } from "../../../../runtime/engines/remote/connection.js";
+import { dial } from "../../../../runtime/engines/remote/dial.js";
 import { LINK_NAME, LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../../../runtime/network/frames.js";
-import { connect } from "../../../fixture.js";
+import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 type Call = { id: number; method: string; args: unknown[] };
 
-const FIELDS = ["id", "protocol", "checks", "deadlineMs"];
+const refusal = (id: number, detail: string) => ({ id, error: { code: "invalid", detail } });
 
-function answerTo({ id, method, args }: Call): object {
-  if (method !== "transact")
-    return { id, error: { code: "invalid", detail: `unknown method ${JSON.stringify(method)}` } };
-  if (JSON.stringify(args[0]).includes("\\u0000")) {
-    return { id, error: { code: "invalid", detail: "the key begins with U+0000, as only the cluster's own keys do" } };
-  }
-  const options = args[1] as { id: string };
-  const field = Object.keys(options).find((name) => !FIELDS.includes(name));
-  if (field === undefined) return { id, ok: { outcome: "committed", txn: options.id } };
-  const detail = `the options has an unknown field ${JSON.stringify(field)}; known: ${FIELDS.join(", ")}`;
-  return { id, error: { code: "invalid", detail } };
+function answerTo({ id, method, args }: Call, fields: string[]): object {
+  if (method !== "snapshot") return refusal(id, `unknown method ${JSON.stringify(method)}`);
+  const field = Object.keys(args[0] as object).find((name) => !fields.includes(name));
+  if (field === undefined) return refusal(id, "the query must have keys or scans");
+  return refusal(id, `unknown field ${JSON.stringify(field)} in the query`);
 }
 
-async function olderServer(t: Test): Promise<string> {
+async function olderServer(t: Test, fields: string[]): Promise<string> {
   const server = createServer().listen(0, "127.0.0.1");
   server.on("upgrade", (_, socket) => {
     const reader = new FrameReader();
@@ -32,7 +28,8 @@ async function olderServer(t: Test): Promise<string> {
     socket.write(encodeFrame({ ayes: LINK_VERSION, cluster: "older" }));
     socket.on("error", () => undefined);
     socket.on("data", (chunk: Buffer) => {
-      for (const batch of reader.push(chunk)) socket.write(encodeFrame((batch as Call[]).map(answerTo)));
+      for (const batch of reader.push(chunk))
+        socket.write(encodeFrame((batch as Call[]).map((call) => answerTo(call, fields))));
     });
   });
   await new Promise((resolve) => server.once("listening", resolve));
@@ -40,14 +37,30 @@ async function olderServer(t: Test): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-t.test("what an older server does not know is left out, or named", async (t) => {
-  const program = await connect(await olderServer(t));
-  t.teardown(() => program.close());
-  t.match(await program.put("a", 1), { outcome: "committed" });
-  t.match(await program.put("a", 1, { retry: false }), { outcome: "committed" });
+t.test("a server before 0.11.0 is refused when the client connects", async (t) => {
+  await t.rejects(connect(await olderServer(t, ["keys", "scans", "held"])), {
+    code: "other-version",
+    message: /server at http:\S+ runs a release of Ayes before 0\.11\.0.* Nothing was written\. Upgrade the server/,
+  });
+});
+
+t.test("a call that a supported server does not know is named", async (t) => {
+  await using program = await connect(await olderServer(t, ["keys", "scans", "held", "expiries"]));
   await t.rejects(program.count(), {
     code: "other-version",
     message: /server runs an older release .* `count`\. Upgrade the server/,
   });
-  await t.rejects(program.send("mails", 1), { code: "other-version", message: /does not support jobs/ });
+});
+
+t.test("a client that would misread the entries of a snapshot is refused", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  const serving = await serve(cluster);
+  const url = new URL(serving.url);
+  const calls = new LinkCalls(url, {}, await dial(url, {}));
+  const snapshot = (...more: unknown[]) =>
+    calls.call("snapshot", [{ keys: ["a"] }, { deadlineMs: 60_000 }, ...more], 60_000);
+  await t.rejects(snapshot(), { code: "invalid", message: /before 0\.11\.0.* Upgrade the client/ });
+  t.match(await snapshot(true), { entries: [["a", undefined, undefined]] });
+  calls.close();
+  await serving.close();
 });

@@ -78,7 +78,7 @@ const STALLS: Record<string, (index: number) => Promise<Socket>> = {
   "streams of the dashboard": () => request("/v1/live"),
   recordings: () => request("/v1/recording", "x-ayes: record\r\n", "{}"),
   "watches over connect": (index) => link("changes", ...eight((more) => [{ since: sinceOf(index + more) }])),
-  "scans over connect": () => link("snapshot", [{ scans: [{ prefix: "documents/" }] }, { deadlineMs: 5000 }]),
+  "scans over connect": () => link("snapshot", [{ scans: [{ prefix: "documents/" }] }, { deadlineMs: 5000 }, true]),
   "downloads over connect": () => link("readFile", ...eight((piece) => [file.id, piece * 2 ** 20])),
 };
 

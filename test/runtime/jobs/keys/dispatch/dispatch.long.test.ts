@@ -6,13 +6,11 @@ import { deferred } from "../../../../../runtime/async/deferred.js";
 import type { Method } from "../../../../../runtime/engines/calls/table.js";
 import { LinkCalls } from "../../../../../runtime/engines/remote/connection.js";
 import { dial } from "../../../../../runtime/engines/remote/dial.js";
-import type { Call } from "../../../../../runtime/engines/remote/wire-format.js";
 import type { ClaimRequest, QueueListener } from "../../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../../runtime/jobs/jobs.js";
 import type { SentClaim } from "../../../../../runtime/jobs/keys/dispatch/calls.js";
 import type { KeyJobStore } from "../../../../../runtime/jobs/keys/key-job-store.js";
 import { takeTickets } from "../../../../../runtime/jobs/tickets.js";
-import { encodeFrame, FrameReader } from "../../../../../runtime/network/frames.js";
 import { numbers } from "../../../../contract/jobs/scene.js";
 import { defaultDeadlines, GENEROUS, serve } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
@@ -224,24 +222,6 @@ t.test("an idle worker is woken by the next server at the same address", async (
   t.teardown(() => second.close());
   t.equal(await missed, 1);
   t.equal(await attemptOfJob("restart"), 1);
-});
-
-t.test("a worker dispatches for itself if the server does not know the calls", async (t) => {
-  const { link, proxy } = await linkedThroughProxy(t, serving.port);
-  // The server answers these names as an earlier release answers the right ones.
-  const renamed = (call: Call) => ({ ...call, method: call.method.replace(/Jobs$/, "Unknown") });
-  proxy.rule = () => {
-    const reader = new FrameReader();
-    return {
-      request(chunk, forward) {
-        if (chunk.toString("latin1").startsWith("GET ")) return forward(chunk);
-        for (const batch of reader.push(chunk)) forward(encodeFrame((batch as Call[]).map(renamed)));
-      },
-    };
-  };
-  const older = await linked(t, proxy.url);
-  await startWorker(t, older, "older");
-  t.equal(await attemptOfJob("older", {}, link), 1);
 });
 
 t.test("a claim takes no more data than one response can carry", async (t) => {
