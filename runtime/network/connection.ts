@@ -27,11 +27,11 @@ import { encodeFrame, FrameReader } from "./frames.js";
 export const LINE_PATH = "/v1/line";
 export const LINE_NAME = "ayes-line";
 /** The version of the frames. Raised when older machines would misread what is said. */
-const VERSION = 3;
+const VERSION = 4;
 
 const SAME_RELEASE = "Install the same release on all machines";
 
-/** Who dials whom, in the first frame. After 0.3.0, this frame and a refusal also have the field `release`. */
+/** Who dials whom, in the first frame. This frame and a refusal also have the field `release`. */
 export type Greeting = { version: number; cluster: string; source: NodeId; target: NodeId };
 const GREETING: Fields<Greeting> = { version: isNumber, cluster: isText, source: isText, target: isText };
 const isGreeting = record(GREETING) as (frame: unknown) => frame is Greeting;
@@ -153,7 +153,7 @@ export class Line {
   #hear(frame: unknown): void {
     if (isTick(frame)) this.send({ tock: frame.tick, here: this.#now() });
     else if (isTock(frame)) this.#compare(frame);
-    else if (isRefusal(frame)) this.#refused = explained(frame);
+    else if (isRefusal(frame)) this.#refused = frame.refused;
     else this.#events?.hear(frame);
   }
 
@@ -272,23 +272,11 @@ export function readGreeting(frame: unknown): Greeting {
   if (frame.version === VERSION) return frame;
   // The machine that has dialled shows this message, so it names both nodes.
   const { source, target, version } = frame;
-  const release = releaseIn(frame) ?? (version < 3 ? "0.2.0 or older" : "in another release");
+  const release = "release" in frame ? `Ayes ${frame.release}` : "another release of Ayes";
   throw new AyesError(
     "other-version",
-    `${source || "the coordinator"} runs Ayes ${release}, but ${target} runs Ayes ${RELEASE}. ${SAME_RELEASE}`,
+    `${source || "the coordinator"} runs ${release} (protocol ${version}), but ${target} runs Ayes ${RELEASE} (protocol ${VERSION}). ${SAME_RELEASE}`,
   );
-}
-
-function releaseIn(frame: object): string | undefined {
-  return "release" in frame && typeof frame.release === "string" ? frame.release : undefined;
-}
-
-/** Adds the releases to a refusal from an older machine, whose own message names none. */
-function explained(frame: Refusal): Refusal["refused"] {
-  const { code, message } = frame.refused;
-  if (code !== "other-version" || releaseIn(frame) !== undefined) return frame.refused;
-  const cause = `this machine runs Ayes ${RELEASE}, but the other machine runs an older release`;
-  return { code, message: `${cause}. ${SAME_RELEASE}. Its answer was: ${message}` };
 }
 
 function certificateFailure(error: unknown, { certificates, greeting }: Dialled): CertificateFailure | undefined {

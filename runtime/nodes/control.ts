@@ -42,7 +42,6 @@ const QUERIES: ReadonlySet<keyof NodeControl> = new Set([
   "measured",
   "locks",
   "log",
-  "keys",
   "lacking",
   "contentStatus",
   "restsWithout",
@@ -63,8 +62,6 @@ export interface NodeControl {
   time(): void;
   locks(): HeldLocks[];
   log(limit: number): LogRecord[];
-  /** Only coordinators before 0.5.0 call this. It leaves out the keys that have expired at `date`. */
-  keys(prefix: string, limit: number, date?: Millis): Promise<Key[]>;
   /** Contents that files need and this replica does not have, from a page on. */
   lacking(start?: Key): LackPage;
   /** Replaces a lost or damaged content by what was staged. False when it is not needed. */
@@ -113,12 +110,12 @@ export interface NodeControl {
 }
 
 export type NodeReport = {
-  /** The time on the node's own clock, which stands still during stepping. Nodes up to 0.3.0 report none. */
-  now?: number;
-  /** The bytes that new transactions may still take on its disk. Nodes up to 0.4.0 report none. */
-  room?: number;
-  /** The highest position that it has seen. Nodes up to 0.5.0 report none. */
-  clock?: number;
+  /** The time on the node's own clock, which stands still during stepping. */
+  now: number;
+  /** The bytes that new transactions may still take on its disk. */
+  room: number;
+  /** The highest position that it has seen. */
+  clock: number;
   /** VOUCH1. The witnesses that the node is waiting for. Absent if there are none. */
   awaited?: NodeId[];
   details?: NodeDetails;

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
 import { until } from "../../cli/terminal/polling.js";
 import { Line, readGreeting } from "../../runtime/network/connection.js";
-import { encodeFrame } from "../../runtime/network/frames.js";
 import { VERSION } from "../../runtime/support/version.js";
 import { contains, type Test, t } from "../tap.js";
 
@@ -59,24 +58,10 @@ t.test("a handshake of another protocol is refused with the releases of both mac
   const nodes = { cluster: "abc", source: "A", target: "B" };
   t.throws(() => readGreeting({ ...nodes, version: 2 }), {
     code: "other-version",
-    message: contains(`A runs Ayes 0.2.0 or older, but B runs Ayes ${VERSION}. Install the same release`),
+    message: contains(`A runs another release of Ayes (protocol 2), but B runs Ayes ${VERSION} (protocol 4). Install`),
   });
-  t.throws(() => readGreeting({ ...nodes, version: 99, release: "9.1.0" }), {
-    message: contains("A runs Ayes 9.1.0, but B"),
+  t.throws(() => readGreeting({ ...nodes, version: 3, release: "0.11.0" }), {
+    message: contains("A runs Ayes 0.11.0 (protocol 3), but B"),
   });
   t.throws(() => readGreeting({ version: 2 }), { message: contains("valid handshake") });
-});
-
-t.test("a refusal by an older release, which names no release, is explained", async (t) => {
-  const refused = { code: "other-version", message: "no valid handshake" } as const;
-  const reasonAfter = async (refuse: (socket: Socket) => void): Promise<string> => {
-    const [near, far] = await connected(t);
-    refuse(far.resume());
-    return new Promise((resolve) => new Line(near, NOTHING).open({ ...ignore, end: resolve }));
-  };
-  t.match(
-    await reasonAfter((socket) => socket.end(encodeFrame({ refused }))),
-    contains(`this machine runs Ayes ${VERSION}, but the other machine runs an older release. Install the same`),
-  );
-  t.equal(await reasonAfter((socket) => new Line(socket, NOTHING).refuse(refused)), refused.message);
 });

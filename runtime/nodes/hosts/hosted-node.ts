@@ -2,8 +2,6 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { Digest } from "../../../actors/data/file.js";
-import { FIRST_KEY, prefixRange } from "../../../actors/data/key-order.js";
-import { type Data, LiveData } from "../../../actors/data/live-data.js";
 import type { Rule, Validator } from "../../../actors/data/validator.js";
 import type { InDoubt, LogEvidence } from "../../../actors/in-doubt/doubt.js";
 import type { HeldLocks } from "../../../actors/locks.js";
@@ -11,7 +9,7 @@ import type { Order } from "../../../actors/message.js";
 import type { Node } from "../../../actors/node.js";
 import { Broken } from "../../../actors/protocol.js";
 import type { LogRecord } from "../../../actors/record.js";
-import type { Address, Key, Millis, NodeId, TxnId } from "../../../actors/transaction.js";
+import type { Address, Key, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Link, Vouching } from "../../../actors/vouching/vouching.js";
 import { FolderContents } from "../../../storage/contents/contents.js";
 import type { LmdbOptions } from "../../../storage/lmdb/options.js";
@@ -21,7 +19,6 @@ import type { CrashPlan, CrashPoint, Moment } from "../../api/cluster/crash-poin
 import type { NodeDetails } from "../../api/cluster/status.js";
 import type { StepPlan } from "../../api/cluster/stepping.js";
 import { asAyesError } from "../../api/errors.js";
-import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { LogEntry } from "../../api/log.js";
 import { poll } from "../../async/polling.js";
 import { positionText } from "../../encoding/positions.js";
@@ -219,12 +216,6 @@ export class HostedNode implements NodeControl {
     return newestOf(this.#storage, limit);
   }
 
-  /** A commit may still be on its way here. Until then its keys are locked, so this waits for them a little. */
-  async keys(prefix: string, limit: number, date: Millis = 0): Promise<Key[]> {
-    await unlocked(this.#core, this.#gate.closed, () => this.#catchUp());
-    return keysIn(this.#storage, prefix, limit, Math.max(date, this.#core.expiredUpTo));
-  }
-
   lacking(start?: Key): LackPage {
     this.#catchUp();
     return this.#contents?.lacking(start) ?? { lacking: [] };
@@ -356,8 +347,6 @@ export class HostedNode implements NodeControl {
   }
 }
 
-/** How long `keys` waits for a decision. An old or stepped transaction counts as blocked, and a blocked cluster must still list its keys. */
-const LISTING_WAIT_MS = { usual: 1000, blocked: 20 };
 const NOTHING_YET = { turns: 0, messages: 0, forcedWrites: 0, flushes: 0 };
 
 export function newestOf(storage: Storage, limit: number): LogRecord[] {
@@ -367,27 +356,4 @@ export function newestOf(storage: Storage, limit: number): LogRecord[] {
     if (newest.length > limit) newest.shift();
   }
   return newest;
-}
-
-/** Keys in order; without a prefix, the keys of clients. */
-export function keysIn(storage: Storage, prefix: string, limit: number, date: Millis): Key[] {
-  const range = prefix === "" ? { start: FIRST_KEY } : prefixRange(prefix);
-  const stored: Data = { read: (key) => storage.get(key), scan: (...asked) => storage.scan(...asked) };
-  return new LiveData(stored, date).scan(range, limit).map(({ key }) => key);
-}
-
-/** Waits for the transactions that hold locks now, but not for later ones. */
-async function unlocked(core: Node, isStepping: boolean, catchUp: () => void): Promise<void> {
-  const holders = (): TxnId[] => {
-    catchUp();
-    return core.locks().map(({ txn }) => txn);
-  };
-  const earlier = new Set(holders());
-  if (earlier.size === 0) return;
-  const isBlocked = isStepping || core.inDoubt().every(({ at }) => Date.now() - at > DEFAULT_DEADLINE_MS);
-  await poll(
-    holders,
-    (txns) => !txns.some((txn) => earlier.has(txn)),
-    LISTING_WAIT_MS[isBlocked ? "blocked" : "usual"],
-  );
 }

@@ -22,7 +22,7 @@ export type Enrolment = {
   spec: Omit<NodeSpec, "folder" | "sockets" | "signals">;
   /** Where the machines of all participants are. */
   machines: Readonly<Record<NodeId, MachineAddress>>;
-  /** See `Shape`. Coordinators up to 0.4.0 send none. */
+  /** See `Shape`. An enrolment that was stored by 0.4.0 or earlier has none. */
   generations?: Distance["generations"] | undefined;
   /** When the coordinator's program has started. */
   since: Millis;
@@ -38,9 +38,9 @@ export type Roster = Pick<Enrolment, "machines" | "generations"> & { replicas: N
 /** The calls that a participant answers for its coordinator. `follow` resolves when the roster is on the participant's disk. */
 export type MachineControl = NodeControl & {
   follow(roster: Roster): Promise<void>;
-  /** The highest epoch of another node that this participant has seen. Participants up to 0.6.0 fail this call. */
+  /** The highest epoch of another node that this participant has seen. */
   epochOf(node: NodeId): number;
-  /** Returns whether the participant has stored the setting. Participants up to 0.8.0 fail this call. */
+  /** Returns whether the participant has stored the setting. */
   noteTokens(areRequired: boolean): boolean;
 };
 
@@ -52,10 +52,6 @@ const ENDS_PHASE: ReadonlySet<Message["kind"]> = new Set(["vote", "precommit-ack
 
 const TOKENS_EVERY_MS = 1000;
 
-export function olderRun(node: NodeId, epoch: number, sinceEpoch: number): string {
-  return `the storage of ${node} has gone back in time: it is in run ${epoch} of the node, but the node had reached run ${sinceEpoch}`;
-}
-
 /** Starts nodes on other machines. */
 export function startsAt(distance: Distance): StartHost {
   return (spec, events) => new DistantHost(spec, events, distance);
@@ -65,7 +61,6 @@ class DistantHost implements Host {
   readonly kind = "machine";
   readonly pid = undefined;
   readonly control: LineControl;
-  isBeforeVouching = true;
   seenEpoch = 0;
   readonly #spec: NodeSpec;
   readonly #distance: Distance;
@@ -129,22 +124,17 @@ class DistantHost implements Host {
     else if ("envelope" in frame && isEnvelope(frame.envelope)) this.#receive(frame.envelope);
   }
 
-  /** A participant up to 0.5.0 does not compare its epoch with the one that the coordinator has seen. */
   #onReady(notice: Extract<Notice, { notice: "ready" }>): void {
-    const { self, sinceEpoch = 0 } = this.#spec;
-    this.isBeforeVouching = notice.vouches !== true;
     this.seenEpoch = notice.seen ?? 0;
     void this.#reportTokens();
-    if (notice.epoch >= sinceEpoch) return this.#board.take(notice);
-    this.#board.fail("stale-store", olderRun(self, notice.epoch, sinceEpoch));
-    this.kill();
+    this.#board.take(notice);
   }
 
   /** `ayes token` changes the folder without telling this process, so it polls. The participant logs a failure to store the setting. */
   async #reportTokens(told?: boolean): Promise<void> {
     const now = this.#distance.requiresTokens();
     const note = async (control: unknown): Promise<boolean> => (control as MachineControl).noteTokens(now);
-    const isDone = now === told || (await this.control.call(note).catch(() => true));
+    const isDone = now === told || (await this.control.call(note).catch(() => false));
     if (!this.#ending.signal.aborted)
       setTimeout(() => this.#reportTokens(isDone ? now : told), TOKENS_EVERY_MS).unref();
   }

@@ -9,8 +9,7 @@ import type { Link } from "../../../actors/vouching/vouching.js";
 import type { Host } from "../hosts/host.js";
 import { type Child, isRunning, type Running } from "./child.js";
 
-function linkBetween(host: Host, witness: Host): Link | undefined {
-  if (witness.isBeforeVouching) return undefined;
+function linkBetween(host: Host, witness: Host): Link {
   return host.kind === "machine" || witness.kind === "machine" ? "remote" : "local";
 }
 

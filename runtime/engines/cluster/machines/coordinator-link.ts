@@ -7,7 +7,7 @@ import type { Log } from "../../../api/log.js";
 import { handled } from "../../../async/handled-promises.js";
 import type { Line } from "../../../network/connection.js";
 import { exposeControl, type NodeControl } from "../../../nodes/control.js";
-import { type Enrolment, olderRun, type Roster } from "../../../nodes/hosts/machine.js";
+import type { Enrolment, Roster } from "../../../nodes/hosts/machine.js";
 import { ROUTER } from "../../../nodes/node-spec.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import {
@@ -128,7 +128,7 @@ export class CoordinatorLink {
     // An epoch never goes back. The node has started by itself, before the coordinator could say which epoch it had reached.
     const { state, epoch = sinceEpoch } = node.child ?? {};
     if (state !== "up" || epoch >= sinceEpoch) return this.#enrollNode();
-    const reason = olderRun(id, epoch, sinceEpoch);
+    const reason = `the storage of ${id} has gone back in time: it is in run ${epoch} of the node, but the node had reached run ${sinceEpoch}`;
     // The end of the node closes this connection, so the refusal does not wait for it.
     void handled(node.condemn(reason));
     throw new AyesError("stale-store", reason);
@@ -153,7 +153,7 @@ export class CoordinatorLink {
     journal.listen(traceFilter);
     await node.supervisor.ask(id, (control) => control.validate(validator));
     const seen = Math.max(this.#known.seen?.epoch ?? 0, this.#options.switchboard.epochOf(coordinators.join()));
-    line.send({ notice: "ready", epoch, vouches: true, seen });
+    line.send({ notice: "ready", epoch, seen });
     journal.sendMissed(line);
   }
 

@@ -29,11 +29,10 @@ export type Wish = Greeting & {
   generations?: Enrolment["generations"];
 };
 
-/** Participants up to 0.6.0 do not say whether their node `hasData`. */
-export type Membership = { enrolment: Enrolment; hasCoordinator: boolean; hasData?: boolean };
+export type Membership = { enrolment: Enrolment; hasCoordinator: boolean; hasData: boolean };
 
-/** `epoch`: the last epoch that the machine remembers of its own node. Participants up to 0.6.0 send none. */
-export type Vacancy = { begins: true; epoch?: number };
+/** `epoch`: the last epoch that the machine remembers of its own node. */
+export type Vacancy = { begins: true; epoch: number };
 
 /** The answer to `asksMembership`. Another participant does not get it. */
 export function membershipFor(

@@ -22,9 +22,8 @@ export type NeighbourOptions = {
   node(): Child | undefined;
 };
 
-/** Frames behind the greeting. Participants up to 0.5.0 do not say that their node `vouches`. */
-type Frame =
-  { up: number | undefined; vouches?: true } | { down: number | undefined } | { envelope?: { epoch?: number } };
+/** Frames behind the greeting. */
+type Frame = { up: number | undefined } | { down: number | undefined } | { envelope?: { epoch?: number } };
 
 /** How long to wait before a neighbour is dialled again. */
 const PAUSE_MS = 300;
@@ -60,14 +59,14 @@ export class Neighbours {
     this.#lines.set(line, source);
     switchboard.connect([source], line);
     const { state, epoch } = node() ?? {};
-    if (state === "up") line.send({ up: epoch, vouches: true });
+    if (state === "up") line.send({ up: epoch });
     // MEM11. This machine may have been unreachable when the neighbour's epoch was chosen. The node would drop every message of a
     // lower epoch, even the question by which the neighbour finds out whether its storage is current.
     const lifted = (told: number | undefined): number | undefined =>
       told && Math.max(told, switchboard.epochOf(source));
     return (said) => {
       const frame = said as Frame;
-      if ("up" in frame) switchboard.peer(source, true, lifted(frame.up), { link: frame.vouches && "remote" });
+      if ("up" in frame) switchboard.peer(source, true, lifted(frame.up), { link: "remote" });
       else if ("down" in frame) switchboard.peer(source, false, lifted(frame.down));
       else switchboard.receive({ ...frame.envelope, epoch: lifted(frame.envelope?.epoch) }, line);
     };

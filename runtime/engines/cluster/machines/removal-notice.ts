@@ -17,7 +17,7 @@ type RemovalOptions = {
   switchboard: { isUp(node: NodeId): boolean };
 };
 
-/** What a participant knows of its cluster. Participants up to 0.5.0 answer only with their name. */
+/** What a participant knows of its cluster. One with an empty folder knows nothing. */
 type Answer = { cluster?: string; generations?: Enrolment["generations"] } | null | undefined;
 
 const ASK_EVERY_MS = 3000;

@@ -224,7 +224,7 @@ export class Post {
     }
     const { coordinators, replicas } = known.spec;
     this.#switchboard.attach(host, [...coordinators, ...replicas.filter((node) => node !== id)], ROUTER);
-    this.#neighbours.tell({ up: epoch, vouches: true });
+    this.#neighbours.tell({ up: epoch });
   }
 
   /** The coordinator learns of it by the end of its line. */

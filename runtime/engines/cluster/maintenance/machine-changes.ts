@@ -28,7 +28,7 @@ export async function requireVacant(
   requireProof(at, certificates !== undefined);
   const greeting = { cluster, source, target, begins: true, ...(isRepair && { generations: distance.generations }) };
   const { answer, refused, remedy } = await askMachine({ at, greeting, certificates });
-  if (!refused) return (answer as Vacancy).epoch ?? 0;
+  if (!refused) return (answer as Vacancy).epoch;
   const way = `start \`ayes participant --id ${target}\` with an empty data folder at ${at} and try again, or give \`ayes node\` another address with --at`;
   const hasMoved = (distance.machines[target] ?? at) !== at;
   const move = `if ${target} has only changed its address, keep its data folder, and restart the coordinator with ${target}=${at} in --participants. For a new machine, `;

@@ -266,7 +266,7 @@ export class Site {
         await Promise.all(shape.coordinators.filter((node) => !shape.replicas.includes(node)).map(tell));
       },
       raise: async (replicas, order) => {
-        // The report shows that the node has survived the flush. A participant of 0.5.0 reports no clock, and leaps by itself.
+        // The report shows that the node has survived the flush.
         const ask = (node: NodeId) => supervisor.ask(node, (own) => own.obey(order).then(() => own.inspect(true)));
         const reports = await Promise.all(replicas.map(ask));
         return replicas.filter((_, index) => reports[index] && !reports[index].awaited);

@@ -47,13 +47,6 @@ export async function requireContents(
 /** Refuses a change of members that the participants on other machines could not follow. */
 export async function requireFollowers(survivors: readonly NodeId[], supervisor: Supervisor): Promise<void> {
   const reports = await Promise.all(survivors.map((node) => supervisor.ask(node, (control) => control.inspect(true))));
-  // Participants up to 0.4.0 report no room. They would serve old values after their removal.
-  const outdated = survivors.find((_, index) => reports[index] && reports[index].room === undefined);
-  if (outdated !== undefined) {
-    throw new AyesError("other-version", `${outdated} runs an older release of Ayes. Nothing was changed`, {
-      next: "install the same release on all machines",
-    });
-  }
   if (!reports.every((report) => report?.room === 0)) return;
   throw new AyesError(
     "disk-full",

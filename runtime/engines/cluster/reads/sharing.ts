@@ -95,26 +95,14 @@ export class Sharing {
     return pages.flatMap(({ entries }) => entries.map(({ key }) => shownKey(key))).slice(0, query.limit);
   }
 
-  /** One question is enough, except that a replica before 0.5.0 ignores `whole` and answers page by page. */
   async #wholePages(
     prefix: unknown,
     query: Omit<RangeQuery, "range">,
     how: Omit<ReadQuestion, "keys">,
   ): Promise<Page[]> {
     this.#requireOpen();
-    const found: Page[] = [];
     const ranges = checkPrefixes(prefix).map((range) => ({ ...query, range, whole: true }));
-    for (let entries = 0; ranges.length > 0 && entries < query.limit; ) {
-      for (const page of (await this.#ask({ keys: [], ranges: [...ranges], ...how })).pages) {
-        found.push(page);
-        entries += page.entries.length;
-        const asked = ranges.shift();
-        if (!asked || !page.more) continue;
-        ranges.unshift({ ...asked, range: { ...asked.range, start: page.covered.end as string } });
-        break;
-      }
-    }
-    return found;
+    return (await this.#ask({ keys: [], ranges, ...how })).pages;
   }
 
   /** Wraps `start` so that replicas in threads can be read. */

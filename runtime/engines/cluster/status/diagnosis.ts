@@ -44,7 +44,7 @@ export function diagnose(child: Child, report: NodeReport | undefined, seen: See
 
 /** Describes a disk that has no room for the largest value. */
 export function lackOfRoom(report: NodeReport | undefined): string | undefined {
-  if (report?.room === undefined || report.room >= COPIES * LIMITS.valueBytes) return undefined;
+  if (!report || report.room >= COPIES * LIMITS.valueBytes) return undefined;
   return report.room > 0 ? "its disk is almost full" : "its disk is full";
 }
 
