@@ -19,10 +19,7 @@ export function expandHome(path: string): string {
   const [start] = HOME.exec(path) ?? UNEXPANDED.exec(path) ?? [];
   if (start === undefined) return path;
   // Earlier releases took the path literally, and may have stored data there.
-  if (existsSync(path)) {
-    process.stderr.write(`warning: ${path} means ${resolve(path)}, because that exists. Write the full path\n`);
-    return path;
-  }
+  if (existsSync(path)) throw new Problem(`${path} is ambiguous, because ${resolve(path)} exists. Write the full path`);
   if (HOME.test(path)) {
     const expanded = atHome(path.slice(start.length));
     if (expanded !== undefined) return expanded;

@@ -28,11 +28,11 @@ export function isFile(place: string | undefined): place is string {
 function localUrl(): string {
   const data = clientSetting("data")?.value ?? "ayes-data";
   const own = liveNoteIn(data);
-  if (own?.cwd !== undefined && own.url === undefined) {
+  if (own && own.url === undefined) {
     const detail = `process ${own.pid} has opened the cluster in ${data}, but is still starting or does not serve it`;
     throw new AyesError("no-cluster", detail, { next: "wait until it is ready, or name a cluster with --url" });
   }
-  if (own) return own.url ?? DEFAULT_URL;
+  if (own?.url) return own.url;
   const folders = tryOr([], () => readdirSync(".", { withFileTypes: true })).filter((entry) => entry.isDirectory());
   const notes = [".", ...folders.map(({ name }) => name), ...nestedFolders()].map((folder) => liveNoteIn(folder));
   const urls = [...new Set(notes.flatMap((note) => (note?.url && note.cwd === process.cwd() ? [note.url] : [])))];

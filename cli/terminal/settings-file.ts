@@ -73,7 +73,7 @@ function valueIn(text: string, { name, path, place }: { name: string; path: stri
   const value = commented ? (commented[1] ?? "") : text;
   if (value === "") throw new Problem(`${place}: ${name} has no value. If the value starts with #, put it in quotes`);
   if (!commented) return text;
-  // Older versions took all of it for the name of a folder, and may have made that folder.
+  // Earlier releases took all of it for the name of a folder, and may have stored data there.
   if (![resolve(text), resolve(dirname(path), text)].some((file) => existsSync(file))) return value;
   const [short, long] = [value, text].map((reading) => JSON.stringify(reading));
   throw new Problem(

@@ -45,7 +45,7 @@ t.test(
   },
 );
 
-t.test("a folder that an earlier release has created under the literal name stays in use", async (t) => {
+t.test("a folder that an earlier release has created under the literal name is named in a refusal", async (t) => {
   mkdirSync(join(project, "~", "shop"), { recursive: true });
-  t.match(await config([]), { code: 0, out: contains('"value":"~/shop"'), err: /^warning: ~\/shop means / });
+  t.match(await config([]), { code: 2, err: /~\/shop is ambiguous, because \S+\/~\/shop exists/ });
 });

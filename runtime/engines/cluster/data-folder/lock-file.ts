@@ -1,6 +1,6 @@
 /**
  * Locks a data folder for one program at a time. The system keeps the lock: it holds between containers, and ends with
- * its owner, however that ends. The note in the file is for people and for earlier releases, which go by it.
+ * its owner, however that ends. The note in the file names the owner, also on systems without such locks.
  */
 
 import { spawnSync } from "node:child_process";
@@ -63,24 +63,18 @@ const held = new Map<string, Taken>();
  */
 export function lockFolder(folder: string, name = FILE, { isRestore = false } = {}): () => void {
   const path = join(folder, name);
-  for (;;) {
-    const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
-    if (!("file" in found)) throw inUse(folder, found);
-    writeNote(found);
-    if (inodeAt(path) === found.note.inode) {
-      held.set(path, found);
-      // The lock of the tokens is taken while a server runs, and its holder writes only through `writeDurably`.
-      const handOverNew = name === FILE ? handOverLater(folder, FILE, isRestore) : undefined;
-      const forget = handOverNew && onExit(handOverNew);
-      return () => {
-        forget?.();
-        handOverNew?.();
-        letGo(found);
-      };
-    }
-    // An earlier release took the old note for one that was left behind, and has removed the file.
-    closeSync(found.file);
-  }
+  const found = patiently(() => writable(folder, () => retryHeldSync(() => takeOrMake(folder, name))));
+  if (!("file" in found)) throw inUse(folder, found);
+  writeNote(found);
+  held.set(path, found);
+  // The lock of the tokens is taken while a server runs, and its holder writes only through `writeDurably`.
+  const handOverNew = name === FILE ? handOverLater(folder, FILE, isRestore) : undefined;
+  const forget = handOverNew && onExit(handOverNew);
+  return () => {
+    forget?.();
+    handOverNew?.();
+    letGo(found);
+  };
 }
 
 /** Throws as `lockFolder` does. */
@@ -159,12 +153,7 @@ function patiently(attempt: () => Taken | Holder): Taken | Holder {
 
 function takeOrMake(folder: string, name: string): Taken | Holder {
   const path = join(folder, name);
-  if (isLink(path)) {
-    // Earlier releases lock the target of a link.
-    const holder = holderAt(path);
-    if (holder.isHere) return holder;
-    removeFile(path);
-  }
+  if (isLink(path)) removeFile(path);
   const isNew = makeNote(path);
   try {
     return take(folder, name, isNew);
@@ -198,7 +187,7 @@ function take(folder: string, name: string, isNew: boolean): Taken | Holder {
   }
 }
 
-/** The owner of a folder whose lock is free: earlier releases take none, and some systems have none. */
+/** The owner of a folder whose lock is free: some systems and file systems keep no locks. */
 function ownerWithoutLock(left: Note, own: Note, folder: string | undefined): Holder | undefined {
   const isCopy = left.inode !== undefined && left.inode !== own.inode;
   if (isCopy && isAlive(left)) throw new AyesError("live-copy");
@@ -223,7 +212,7 @@ function inUse(folder: string, holder: Holder): AyesError {
   return new AyesError("in-use", `${folder} is in use by ${holderText(holder)}`, { next: ERRORS["in-use"].next });
 }
 
-/** Makes the file with our own note, if there is none: an earlier release must not find an empty one. */
+/** Makes the file with our own note, if there is none: without the system's lock, an empty file would look free. */
 function makeNote(path: string): boolean {
   try {
     writeFileSync(path, JSON.stringify({ ...ownProcess(), starting: true }), { flag: "wx", mode: 0o600 });

@@ -8,7 +8,7 @@ export const FILE = "lock";
 /** Windows lets nobody read a locked file, so the owner repeats its note in a file with this suffix. */
 export const NOTE_COPY = ".note";
 
-/** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
+/** Content of the lock file, written by the owner. */
 export type Note = Owner & {
   /** The inode of the file: a copy has another one. */
   inode?: string;
@@ -18,7 +18,7 @@ export type Note = Owner & {
   starting?: boolean;
   /** Whether the folder is a copy, made while this file was in it, whose cluster has not been opened since. */
   copied?: boolean;
-  /** The folder in which the owner was started. Absent before 0.5.0. */
+  /** The folder in which the owner was started. */
   cwd?: string;
   /** Where the owner serves the cluster. */
   url?: string;
@@ -29,9 +29,7 @@ export function noteAt(path: string): Note | undefined {
     return parsed(readFileSync(path, "utf8"));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EBUSY") return undefined;
-    // Releases up to 0.8.0 write no copy, so this one may be left from a process that was killed.
-    const copy = noteAt(path + NOTE_COPY);
-    return copy && isAlive(copy) ? copy : undefined;
+    return noteAt(path + NOTE_COPY);
   }
 }
 
@@ -55,7 +53,7 @@ export type Owner = {
   pid: number;
   /** When the computer started and, in ticks since then, when the process did; empty where the system does not say. */
   startedAt: string;
-  /** The container in which the number counts; absent where the system does not say, and in notes of earlier releases. */
+  /** The container in which the number counts; absent where the system does not say. */
   container?: string;
 };
 
@@ -65,7 +63,7 @@ export function ownProcess(): Owner {
 }
 
 /** Whether the process runs, as far as this container can see. */
-export function isAlive({ pid, startedAt, container = containerOf() }: Owner): boolean {
+export function isAlive({ pid, startedAt, container }: Owner): boolean {
   if (container !== containerOf()) return false;
   try {
     process.kill(pid, 0);
@@ -78,13 +76,13 @@ export function isAlive({ pid, startedAt, container = containerOf() }: Owner): b
 
 /** Whether any process of this container has this number. */
 export function isRunning(pid: number): boolean {
-  return isAlive({ pid, startedAt: startOf(pid) });
+  return isAlive({ ...ownProcess(), pid, startedAt: startOf(pid) });
 }
 
 /** Whether the process may run in another container of this computer. */
 export function mayBeElsewhere({ startedAt, container }: Owner): boolean {
   const [boot = ""] = startedAt.split("/");
-  return boot !== "" && boot === bootOf() && (container === undefined || container !== containerOf());
+  return boot !== "" && boot === bootOf() && container !== containerOf();
 }
 
 function startOf(pid: number): string {

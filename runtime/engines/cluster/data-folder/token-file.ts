@@ -37,11 +37,8 @@ const MARK = "tokens-required";
 const LOCK = "tokens.lock";
 const FORMAT = 1;
 const LOCK_PATIENCE_MS = 5000;
-/**
- * Takes the place of the last token, and matches no secret. Releases up to 0.6.0 serve everybody if the list is empty, and such a
- * server may still be running. It would ignore a new field.
- */
-const PLACEHOLDER: Token = { name: "(closed)", role: "reader", digest: "0".repeat(64), createdAt: 0 };
+/** Up to 0.11.0, a file whose last token was removed has an entry with this digest, which matches no secret. */
+const PLACEHOLDER = "0".repeat(64);
 
 export function tokensPath(folder: string): string {
   return join(folder, FILE);
@@ -70,8 +67,8 @@ export function readTokenFile(path: string): TokenFile {
     });
   }
   if (tokens.length === 0 && anonymous === "allowed") return { tokens, anonymous };
-  if (tokens.length === 0 && !isMarked) return { tokens };
-  return { tokens: tokens.filter(({ digest }) => digest !== PLACEHOLDER.digest), anonymous: "refused" };
+  if (tokens.length === 0 && !isMarked && anonymous !== "refused") return { tokens };
+  return { tokens: tokens.filter(({ digest }) => digest !== PLACEHOLDER), anonymous: "refused" };
 }
 
 /**
@@ -87,8 +84,7 @@ export async function changeTokens(
   const release = await lock(folder);
   try {
     const tokens = change(readTokens(folder));
-    const empty = anonymous === "allowed" ? { tokens, anonymous } : { tokens: [PLACEHOLDER] };
-    const stored = { format: FORMAT, ...(tokens.length > 0 ? { tokens } : empty) };
+    const stored = { format: FORMAT, tokens, ...(tokens.length === 0 && { anonymous }) };
     writeBeside(folder, FILE, `${JSON.stringify(stored, undefined, 2)}\n`);
     markRequired(folder, tokens.length > 0 || anonymous === "refused");
     return tokens;

@@ -14,7 +14,7 @@ import { bankOpening } from "../../../../cli/prove/torture/traffic/bank.js";
 import { Traffic } from "../../../../cli/prove/torture/traffic/traffic.js";
 import { Accounts, Transfers } from "../../../../cli/prove/torture/traffic/transfers.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { openLmdb } from "../../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../../storage/open-lmdb.js";
 import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";

@@ -1,8 +1,8 @@
-/** One owner for a folder: among many that start at once, in other containers, after a hard end, and beside earlier releases. */
+/** One owner for a folder: among many that start at once, in other containers, after a hard end, and without the lock of the system. */
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   isDoubtfulCopy,
@@ -16,7 +16,7 @@ import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
 
 const LOCK = new URL("../../../../../runtime/engines/cluster/data-folder/lock-file.js", import.meta.url).href;
-const STORE = new URL("../../../../../storage/lmdb/lmdb.js", import.meta.url).href;
+const STORE = new URL("../../../../../storage/open-lmdb.js", import.meta.url).href;
 /** Takes a folder, says so or why not, and keeps it. */
 const TAKER = `import { lockFolder } from ${JSON.stringify(LOCK)};
   try { lockFolder(process.argv[1]); console.log("taken"); } catch (error) { console.log(error.code); }
@@ -104,7 +104,7 @@ t.test("an owner in another container is seen from here, and one here from there
   release();
 });
 
-t.test("an owner of an earlier release is seen, in this container and in another one", async (t) => {
+t.test("an owner that has left only a note is seen, in this container and in another one", async (t) => {
   for (const around of canContain ? [[], CONTAINER] : [[]]) {
     const folder = temporaryFolder(t);
     const earlier = await start(t, EARLIER, folder, around);
@@ -129,15 +129,6 @@ t.test("a number that belongs to another process now has no folder", async (t) =
     writeFileSync(join(folder, "lock"), text);
     lockFolder(folder)();
   }
-});
-
-t.test("what earlier releases go by is in the file", async (t) => {
-  const folder = temporaryFolder(t);
-  writeFileSync(join(folder, "lock"), JSON.stringify({ pid: 4_000_000, startedAt: "long ago".repeat(100) }));
-  const release = lockFolder(folder);
-  const { pid, startedAt } = ownProcess();
-  t.match(JSON.parse(readFileSync(join(folder, "lock"), "utf8")), { pid, startedAt });
-  release();
 });
 
 t.test("where the system keeps no lock, the note has to do", async (t) => {
