@@ -28,7 +28,7 @@ import { findOutdated, replacingOutdated } from "./outdated-functions.js";
 import { outdatedWarnings, requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
 import { blockOf, functionsOf, LOCK, lockedBlock, type Plan } from "./script.js";
 import { type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
-import { findUnsafeInserts, guardingIn, problemOf, type UnsafeInsert } from "./unsafe-insert.js";
+import { findUnsafeInserts, problemOf, type UnsafeInsert } from "./unsafe-insert.js";
 
 const MIGRATE_MS = 60_000;
 /** While a migration waits for the lock of a table, all other users of that table wait behind it. */
@@ -59,7 +59,7 @@ export class PostgresLayout implements Layout {
     });
     const outdated = survey.names.includes(JOBS_TABLE) ? await findOutdated(this.#database, survey) : [];
     const ofPlace = this.schema === undefined ? warningsOf(survey, this.#database.schemaTool) : [];
-    const unsafe = (await unguardedIn(this.#database, survey)).filter(({ mayReplace }) => !mayReplace);
+    const unsafe = (await unsafeIn(this.#database, survey)).filter(({ mayDrop }) => !mayDrop);
     return [...ofPlace, ...outdatedWarnings(outdated, this.schema), ...unsafe.map((one) => warningOf(one))];
   }
 
@@ -84,7 +84,11 @@ export class PostgresLayout implements Layout {
   /** Replaces outdated functions, and with the option `schema` adds what is missing. It takes no lock if there is nothing to do. */
   async complete(): Promise<void> {
     const survey = await surveyOf(this.#database, this.schema);
-    for (const unsafe of await unguardedIn(this.#database, survey)) if (unsafe.mayReplace) await this.#guard(unsafe);
+    for (const unsafe of (await unsafeIn(this.#database, survey)).filter(({ mayDrop }) => mayDrop)) {
+      await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([unsafe.drop])).catch(
+        (error) => warnOnce("AYES_SCHEMA", warningOf(unsafe, messageOf(error))),
+      );
+    }
     if (survey.home && (await findOutdated(this.#database, survey)).some(({ mayReplace }) => mayReplace)) {
       const block = lockedBlock(replacingOutdated(survey.home.place));
       await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block]));
@@ -95,13 +99,6 @@ export class PostgresLayout implements Layout {
       functions.includes(name),
     );
     if (!hasFunctions || survey.names.length < TABLES.length) await this.install();
-  }
-
-  async #guard(unsafe: UnsafeInsert): Promise<void> {
-    const block = lockedBlock([guardingIn(unsafe.schema)]);
-    await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block])).catch((error) =>
-      warnOnce("AYES_SCHEMA", warningOf(unsafe, messageOf(error))),
-    );
   }
 
   async script(options: MigrationOptions): Promise<string> {
@@ -136,7 +133,7 @@ export class PostgresLayout implements Layout {
     const lacked = missingColumns(rowsOf(await session.run(listColumnsIn(source.home?.place ?? ""))));
     const outdated = [
       ...(options.decisionsOnly ? [] : await findOutdated(session, survey)),
-      ...(await unguardedIn(session, survey)),
+      ...(await unsafeIn(session, survey)),
     ];
     await session.run(blockOf(plan));
     const after = await stateIn(session, await surveyOf(session, this.schema));
@@ -165,14 +162,13 @@ export class PostgresLayout implements Layout {
   }
 }
 
-async function unguardedIn(runner: Runner, { home, names }: Survey): Promise<UnsafeInsert[]> {
-  if (!home || !names.includes(JOBS_TABLE)) return [];
-  return (await findUnsafeInserts(runner, home.schema)).filter(({ isGuarded }) => !isGuarded);
+async function unsafeIn(runner: Runner, { home, names }: Survey): Promise<UnsafeInsert[]> {
+  return home && names.includes(JOBS_TABLE) ? findUnsafeInserts(runner, home.schema) : [];
 }
 
-function warningOf(unsafe: UnsafeInsert, reason = "this role may not replace it"): string {
+function warningOf(unsafe: UnsafeInsert, reason = "this role may not drop it"): string {
   const { says, fix } = problemOf(unsafe);
-  return sentences(`${says}. Ayes has not changed the function: ${reason}`, fix);
+  return sentences(`${says}. Ayes has not dropped the function: ${reason}`, fix);
 }
 
 async function versionIn(runner: Runner, { home, names }: Survey): Promise<LayoutState> {

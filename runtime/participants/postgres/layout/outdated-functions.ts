@@ -9,7 +9,9 @@ import { SEND_FUNCTION, SEND_REVISION, sendFunctionsIn } from "../jobs/send-func
 import { dollarQuoted, type StoredFunction } from "../jobs/stored-function.js";
 import { SEND_ALIAS } from "../schema.js";
 import type { Runner, Survey } from "./survey.js";
-import { MAY_REPLACE } from "./unsafe-insert.js";
+
+/** A condition on `pg_proc`. */
+const MAY_REPLACE = "pg_has_role(proowner, 'usage') and has_schema_privilege(pronamespace, 'create')";
 
 /** The application can have a `send` of its own, and that function may call ours. */
 const IS_OURS = `(proname = '${SEND_FUNCTION}'

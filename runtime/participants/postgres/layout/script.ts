@@ -24,7 +24,7 @@ import {
 } from "../schema.js";
 import { replacingOutdated } from "./outdated-functions.js";
 import { type Schema, straySchemas } from "./survey.js";
-import { guardingIn } from "./unsafe-insert.js";
+import { droppingIn } from "./unsafe-insert.js";
 
 export type Plan = MigrationOptions & {
   home: Schema;
@@ -54,7 +54,7 @@ export function blockOf(plan: Plan): string {
     moves && moving(plan),
     refusingNewer(home),
     when(lacksTable(plan.decisions, DECISIONS_TABLE), decisionTableIn(plan.decisions.place, isExplicit)),
-    plan.alters && guardingIn(home.schema),
+    plan.alters && droppingIn(home.schema),
     ...(decisionsOnly ? [] : keysAndJobs(plan)),
     ...(grant === undefined ? [] : granting(plan, `"${grant.replaceAll('"', '""')}"`)),
   ]);

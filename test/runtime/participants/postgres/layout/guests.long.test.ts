@@ -3,11 +3,9 @@
  * Ayes gives such a guest a privilege of the login's other roles.
  */
 
-import type { Pool } from "pg";
-import { generous } from "../../../../fixture.js";
+import { readFileSync } from "node:fs";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { type Test, t } from "../../../../tap.js";
-import { NO_HISTORY, released } from "../../../released.js";
 import { startDatabases } from "./databases.js";
 
 const JOB = JSON.stringify([{ ordinal: 1, queue: "refunds", id: "from-a-guest", data: "1", priority: 0 }]);
@@ -62,32 +60,18 @@ async function exploitable({ poolOf }: Database, schema: string): Promise<string
   return [...found];
 }
 
-/** Sends as the role `guest`, which may not use the tables, and resolves with the role and the advisory locks afterwards. */
-async function sendAsGuest(app: { send(queue: string, data: number, options: object): Promise<unknown> }, pool: Pool) {
-  const transaction = await pool.connect();
-  try {
-    await transaction.query("begin; set local role guest");
-    await app.send("mails", 1, { transaction });
-    const { rows } = await transaction.query(STATE);
-    await transaction.query("commit");
-    return rows[0];
-  } finally {
-    transaction.release(true);
-  }
-}
-
-t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
-  const [create, old] = await Promise.all([startDatabases(t, { max_prepared_transactions: 0 }), released("0.3.0")]);
+t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
+  const create = await startDatabases(t, { max_prepared_transactions: 0 });
   await (await create(t)).poolOf({ user: "ayes" }).query(`create role guest; grant guest to owner;
     create role gateway login noinherit; grant guest, owner to gateway`);
 
-  const withOldInstance = async (t: Test, schema?: string) => {
+  const withOldFunction = async (t: Test) => {
     const database = await create(t);
-    const store = old.postgres(database.poolOf(), { schema });
-    const instance = await generous(old.join)({ db: store }, { aborts: "throw", log: () => undefined });
-    t.teardown(() => instance.close());
-    await instance.send("creates-the-tables", 0);
-    return { database, instance };
+    const app = await database.join();
+    await app.send("creates-the-tables", 0);
+    await app.close();
+    await database.query(readFileSync("test/formats/0.3.0/insert-function.sql", "utf8"));
+    return { database };
   };
 
   for (const schema of [undefined, "jobs"]) {
@@ -98,37 +82,27 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
       t.same(await exploitable(database, schema ?? "public"), []);
       t.match(await database.ayes(`doctor --quiet --url ${database.url}`), { code: 0, out: "" });
     });
-
-    await t.test(`an instance of 0.3.0 goes on sending in the schema ${schema ?? "public"}`, async (t) => {
-      const { database, instance } = await withOldInstance(t, schema);
-      await sendAsGuest(instance, database.poolOf());
-      const app = await database.join(schema);
-      for (const sender of [instance, app])
-        t.same(await sendAsGuest(sender, database.poolOf()), { role: "guest", written: true, locked: false });
-      t.match(await app.queue("mails").counts(), { ready: 3 });
-    });
   }
 
-  await t.test("the first start guards the function of 0.3.0, and the doctor says how to remove it", async (t) => {
-    const { database } = await withOldInstance(t);
+  await t.test("the first start drops the function of 0.3.0, which the doctor reports until then", async (t) => {
+    const { database } = await withOldFunction(t);
     const doctor = () => database.ayes(`doctor --json ${database.url}`);
     t.match(await exploitable(database, "public"), [/^ayes_insert_/]);
-    t.match(await doctor(), { code: 1, out: /any role can switch to another role/ });
+    t.match(await doctor(), { code: 1, out: /a role can switch to another role/ });
     await database.join();
     t.same(await exploitable(database, "public"), []);
-    await database.query(JSON.parse((await doctor()).out).fix.split("owner: ")[1]);
     t.match(await doctor(), { code: 0 });
   });
 
   await t.test("so do ayes migrate and its script", async (t) => {
-    const [{ database: migrated }, { database: scripted }] = [await withOldInstance(t), await withOldInstance(t)];
+    const [{ database: migrated }, { database: scripted }] = [await withOldFunction(t), await withOldFunction(t)];
     t.match(JSON.parse((await migrated.ayes("migrate --json")).out).replaced, [/^ayes_insert_/]);
     await scripted.query((await scripted.ayes("migrate --print")).out);
     for (const database of [migrated, scripted]) t.same(await exploitable(database, "public"), []);
   });
 
-  await t.test("a role that may not replace the function logs the statement to run", async (t) => {
-    const { database } = await withOldInstance(t);
+  await t.test("a role that may not drop the function logs the statement to run", async (t) => {
+    const { database } = await withOldFunction(t);
     await database.query(
       "grant all on all tables in schema public to clerk; grant all on all sequences in schema public to clerk",
     );

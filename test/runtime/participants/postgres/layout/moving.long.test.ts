@@ -18,7 +18,7 @@ async function commandIn(joining: Promise<unknown>): Promise<string> {
 }
 
 t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
-  const [create, old] = await Promise.all([startDatabases(t), released()]);
+  const [create, old] = await Promise.all([startDatabases(t), released("0.11.0")]);
 
   await t.test("keys, jobs, the scope and an in-doubt transaction of the last release survive", async (t) => {
     const db = await create(t);
@@ -65,7 +65,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
       await t.rejects(app.send("mails", 1), /ayes_|moved to the schema/);
       await app.close();
     }
-    await t.rejects(old.join({ db: old.postgres(db.pool) }, options), /without its table/);
+    await t.rejects(old.join({ db: old.postgres(db.pool) }, options), /moved to the schema/);
     const message = /moved to the schema "ayes".*Pass \{ schema: "ayes" \}/;
     await t.rejects(db.join(), { code: "invalid", message });
     await t.rejects(db.join("public"), { code: "invalid", message });
