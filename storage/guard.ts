@@ -30,7 +30,7 @@ import { emptyDiskCache, flushFolder, replaceFile } from "./system.js";
  * older program could not read a newer store.
  */
 export const FORMAT = 4;
-/** Format 2 has no journal, which needs no change. Formats 2 and 3 need `lmdb/expiry-migration.ts`. */
+/** Format 2 has no journal, which needs no change. Formats 2 and 3 need `migrations/expiries.ts`. */
 const READABLE: readonly number[] = [2, 3, FORMAT];
 
 export type Identity = { cluster: string; node: string };

@@ -9,7 +9,7 @@ import { SystemClock } from "../../runtime/nodes/clock.js";
 import type { Faults } from "../../runtime/nodes/instrumentation/fault-plan.js";
 import { Journal } from "../../runtime/nodes/instrumentation/journal.js";
 import { Loop } from "../../runtime/nodes/loop.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import type { Credentials } from "./mutual-tls.js";
 import { type PeerReport, TcpTransport } from "./tcp.js";

@@ -11,6 +11,7 @@ import type { Log } from "../api/log.js";
 import { makeFolder } from "../engines/cluster/data-folder/cluster-file.js";
 import { warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
 import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
+import { migrateFolder } from "../engines/cluster/data-folder/migrations.js";
 import { requireRoomForUpgrade } from "../engines/cluster/data-folder/room-for-upgrade.js";
 import { ContentPost } from "../engines/cluster/files/content-post.js";
 import { readEnrolment } from "../engines/cluster/machines/enrolment.js";
@@ -60,6 +61,7 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
   const unlock = lockFolder(folder);
   try {
     readEnrolment(folder, id);
+    migrateFolder(folder);
     requireRoomForUpgrade([join(folder, "nodes", id)]);
     warnOf(folder, log);
     const { url, close } = await serve({ ...options, folder, tls });

@@ -2,7 +2,7 @@
  * Pauses the deletions in a restored or copied database, because the original may have kept their files since. A hidden key lists the
  * fingerprints of the databases in which the queue has run. A copy carries that key along, but has a fingerprint of its own. The key is a
  * list because each node of a replicated MySQL can have another fingerprint. A second key lists the exact fingerprints. It decides once
- * it has an entry, and the first key is still written for the processes of 0.5.0.
+ * it has an entry, except for a process that cannot read the exact fingerprint.
  */
 
 import { isHiddenKey } from "../../actors/data/key-order.js";

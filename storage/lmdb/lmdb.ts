@@ -7,28 +7,17 @@ import { assert, Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
 import { encodeFrame, type Frame, openedRow } from "../codec.js";
-import {
-  checkProgress,
-  FORMAT,
-  MarkWriter,
-  type Progress,
-  readMark,
-  refusalOf,
-  UNBEGUN,
-  writeIdentity,
-} from "../guard.js";
+import { checkProgress, FORMAT, MarkWriter, type Progress, readMark, UNBEGUN } from "../guard.js";
 import { FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
-import { convertLargePages } from "../large-pages.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
 import { bytesOf, type Environment, openEnvironment, PAGE_BYTES, roomOf, transact } from "./environment.js";
-import { ExpiryMigration } from "./expiry-migration.js";
 import { guarded } from "./failure.js";
 import { Fence, requireNoCommitSince } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
-import { checkFolder, type LmdbOptions } from "./options.js";
+import type { LmdbOptions } from "./options.js";
 import { overlaid } from "./overlay.js";
 import { NOTHING, Redo, type Share } from "./redo.js";
 import { Promised, preparedIn, Space } from "./space.js";
@@ -41,24 +30,7 @@ const MARGIN_BYTES = 1024 * 1024;
 /** Bytes of changes that are kept on a full disk. */
 const LEAST_KEPT_BYTES = 64 * 1024;
 
-/**
- * Opens, or makes, the store of one node, and raises its incarnation. Throws `Broken` with what was found and what to
- * do: `no-store`, `empty-store`, `stale-store`, `foreign-store`, `other-version`, `damaged-store`, `storage-failed`.
- */
-export function openLmdb(options: LmdbOptions): Storage {
-  const { folder, identity } = options;
-  const known = checkFolder(options);
-  if (known) guarded(folder, "cannot convert the storage", () => convertLargePages(options), refusalOf);
-  const opened = () => new LmdbStorage(options, known);
-  const store = guarded(folder, "cannot open the storage", opened, refusalOf);
-  // Before the first commit: an earlier version would miss what is in the journal, and could not read migrated rows.
-  if (known !== FORMAT)
-    guarded(folder, "cannot write the storage format", () => writeIdentity(folder, identity), refusalOf);
-  store.migrate();
-  return store;
-}
-
-class LmdbStorage implements Storage {
+export class LmdbStorage implements Storage {
   readonly epoch: number;
   readonly #folder: string;
   readonly #tables: Environment;
@@ -137,11 +109,11 @@ class LmdbStorage implements Storage {
   }
 
   /** Moves the expiries of an earlier format or of a restored backup into their values, in several transactions. */
-  migrate(): void {
+  migrate(migrationOf: (tables: Environment) => { step(): boolean }): void {
     if (this.#progress.hasInlineExpiries) return;
     if (this.scan(EXPIRIES, 1).length > 0) this.#write({ share: this.#redo.shareWithin(Number.POSITIVE_INFINITY) });
     this.#cached = undefined;
-    const migration = new ExpiryMigration(this.#folder, this.#tables);
+    const migration = migrationOf(this.#tables);
     while (!this.#progress.hasInlineExpiries) {
       this.#transact(() => {
         this.#fence.check();

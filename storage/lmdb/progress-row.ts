@@ -1,6 +1,6 @@
 /**
  * The row `progress` is JSON whose first member holds the checksum of the rest. That member is named `epoch`, like a later one,
- * which replaces it in `JSON.parse`. So 0.10.0 reads the row, and never carries an outdated checksum into a row that it writes.
+ * which replaces it in `JSON.parse`.
  */
 
 import { checksumOf } from "../codec.js";

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import type { Retention } from "../../storage/changes.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { changesContract } from "./changes.js";

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";

@@ -10,7 +10,7 @@ import { verifyFolder } from "../../runtime/engines/cluster/maintenance/verify.j
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import type { Progress } from "../../storage/guard.js";
 import { openEnvironment, transact } from "../../storage/lmdb/environment.js";
-import { ExpiryMigration } from "../../storage/lmdb/expiry-migration.js";
+import { ExpiryMigration } from "../../storage/migrations/expiries.js";
 import { open } from "../fixture.js";
 import { exportOf, setDate } from "../runtime/engines/cluster/expiry/dates.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Broken } from "../../actors/protocol.js";
 import { openEnvironment } from "../../storage/lmdb/environment.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { concluded, put } from "../contract/records.js";
 import { demand } from "./campaign.js";
 

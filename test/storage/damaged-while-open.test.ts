@@ -2,9 +2,9 @@
 
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { fileOf } from "../../storage/lmdb/environment.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { type Cell, cellsOf, childOf } from "../../storage/lmdb/tree.js";
 import { Snapshot } from "../../storage/maintenance/snapshot.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, prepared, put } from "../contract/records.js";
 import { t } from "../tap.js";

@@ -38,7 +38,7 @@ t.test("commits one after the other", { skip: !hasStrace && "strace cannot be us
       "-o",
       output,
     ];
-    const module = new URL("../../storage/lmdb/lmdb.js", import.meta.url).href;
+    const module = new URL("../../storage/open-lmdb.js", import.meta.url).href;
     const program = ["--input-type=module", "-e", PROGRAM, module, join(folder, `${commits}`), `${commits}`];
     spawnSync("strace", [...traced, process.execPath, ...program], { stdio: "inherit" });
     return countFlushes(readFileSync(output, "utf8"));

@@ -6,8 +6,8 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { usedBytes } from "../../storage/lmdb/free-pages.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { StartEntry } from "../../storage/lmdb/untouched.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { prepared, put } from "../contract/records.js";
 import { skipOnWindows } from "../requirements.js";
@@ -128,7 +128,7 @@ const KILLED_START = `
 
 t.test("a kill before any flush or rename loses nothing", posix, async (t) => {
   const { folder: original, contents } = killed(t);
-  const module = new URL("../../storage/lmdb/lmdb.js", import.meta.url).href;
+  const module = new URL("../../storage/open-lmdb.js", import.meta.url).href;
   const sizes = new Set<number>();
   for (let step = 0, isKilled = true; isKilled && step < 100; step += 1) {
     const folder = join(temporaryFolder(t), "n1");

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, truncate
 import { join } from "node:path";
 import { sealText } from "../../storage/codec.js";
 import { FORMAT, readMark } from "../../storage/guard.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { prepared, put } from "../contract/records.js";
 import { type Test, t } from "../tap.js";

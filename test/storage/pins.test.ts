@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { examine } from "../../storage/maintenance/examination.js";
 import { pinForReader } from "../../storage/maintenance/pins.js";
 import { Snapshot } from "../../storage/maintenance/snapshot.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { put } from "../contract/records.js";
 import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";

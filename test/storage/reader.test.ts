@@ -3,7 +3,7 @@
 import { compareKeys } from "../../actors/data/key-order.js";
 import type { Key, Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { StoreReader } from "../../storage/reader.js";
 import type { Storage } from "../../storage/storage.js";
 import { timeLimit } from "../limits.js";

@@ -3,7 +3,7 @@
 import type { Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { openEnvironment } from "../../storage/lmdb/environment.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";

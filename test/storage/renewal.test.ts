@@ -1,9 +1,9 @@
 /** A copy follows its source by what has changed since, and says when it cannot. */
 
 import { join } from "node:path";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { type Copy, copyStore, renewCopy } from "../../storage/maintenance/copy.js";
 import { Snapshot } from "../../storage/maintenance/snapshot.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, prepared, put } from "../contract/records.js";
 import { t } from "../tap.js";

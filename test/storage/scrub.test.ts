@@ -4,7 +4,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Broken } from "../../actors/protocol.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, put } from "../contract/records.js";
 import { rounds } from "../sample.js";

@@ -2,8 +2,8 @@
 
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { Snapshot } from "../../storage/maintenance/snapshot.js";
+import { openLmdb } from "../../storage/open-lmdb.js";
 import { checkVerdict, writeVerdict } from "../../storage/verdict.js";
 import { put } from "../contract/records.js";
 import { fillUp, noDisk, smallDisk } from "../small-disk.js";

@@ -1,23 +1,13 @@
 /** The subcommands of `ayes jobs` that only read. */
 
-import { AyesError } from "../../../runtime/api/errors.js";
 import type { JobInfo } from "../../../runtime/api/jobs.js";
 import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
-import type { JobStatus, Selection } from "../../../runtime/jobs/inspection.js";
 import { printWarning } from "../../terminal/engine.js";
 import { count, none } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { countsText, jobsText, jobText, queuesText, schedulesText } from "./output.js";
 import { warnIfUnknown } from "./queue-names.js";
-import {
-  duration,
-  filterOptions,
-  inspection,
-  LISTED_STATES,
-  overview,
-  type Queues,
-  type Subcommand,
-} from "./subcommand.js";
+import { duration, filterOptions, inspection, LISTED_STATES, overview, type Subcommand } from "./subcommand.js";
 
 const DAY_MS = 86_400_000;
 
@@ -36,9 +26,9 @@ const list: Subcommand = {
   examples: ["ayes jobs list mails", "ayes jobs list mails --state done --limit 20 --offset 20"],
   async run(store, [queue], { state: given, group, error, limit, offset, json = false }, view) {
     const state = given ?? ((group ?? error) === undefined ? undefined : "all");
-    const { jobBody } = await inspection();
+    const { jobBody, listing } = await inspection();
     if (queue !== undefined) {
-      const jobs = await listWithData(store, queue, { state, group, error, limit, offset, withData: json });
+      const jobs = await listing(store, queue, { state, group, error, limit, offset, withData: json });
       if (jobs.length === 0) await warnIfUnknown(store, queue);
       if (jobs.length === (limit ?? DEFAULT_ENTRIES))
         printWarning(`the list has reached its limit. For more jobs, pass --offset ${(offset ?? 0) + jobs.length}`);
@@ -116,15 +106,3 @@ const schedules: Subcommand = {
 };
 
 export const QUERIES: Readonly<Record<string, Subcommand>> = { list, get, counts, result, schedules };
-
-/** Earlier releases listed no data without a state, so too much data must not make that listing fail. */
-async function listWithData(store: Queues, queue: string, selection: Selection): Promise<JobStatus[]> {
-  const { listing } = await inspection();
-  try {
-    return await listing(store, queue, selection);
-  } catch (error) {
-    if (selection.state !== undefined || !(error instanceof AyesError) || error.code !== "too-large") throw error;
-    printWarning(`${error.why.detail}, so they are listed without their data`);
-    return listing(store, queue, { ...selection, withData: false });
-  }
-}

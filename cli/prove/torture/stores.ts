@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Stored } from "../../../actors/transaction.js";
 import type { Shape } from "../../../runtime/api/cluster/shape.js";
-import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../storage/open-lmdb.js";
 
 export type StoreContents = {
   node: string;

@@ -26,6 +26,7 @@ import {
 } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
+import { migrateFolder } from "./data-folder/migrations.js";
 import { orDiskFull } from "./data-folder/room-for-copy.js";
 import { requireRoomForUpgrade } from "./data-folder/room-for-upgrade.js";
 import { storedSpecsOf } from "./data-folder/specs.js";
@@ -67,6 +68,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
   try {
     makeFolder(folder);
     cleanUp.unshift(lockFolder(folder));
+    migrateFolder(folder);
     if (isRebuilt) await adoptCluster(folder, { ...options, id }, certificates?.current);
     else await requireOneMoment(folder);
     warnOf(folder, options.log);

@@ -187,15 +187,14 @@ function writeSnapshot(answer: unknown): unknown {
 
 function readSnapshot(answer: unknown): unknown {
   const { replica, read, waited, position } = answer as Snapshot;
-  return convertSnapshot(answer as Snapshot, decode, (entry) => {
-    const [key, value, version] = entry as unknown as ShortEntry;
+  return convertSnapshot(answer as Snapshot, decode, ([key, value, version]: ShortEntry) => {
     return { key, value: readIfAny(value), version, replica, read, waited, position };
   });
 }
 
-function convertSnapshot(snapshot: Snapshot, ofPage: Convert, ofKey: (entry: ReadResult) => unknown): unknown {
+function convertSnapshot<Entry>(snapshot: Snapshot, ofPage: Convert, ofKey: (entry: Entry) => unknown): unknown {
   const pages = snapshot.pages.map((page) => ({ ...page, entries: page.entries.map(ofPage) }));
-  return { ...snapshot, entries: snapshot.entries.map(ofKey), pages };
+  return { ...snapshot, entries: (snapshot.entries as Entry[]).map(ofKey), pages };
 }
 
 function convertChanges(page: unknown, convert: Convert): ChangesPage {

@@ -14,7 +14,7 @@ export type Moment = { number: number; beyond: readonly Run[]; mark?: string | u
 
 /** The mark, then the runs: as a bitmap, or as pairs of distances after an empty bitmap. */
 const PLACE = /^\.(\w*)(?:\.([\w-]+)|\.\.([0-9a-z]+_[0-9a-z]+(?:_[0-9a-z]+_[0-9a-z]+)*))?\.\d+$/;
-/** Processes of older releases read only bitmaps, and only of this many numbers. */
+/** A bitmap of this many numbers fits into a position, however many runs they form. */
 const BITMAP_NUMBERS = 720;
 /** Keeps a position within the 200 characters that `since` accepts. */
 const RUNS_CHARACTERS = 150;

@@ -1,6 +1,6 @@
 /** The entry of a node's process. */
 
-import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../storage/open-lmdb.js";
 import { endAtOnce } from "../../support/child-programs.js";
 import { exposeControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";

@@ -1,7 +1,7 @@
 /** The entry of a node's thread. */
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../storage/open-lmdb.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { exposeControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";

@@ -121,7 +121,7 @@ export class PostgresKeys implements KeyTables {
         detail: "the SQL function that writes keys was dropped, or the privilege to execute it was revoked",
       };
     }
-    // A watch of an older release fills a gap with a row, and a sequence that is behind repeats numbers.
+    // A sequence that is behind its table repeats numbers.
     if (state === DUPLICATE && message.includes(CHANGES_TABLE)) {
       return { code: "conflict", detail: `the sequence of ${CHANGES_TABLE} returned a number that is already in use` };
     }

@@ -27,8 +27,6 @@ export function keyTablesIn(place: string): string[] {
     `create index if not exists ${KEYS_TABLE}_expires on ${place}${KEYS_TABLE} (expires) where expires is not null`,
     `create table if not exists ${place}${CHANGES_TABLE}
       (number bigserial primary key, txn text not null, changes text not null, made bigint not null)`,
-    // Watches of older releases need a change to start from.
-    `insert into ${place}${CHANGES_TABLE} (txn, changes, made) values ('', '', ${NOW})`,
   ];
 }
 

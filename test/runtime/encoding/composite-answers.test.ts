@@ -6,7 +6,7 @@ import type { Key, Proposal } from "../../../runtime/api/operations.js";
 import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { verifyFolder } from "../../../runtime/engines/cluster/maintenance/verify.js";
 import { checkKey } from "../../../runtime/validation/keys.js";
-import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../storage/open-lmdb.js";
 import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";

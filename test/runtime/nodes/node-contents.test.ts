@@ -9,7 +9,7 @@ import type { Prepared } from "../../../actors/record.js";
 import type { Write } from "../../../actors/transaction.js";
 import { NodeContents } from "../../../runtime/nodes/state/node-contents.js";
 import { contentsFolder, FolderContents, stagedFolder } from "../../../storage/contents/contents.js";
-import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../storage/open-lmdb.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 

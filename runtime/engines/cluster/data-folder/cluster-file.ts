@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import type { Members } from "../../../../actors/changes/steps.js";
 import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
-import { flushFolder, isOutOfSpace, removeFile } from "../../../../storage/system.js";
+import { flushFolder, isOutOfSpace } from "../../../../storage/system.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { compact } from "../../../support/defined-properties.js";
@@ -189,7 +189,7 @@ export function assignAddress({ machines = {} }: Shape, node: NodeId, at: Machin
  * The number of the last start of each node. It stands beside their folders, to notice an older copy of one of them.
  */
 export function readEpochs(folder: string): Record<NodeId, number> {
-  const path = laterPath(folder, EPOCHS_FILE);
+  const path = join(folder, EPOCHS_FILE);
   const text = readText(path) ?? "{}";
   try {
     return JSON.parse(text) as Record<NodeId, number>;
@@ -201,32 +201,7 @@ export function readEpochs(folder: string): Record<NodeId, number> {
 }
 
 export function writeEpochs(folder: string, epochs: Record<NodeId, number>): void {
-  writeRenamed(folder, EPOCHS_FILE, `${JSON.stringify(epochs)}\n`);
-}
-
-/**
- * Returns the path of a file that changes in ordinary runs, and its path up to 0.6.0. Such a file has no extension, because nodemon
- * restarts an application whenever a `.json` file changes.
- */
-export function bothPaths(folder: string, name: string): [current: string, former: string] {
-  return [join(folder, name), join(folder, `${name}.json`)];
-}
-
-/** Each write removes the file with the former name. So that file is the later one: 0.6.0 has written it, or it comes from an archive. */
-export function laterPath(folder: string, name: string): string {
-  const [current, former] = bothPaths(folder, name);
-  return isFile(former) ? former : current;
-}
-
-/** Like `writeBeside`, and then removes the file with the former name. */
-export function writeRenamed(folder: string, name: string, text: string): void {
-  writeBeside(folder, name, text);
-  const [, former] = bothPaths(folder, name);
-  if (!isFile(former)) return;
-  writable(folder, () => {
-    removeFile(former);
-    flushFolder(folder);
-  });
+  writeBeside(folder, EPOCHS_FILE, `${JSON.stringify(epochs)}\n`);
 }
 
 /** Replaces a file of the data folder, beside those of the nodes. It is on disk on return. */
@@ -357,7 +332,7 @@ function names(prefix: string, count: number): NodeId[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
 }
 
-function writable(folder: string, work: () => void): void {
+export function writable(folder: string, work: () => void): void {
   try {
     work();
   } catch (error) {

@@ -1,12 +1,13 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
+import { join } from "node:path";
 import type { CleanStop } from "../../../../actors/changes/outliving.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { readText } from "../../../../storage/guard.js";
 import { removeFile } from "../../../../storage/system.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { tryOr } from "../../../support/thrown-values.js";
-import { bothPaths, laterPath, readEpochs, writeEpochs, writeRenamed } from "./cluster-file.js";
+import { readEpochs, writeBeside, writeEpochs } from "./cluster-file.js";
 
 /** The epochs of the replicas that were in sync when the cluster was last stopped cleanly. */
 const IN_SYNC_FILE = "in-sync";
@@ -50,12 +51,12 @@ export class Epochs {
 
   /** UP5. Without the file, the replicas wait for each other at the next start, as they do after a crash. */
   noteCleanStop(inSync: Record<NodeId, number>): void {
-    tryOr(undefined, () => writeRenamed(this.#folder, IN_SYNC_FILE, `${JSON.stringify(inSync)}\n`));
+    tryOr(undefined, () => writeBeside(this.#folder, IN_SYNC_FILE, `${JSON.stringify(inSync)}\n`));
   }
 
   /** To be called after `recall`, and before the nodes start. */
   lastCleanStop(): CleanStop {
-    const read = (): Record<NodeId, number> => JSON.parse(readText(laterPath(this.#folder, IN_SYNC_FILE)) ?? "{}");
+    const read = (): Record<NodeId, number> => JSON.parse(readText(join(this.#folder, IN_SYNC_FILE)) ?? "{}");
     const noted = tryOr([], () => Object.entries(read()));
     // An archive was unpacked over the folder. The note of a later run would look current once the epochs have caught up.
     if (noted.some(([node, epoch]) => epoch > this.of(node))) {
@@ -76,6 +77,6 @@ export class Epochs {
   }
 
   #forgetCleanStop(): void {
-    for (const path of bothPaths(this.#folder, IN_SYNC_FILE)) tryOr(undefined, () => removeFile(path));
+    tryOr(undefined, () => removeFile(join(this.#folder, IN_SYNC_FILE)));
   }
 }

@@ -14,6 +14,7 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { targetOf } from "../../../nodes/node-spec.js";
 import { PARTICIPANT_FILE, readShape, SHAPE_FILE } from "../data-folder/cluster-file.js";
 import { isDoubtfulCopy, lockFolder } from "../data-folder/lock-file.js";
+import { migrateFolder } from "../data-folder/migrations.js";
 import { storedSpecsOf } from "../data-folder/specs.js";
 import { Examiner } from "../examiner/examiner.js";
 
@@ -44,6 +45,7 @@ export async function withLockedFolder<T>(folder: string, work: () => Promise<T>
   requireCluster(folder);
   const unlock = lockFolder(folder);
   try {
+    migrateFolder(folder);
     await requireOneMoment(folder);
     return await work();
   } finally {

@@ -4,11 +4,11 @@
  */
 
 import { readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { fileReplaced, retryHeld } from "../../../../storage/system.js";
 import type { NodeStatus } from "../../../api/cluster/status.js";
 import type { Log } from "../../../api/log.js";
 import { messageOf } from "../../../support/thrown-values.js";
-import { bothPaths, laterPath } from "../data-folder/cluster-file.js";
 
 const NAME = "failures";
 const NONE = "[]";
@@ -21,7 +21,7 @@ function failuresIn(nodes: readonly NodeStatus[]): Failure[] {
 }
 
 export async function readFailures(folder: string): Promise<Failure[]> {
-  const text = await readFile(laterPath(folder, NAME), "utf8").catch((error: NodeJS.ErrnoException) =>
+  const text = await readFile(join(folder, NAME), "utf8").catch((error: NodeJS.ErrnoException) =>
     error.code === "ENOENT" ? NONE : Promise.reject(error),
   );
   return JSON.parse(text) as Failure[];
@@ -29,14 +29,13 @@ export async function readFailures(folder: string): Promise<Failure[]> {
 
 export class FailureFile {
   readonly #path: string;
-  readonly #formerPath: string;
   readonly #log: Log | undefined;
   #text: string | undefined;
   #writing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(folder: string, log: Log | undefined) {
-    [this.#path, this.#formerPath] = bothPaths(folder, NAME);
+    this.#path = join(folder, NAME);
     this.#log = log;
   }
 
@@ -62,7 +61,7 @@ export class FailureFile {
     const draft = `${this.#path}.draft`;
     try {
       const remove = (path: string): Promise<void> => retryHeld(() => rm(path, { force: true }));
-      await Promise.all([this.#formerPath, draft].map(remove));
+      await remove(draft);
       if (text === NONE) await remove(this.#path);
       else await writeFile(draft, text, { flag: "wx", mode: 0o600 }).then(() => fileReplaced(draft, this.#path));
     } catch (error) {

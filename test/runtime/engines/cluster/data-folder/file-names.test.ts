@@ -1,8 +1,8 @@
 /** Ordinary runs write no file that a watcher takes for source code, and the files of 0.6.0 still count. */
 
-import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { Epochs } from "../../../../../runtime/engines/cluster/data-folder/epochs.js";
-import { FailureFile, readFailures } from "../../../../../runtime/engines/cluster/status/failure-file.js";
+import { migrateFolder } from "../../../../../runtime/engines/cluster/data-folder/migrations.js";
 import { open } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
@@ -23,7 +23,7 @@ for (const membership of ["all", "up-set"] as const) {
   });
 }
 
-t.test("the files of 0.6.0 count until this version has written its own, whatever their epochs are", async (t) => {
+t.test("the files of 0.6.0 replace those of this version, whatever their epochs are", async (t) => {
   for (const other of [9, 11]) {
     const data = temporaryFolder(t);
     const write = (name: string, epochs: object) => writeFileSync(`${data}/${name}`, JSON.stringify(epochs));
@@ -31,6 +31,7 @@ t.test("the files of 0.6.0 count until this version has written its own, whateve
     write("epochs.json", { n1: 10, n2: 9 });
     write("in-sync.json", { n1: 10 });
     for (const name of ["epochs", "in-sync"]) write(name, { n1: other, n2: other });
+    migrateFolder(data);
     t.same(epochs.recall(), { n1: 10, n2: 9 });
     t.same(epochs.lastCleanStop(), { inSync: ["n1"], unchanged: ["n1"] });
     epochs.remember("n1", 11);
@@ -52,11 +53,18 @@ t.test("the note of a later clean stop never counts for an archive that was unpa
   }
 });
 
-t.test("the failures of an older cluster are reported until this version has run", async (t) => {
+t.test("a start notices an outdated replica by the epochs of 0.6.0, and drops its failures", async (t) => {
   const data = temporaryFolder(t);
-  const failures = [{ id: "n1", reason: "its storage is damaged", next: "repair it" }];
-  writeFileSync(`${data}/failures.json`, JSON.stringify(failures));
-  t.same(await readFailures(data), failures);
-  await new FailureFile(data, undefined).close();
-  t.same(await readFailures(data), []);
+  await (await open({ data, replicas: 2 })).close();
+  const epochs = JSON.parse(readFileSync(`${data}/epochs`, "utf8"));
+  rmSync(`${data}/epochs`);
+  writeFileSync(`${data}/epochs.json`, JSON.stringify({ ...epochs, n2: 50 }));
+  writeFileSync(`${data}/failures.json`, "[]");
+  const cluster = await open({ data });
+  t.match(await cluster.status(), { nodes: [{ id: "c1" }, { id: "n1", state: "up" }, { id: "n2", reason: /run 50/ }] });
+  await cluster.close();
+  t.same(
+    readdirSync(data).filter((name) => /^(epochs|failures)/.test(name)),
+    ["epochs"],
+  );
 });

@@ -12,7 +12,7 @@ import type { OpenOptions } from "../../../../../runtime/api/cluster/open-option
 import type { ErrorCode } from "../../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../../runtime/api/errors.js";
 import { sealText } from "../../../../../storage/codec.js";
-import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../../../storage/open-lmdb.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";

@@ -16,7 +16,7 @@ import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Task } from "../../../../../runtime/api/cluster/repair.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { readMark } from "../../../../../storage/guard.js";
-import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { openLmdb } from "../../../../../storage/open-lmdb.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";

@@ -11,7 +11,7 @@ import { afterKey } from "../../actors/data/key-order.js";
 import type { Prepared } from "../../actors/record.js";
 import type { Key, Millis, Stored, Write } from "../../actors/transaction.js";
 import { decodeRecords, encodeRecords, encodeStored, openedRow } from "../codec.js";
-import type { Environment } from "./environment.js";
+import type { Environment } from "../lmdb/environment.js";
 
 /** The limits of one LMDB transaction. They bound the memory and the disk space that the migration needs. */
 const ROWS_AT_ONCE = 2000;

@@ -5,18 +5,18 @@
 
 import { closeSync, mkdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { checkProgress, MARK_FILE, MarkWriter, type Progress, readMark } from "./guard.js";
-import { raiseEpoch } from "./journal-recovery.js";
-import { bytesOf, fileOf, openEnvironment, PAGE_BYTES } from "./lmdb/environment.js";
-import { fencedAtStart } from "./lmdb/fence.js";
-import { newestMeta, usedBytes } from "./lmdb/free-pages.js";
-import type { LmdbOptions } from "./lmdb/options.js";
-import { addReserve, isFull, reserveFor, sharesDisk } from "./lmdb/space.js";
-import { DataFile, keyOf, tablesAt } from "./lmdb/table-pages.js";
-import { type Cell, numberOf, soundMeta, TABLES } from "./lmdb/tree.js";
-import { mebibytes, stampOfWhole } from "./lmdb/untouched.js";
-import { adopt, pages, StoreDraft } from "./maintenance/store-draft.js";
-import { flushFile, isOutOfSpace, openLocked, removePath } from "./system.js";
+import { checkProgress, MARK_FILE, MarkWriter, type Progress, readMark } from "../guard.js";
+import { raiseEpoch } from "../journal-recovery.js";
+import { bytesOf, fileOf, openEnvironment, PAGE_BYTES } from "../lmdb/environment.js";
+import { fencedAtStart } from "../lmdb/fence.js";
+import { newestMeta, usedBytes } from "../lmdb/free-pages.js";
+import type { LmdbOptions } from "../lmdb/options.js";
+import { addReserve, isFull, reserveFor, sharesDisk } from "../lmdb/space.js";
+import { DataFile, keyOf, tablesAt } from "../lmdb/table-pages.js";
+import { type Cell, numberOf, soundMeta, TABLES } from "../lmdb/tree.js";
+import { mebibytes, stampOfWhole } from "../lmdb/untouched.js";
+import { adopt, pages, StoreDraft } from "../maintenance/store-draft.js";
+import { flushFile, isOutOfSpace, openLocked, removePath } from "../system.js";
 
 /** In the node's folder. It holds the copy, and a lock against an earlier process of this node that is still converting. */
 const WORK = "converting";
