@@ -13,7 +13,11 @@ export function jsonLine(value: unknown): string {
 
 /** PowerShell decodes a pipe in the console's code page, so on Windows only a terminal gets characters beyond ASCII. */
 export function portableJson(json: string, stream: object = process.stdout): string {
-  if (process.platform !== "win32" || ("isTTY" in stream && stream.isTTY)) return json;
+  return process.platform !== "win32" || ("isTTY" in stream && stream.isTTY) ? json : asciiJson(json);
+}
+
+/** The same JSON with escapes, which no shell can garble. */
+export function asciiJson(json: string): string {
   return json.replace(/[\u0080-\uffff]/g, unicodeEscape);
 }
 

@@ -29,21 +29,29 @@ t.teardown(() => Promise.all([from.close(), to.close(), source.close(), target.c
 await source.transact(Array.from({ length: 1000 }, (_, index) => ({ op: "put", key: `a/${index}`, value: index })));
 await source.put("b", "plain");
 const ayes = (...words: string[]): Promise<Ended> => runAyes(folder, [...words, "--url", from.url]);
-const plainExport = (await ayes("export")).out;
+/** An export as 0.11.0 writes it: with a sample, and without escapes. */
+const unescaped = (text: string): string =>
+  text.replace('"takenAt"', '"sample":"éü",$&').replace(/.+/g, (line) => JSON.stringify(JSON.parse(line)));
+const plainExport = unescaped((await ayes("export")).out);
 await source.put("name", NAME);
-const textExport = (await ayes("export")).out;
+const asciiExport = (await ayes("export")).out;
+const textExport = unescaped(asciiExport);
 
 const preload = join(folder, "windows.mjs");
 writeFileSync(preload, 'Object.defineProperty(process, "platform", { value: "win32" });');
 const AS_WINDOWS = { NODE_OPTIONS: `--import=${pathToFileURL(preload)}` };
 const asOnWindows = (...words: string[]): Promise<Ended> => runAyes(folder, [...words, "--url", from.url], AS_WINDOWS);
 
-async function imported(content: string | Buffer, ...words: string[]): Promise<Ended & { keys: number }> {
+async function imported(
+  content: string | Buffer,
+  ...words: string[]
+): Promise<Ended & { keys: number; name: unknown }> {
   await target.clear({ prefix: "a/" });
   await target.del("name");
   writeFileSync(join(folder, "input"), content);
   const ended = await runAyes(folder, ["import", "input", to.url, ...words]);
-  return { ...ended, keys: (await target.scan({ prefix: "a/", limit: 1 })).entries.length };
+  const { value: name } = await target.get("name");
+  return { ...ended, name, keys: (await target.scan({ prefix: "a/", limit: 1 })).entries.length };
 }
 
 /** `>` of PowerShell 7 saves UTF-8. */
@@ -54,9 +62,15 @@ function redirected(text: string, codePage: string): Buffer {
 
 /** The pipe of PowerShell 5.1 writes ASCII. */
 const piped = (text: string): string => text.replace(/\P{ASCII}/gu, "?");
-const GARBLED = { code: 2, keys: 0, err: /a shell has garbled .*PowerShell.*--output FILE.*Nothing was imported/s };
+const GARBLED = { code: 2, name: undefined, err: /a shell has garbled .*PowerShell.*Export again/s };
 
-t.test("an export with garbled text is refused, and nothing is written", withIconv, async (t) => {
+t.test("an export survives every shell", withIconv, async (t) => {
+  t.notMatch(asciiExport, /\P{ASCII}/u);
+  for (const content of [piped(asciiExport), redirected(asciiExport, "CP850")])
+    t.match(await imported(content), { code: 0, name: NAME });
+});
+
+t.test("the garbled text of an old export is refused, and is not written", withIconv, async (t) => {
   for (const codePage of sample(["CP437", "CP850", "CP932", "CP936"])) {
     const text = textExport.replace(NAME, "Jörg");
     t.match(await imported(redirected(text, codePage)), GARBLED, codePage);
@@ -67,10 +81,10 @@ t.test("an export with garbled text is refused, and nothing is written", withIco
   const dropped = await imported(textExport.replace(/\P{ASCII}/gu, ""));
   t.match(dropped, GARBLED, "dropped letters");
   t.match(dropped.err, /on purpose, remove "sample"/);
-  t.match(await imported(piped(textExport), "--skip", "5"), { code: 2, keys: 0, err: /garbled/ }, "with --skip");
+  t.match(await imported(piped(textExport), "--skip", "5"), GARBLED, "with --skip");
 });
 
-t.test("an export imports if no shell has harmed its data", withIconv, async (t) => {
+t.test("an old export imports if no shell has harmed its data", withIconv, async (t) => {
   const whole = { code: 0, keys: 1, out: /^imported 1,?001 keys/ };
   t.match(await imported(redirected(plainExport, "CP850")), whole, "ASCII through a code page");
   t.match(await imported(piped(plainExport)), whole, "ASCII through a pipe");
@@ -90,7 +104,7 @@ t.test("an export imports if no shell has harmed its data", withIconv, async (t)
 t.test("--output writes a new file, which imports", async (t) => {
   t.match(await ayes("export", "--output", "all.jsonl"), { code: 0, out: /all\.jsonl: .* sha256 [0-9a-f]{64}\n$/ });
   const saved = readFileSync(join(folder, "all.jsonl"), "utf8");
-  t.match(saved, /"value":"Jörg 本 😀"/);
+  t.match(saved, /"value":"J\\u00f6rg /);
   t.match(await imported(saved), { code: 0, out: /^imported 1,?002 keys/ });
   t.equal((await target.get("name")).value, NAME);
   t.match(await ayes("export", "--output", "all.jsonl"), { code: 2, err: /already exists, so nothing was written/ });
@@ -116,8 +130,8 @@ t.test("on Windows, JSON in a pipe is ASCII, and means the same", async (t) => {
   t.match(JSON.stringify(JSON.parse(err)), /fehlt-ö/);
 });
 
-t.test("on other systems, an export stays readable", elsewhere, async (t) => {
-  t.match(textExport, /"value":"Jörg 本 😀"/);
+t.test("on other systems, JSON in a pipe stays readable", elsewhere, async (t) => {
+  t.match((await ayes("get", "name", "--json")).out, /"value":"Jörg 本 😀"/);
 });
 
 t.test("on Windows, a key that was printed as JSON names the same key", async (t) => {

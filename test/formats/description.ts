@@ -27,7 +27,6 @@ const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]
   "attached folder": ["runtime/participants/folder/layout.ts", /const FORMAT = (\d+)/g],
   backup: ["runtime/engines/cluster/maintenance/backup/backup-format.ts", /const BACKUP_FORMAT = (\d+)/g],
   "fields of a backup": ["runtime/engines/cluster/maintenance/backup/backup-format.ts", /^ {2}(\w+\??): .*;$/gm],
-  "sample of an export": ["cli/commands/export/header.ts", /const SAMPLE = "(.+)"/g],
   export: ["cli/commands/export/", /const \w*FORMAT = (\d+)/g],
   recording: ["runtime/api/cluster/recording.ts", /const FORMAT = (\d+)/g],
   "client protocol": ["runtime/engines/remote/wire-format.ts", /const LINK_VERSION = (\d+)/g],

@@ -3,7 +3,6 @@
 import { pipeline } from "node:stream/promises";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import type { UrlEngine } from "../../../runtime/open-url.js";
-import { portableJson } from "../../statements/json.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
 import { type RegisterFlags, withBackupSource, withStore } from "../../terminal/engine.js";
@@ -71,11 +70,8 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   return withBackupSource(source, (found) => pour(found.backup()), flags);
 }
 
-async function writeAll(
-  lines: AsyncIterable<string>,
-  { output = "-", csv, json, quiet }: ExportFlags,
-): Promise<number> {
-  if (output === "-") await pipeline(printable(lines, csv === undefined), process.stdout, { end: false });
+async function writeAll(lines: AsyncIterable<string>, { output = "-", json, quiet }: ExportFlags): Promise<number> {
+  if (output === "-") await pipeline(printable(lines), process.stdout, { end: false });
   else {
     const report = await saveOutput(inChunks(lines), output, json);
     if (json || !quiet) process.stdout.write(report);
@@ -84,11 +80,8 @@ async function writeAll(
 }
 
 /** Stored text must not control the terminal. A field of a table may contain CRLF. */
-async function* printable(lines: AsyncIterable<string>, isJson: boolean): AsyncGenerator<string> {
-  for await (const line of lines) {
-    if (process.stdout.isTTY) yield harmless(line.replaceAll("\r\n", "\n"));
-    else yield isJson ? portableJson(line) : line;
-  }
+async function* printable(lines: AsyncIterable<string>): AsyncGenerator<string> {
+  for await (const line of lines) yield process.stdout.isTTY ? harmless(line.replaceAll("\r\n", "\n")) : line;
 }
 
 /** Joins short lines, because each chunk costs a write. */

@@ -13,7 +13,7 @@ import { grouped } from "../../../runtime/validation/constraints.js";
 import { decodeStored } from "../../../storage/codec.js";
 import type { RowPage } from "../../../storage/maintenance/settled-snapshot.js";
 import { base64 } from "../../statements/json.js";
-import { headerOf } from "./header.js";
+import { exportLine, headerOf } from "./header.js";
 
 type Constraint = NonNullable<ReturnType<typeof constraintIn>>;
 type Waiting = { path: string; row: FileRow };
@@ -23,7 +23,7 @@ export async function* exported(entries: AsyncIterable<BackupEntry>): AsyncGener
   const exporter = new Exporter();
   for await (const entry of entries) {
     let text = "";
-    for (const line of exporter.take(entry)) text += `${JSON.stringify(line)}\n`;
+    for (const line of exporter.take(entry)) text += exportLine(line);
     if (text !== "") yield text;
   }
 }

@@ -3,19 +3,19 @@
 import { type FileRow, pathIn } from "../../../actors/data/file.js";
 import type { Capabilities, CopiedEntry } from "../../../runtime/engines/engine.js";
 import { base64 } from "../../statements/json.js";
-import { headerOf } from "./header.js";
+import { exportLine, headerOf } from "./header.js";
 
 type Source = Required<Capabilities>["export"];
 
 export async function* exportedFrom(store: Source): AsyncGenerator<string> {
-  yield line(headerOf(await store.scope(), Date.now()));
+  yield exportLine(headerOf(await store.scope(), Date.now()));
   const counts = { keys: 0, files: 0 };
   for await (const entry of store.entries()) {
     counts[entry.content ? "files" : "keys"] += 1;
     if (entry.content) yield* fileLines(pathIn(String(entry.key)) ?? "", entry.value as FileRow, entry.content);
-    else yield line(keyLine(entry));
+    else yield exportLine(keyLine(entry));
   }
-  yield line({ end: counts });
+  yield exportLine({ end: counts });
 }
 
 /** The lines of the keys, for a table. */
@@ -29,10 +29,6 @@ function keyLine({ key, value, expiresAt }: CopiedEntry): object {
 
 async function* fileLines(file: string, row: FileRow, content: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const { type, modified: modifiedAt, inline, size, digest } = row;
-  yield line({ file, type, modifiedAt, ...(inline === undefined ? { size, digest } : { bytes: inline }) });
-  if (inline === undefined) for await (const chunk of content) yield line({ more: base64(chunk) });
-}
-
-function line(entry: object): string {
-  return `${JSON.stringify(entry)}\n`;
+  yield exportLine({ file, type, modifiedAt, ...(inline === undefined ? { size, digest } : { bytes: inline }) });
+  if (inline === undefined) for await (const chunk of content) yield exportLine({ more: base64(chunk) });
 }
