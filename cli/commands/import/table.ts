@@ -1,6 +1,6 @@
 /** Tables in CSV: finds the separator and the header, and makes a record of each row. */
 
-import { type Line, lines } from "../../../runtime/encoding/text/decoding.js";
+import { lines } from "../../../runtime/encoding/text/decoding.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
@@ -96,7 +96,7 @@ function headerAt(row: WholeRow, above: readonly WholeRow[], names: readonly str
 /** Joins lines while a quoted field is open. */
 async function* rowsIn(source: AsyncIterable<Uint8Array>): AsyncGenerator<RowText> {
   let open: { begun: number; text: string } | undefined;
-  for await (const line of cutAtReturns(lines(source, LINE_MOST))) {
+  for await (const line of lines(source, LINE_MOST)) {
     if (line.flaw !== undefined) {
       yield line;
       continue;
@@ -111,23 +111,6 @@ async function* rowsIn(source: AsyncIterable<Uint8Array>): AsyncGenerator<RowTex
   throw new Problem(
     `line ${open.begun}: a quoted field in this row is never closed. Add the closing quote, or double the stray quote`,
   );
-}
-
-/** Excel for the Mac may end rows with `\r` although `\n` stands within fields. */
-async function* cutAtReturns(source: AsyncIterable<Line>): AsyncGenerator<Line> {
-  let number = 0;
-  for await (const line of source) {
-    if (line.flaw !== undefined) {
-      number += 1;
-      yield { number, flaw: line.flaw };
-      continue;
-    }
-    const parts = line.text.split("\r");
-    for (const [index, text] of parts.entries()) {
-      number += 1;
-      yield { number, text, end: index === parts.length - 1 ? line.end : "\r" };
-    }
-  }
 }
 
 function hasOddQuotes(text: string): boolean {
