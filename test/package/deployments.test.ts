@@ -38,7 +38,7 @@ function deployWithoutLmdb(t: Test): string {
   for (const path of ["package.json", "dist/bundled"])
     cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   mkdirSync(join(folder, "node_modules"));
-  for (const name of ["@opentelemetry", "ajv", "ajv-formats", "comlink", "croner", "jsonc-parser", "msgpackr", "ulid"])
+  for (const name of ["@opentelemetry", "ajv", "ajv-formats", "comlink", "croner", "msgpackr", "ulid"])
     symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name), "junction");
   writeFileSync(join(folder, "app.mjs"), APPLICATION);
   return folder;

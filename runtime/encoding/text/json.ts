@@ -1,7 +1,7 @@
-/** JSON text as a value: every number as it was written, or a refusal that names line, cause and remedy. */
+/** JSON text as a value: every number as it was written, or a refusal that names the line and the cause. */
 
-import { createRequire } from "node:module";
 import { shortened, unicodeEscape } from "../../support/text.js";
+import { messageOf } from "../../support/thrown-values.js";
 import { placeIn, Unreadable } from "./unreadable.js";
 
 /** A text that is not JSON at all. */
@@ -106,59 +106,35 @@ function significant(written: string): { digits: string; exponent: number } {
   return { digits: all.slice(start, end), exponent: Number(power) - fraction.length + all.length - end };
 }
 
-/** Explains each kind of mistake, by the name that the parser gives it. */
-const MISTAKES: Readonly<Record<string, string>> = {
-  ColonExpected: "a colon is missing",
-  CommaExpected: "a comma is missing",
-  CloseBraceExpected: "a closing bracket is missing",
-  CloseBracketExpected: "a closing bracket is missing",
-  EndOfFileExpected: "there is unexpected text after the value",
-  InvalidCommentToken: "comments are not allowed",
-  UnexpectedEndOfString: "a string has no closing quote",
-  InvalidCharacter: "a tab or line break in a string must be written as \\t or \\n",
-  InvalidEscapeCharacter: "a backslash in a string must be written as \\\\",
-  InvalidUnicode: "four hexadecimal digits must follow \\u",
-};
+/** The message of `JSON.parse`, without its quotation of the text, and with the place of the mistake. */
+function mistakeIn(text: string, name: string, { message }: Error): NotJson {
+  if (text.trim() === "") return new NotJson(`${name} is empty, but must be JSON`);
+  const [, position = text.length] = /JSON at position (\d+)( \(.*\))?$/.exec(message) ?? [];
+  const isUnplaced = message.startsWith(UNEXPECTED);
+  if (isUnplaced && text.length > SEARCHED_MOST) return new NotJson(`${name} is not valid JSON: ${shortened(message)}`);
+  const at = isUnplaced ? unexpectedAt(text) : Number(position);
+  const found = isUnplaced || at === text.length ? "" : `, found '${text[at]}'`;
+  const says = message.replace(/, (\.{3})?".* is not valid JSON$|( in JSON)? at position \d.*/s, found);
+  return new NotJson(`${name} is not valid JSON: ${says.replace(INVISIBLE, unicodeEscape)}`, placeIn(text, at));
+}
 
-type Mistake = { kind: string; offset: number; length: number };
-type Parser = {
-  visit(text: string, visitor: { onError: unknown }, options: { disallowComments: boolean }): unknown;
-  printParseErrorCode(error: number): string;
-};
+const UNEXPECTED = "Unexpected token";
+const INVISIBLE = /(?! )[\p{Z}\p{C}]/gu;
 /** Limits the search for the place of a mistake, which takes much longer than to refuse the text. */
 const SEARCHED_MOST = 1024 * 1024;
 
-/** Finds out what keeps a text from being JSON. The parser of Node often does not say where it is. */
-function mistakeIn(text: string, name: string, { message }: Error): NotJson {
-  if (text.trim() === "") return new NotJson(`${name} is empty, but must be JSON`);
-  const first = text.length > SEARCHED_MOST ? undefined : firstMistake(text);
-  if (!first) return new NotJson(`${name} is not valid JSON: ${shortened(message)}`);
-  const { kind, offset, length } = first;
-  const says = MISTAKES[kind] ?? wordsFor(text, offset, text.slice(offset, offset + length));
-  return new NotJson(`${name} is not valid JSON: ${says}`, placeIn(text, offset));
-}
-
-function firstMistake(text: string): Mistake | undefined {
-  let first: Mistake | undefined;
-  try {
-    const { printParseErrorCode, visit } = createRequire(import.meta.url)("jsonc-parser") as Parser;
-    const onError = (code: number, offset: number, length: number) => {
-      first = { kind: printParseErrorCode(code), offset, length };
-      throw new Error("the others do not matter");
-    };
-    visit(text, { onError }, { disallowComments: true });
-  } catch {
-    // Without a mistake the text is nested too deeply for that parser, or a bundled program does not have it beside itself.
+/** That message has no position, so this bisects for the shortest beginning of the text that causes it. */
+function unexpectedAt(text: string): number {
+  let [good, bad] = [0, text.length];
+  while (bad - good > 1) {
+    const middle = (good + bad) >>> 1;
+    try {
+      JSON.parse(text.slice(0, middle));
+      good = middle;
+    } catch (error) {
+      if (messageOf(error).startsWith(UNEXPECTED)) bad = middle;
+      else good = middle;
+    }
   }
-  return first;
-}
-
-function wordsFor(text: string, at: number, found: string): string {
-  if (/^[“”„]/.test(found)) return "curly quotes are not allowed. Use straight double quotes";
-  const invisible = /^[\p{Z}\p{Cf}]/u.exec(found)?.[0];
-  if (invisible) return `${unicodeEscape(invisible)} is a no-break space or another invisible character. Delete it`;
-  if (found === "#") return "comments are not allowed";
-  const isClosing = found === "}" || found === "]";
-  if (isClosing && /,\s*$/.test(text.slice(0, at))) return `a trailing comma before ${found} is not allowed`;
-  return `unexpected ${JSON.stringify(shortened(found))}. Names and strings need double quotes, as in {"x":"y"}`;
+  return good;
 }

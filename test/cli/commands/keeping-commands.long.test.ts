@@ -78,7 +78,7 @@ t.test("a mistake names its line, and nothing behind it is written", async (t) =
   const refused = async (text: string, message: RegExp) => t.rejects(importing(text), { name: "Problem", message });
   await refused(
     '{"key":"one","value":1}\nnonsense\n',
-    /^line 2: it is not valid JSON: unexpected "nonsense".*\. Nothing was imported$/,
+    /^line 2: it is not valid JSON: Unexpected token 'o'.*\. Nothing was imported$/,
   );
   t.match(await target.get("one"), { value: undefined });
   await refused('{"key":"","value":1}', /^line 1: .*must not be empty/);

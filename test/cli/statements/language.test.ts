@@ -98,7 +98,7 @@ t.test("values that would be stored as something else are refused", async (t) =>
   t.match(problemOf("put a 9007199254740993").message, /would lose precision as a number/);
   t.equal(problemOf('put a {"x": 9007199254740993}').position, 12);
   t.doesNotThrow(() => parse('put a {"9007199254740993": "9007199254740993"}'));
-  t.match(problemOf("put a {x}").message, /not valid JSON: unexpected "x"/);
+  t.match(problemOf("put a {x}").message, /not valid JSON: Expected property name or '}', found 'x'/);
   t.equal(problemOf("put a [1,}]").position, 9);
   t.match(problemOf('put a {"x":1}y').message, /expected a space after the bracket/);
   t.match(problemOf('put a "\\uZZ"').message, /hexadecimal/);

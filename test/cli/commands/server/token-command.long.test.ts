@@ -41,7 +41,7 @@ t.test("what makes no sense is refused, and changes nothing", async (t) => {
     [["add", "ann", "--role", "reader"], /a token named ann already exists/],
     [["add", "a b", "--role", "reader"], /letters, digits/],
     [["add", "x", "--role", "admin", "--prefix", "a"], /an admin token cannot be limited to prefixes/],
-    [["add", "x", "--role", "reader", "--prefix", "[1"], /is not valid JSON: a closing bracket is missing/],
+    [["add", "x", "--role", "reader", "--prefix", "[1"], /is not valid JSON: Expected ',' or '\]'/],
     [["add", "x", "--role", "reader", "--prefix", "[9007199254740993]"], /cannot be represented exactly/],
     [["add", "x", "--role", "reader", "--expires", "soon"], /90m, 12h or 30d/],
     [["add", "x"], /--role/],
