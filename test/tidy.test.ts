@@ -65,7 +65,7 @@ const SECRETS: Record<string, RegExp> = {
   "@opentelemetry/api": /^(runtime\/(.*\/spans|diagnostics\/tracing)|test\/.*\/(spans\.test|span-keeper))\.ts$/,
   pino: /^cli\/terminal\/logger\.ts$/,
   "node-forge": /^cli\/commands\/cert\/authority\.ts$/,
-  "jsonc-parser": /^runtime\/encoding\/text\/json\.ts$/,
+  "fastest-levenshtein": /^runtime\/encoding\/text\/nearest\.ts$/,
   "mime-types": /^cli\/statements\/families\/files\/content-type\.ts$/,
   commander: /^cli\//,
   "cli-progress": /^cli\//,

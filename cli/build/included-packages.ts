@@ -8,7 +8,7 @@ type Manifest = { version: string; dependencies?: Record<string, string> };
  * With their dependencies, these packages take about 9 MB, of which Ayes uses a small part. All other packages stay dependencies, so that
  * users get their fixes without a release of Ayes. Never add a package that is native, or that parses input from the network.
  */
-const INCLUDED = new Set(["csv-parse", "node-forge", "pino", "prom-client", "uqr"]);
+const INCLUDED = new Set(["csv-parse", "fastest-levenshtein", "node-forge", "pino", "prom-client", "uqr"]);
 /** The application's SDK and Ayes must share this package. */
 const SHARED = "@opentelemetry/api";
 
