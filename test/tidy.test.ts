@@ -128,6 +128,7 @@ const entries = new Set([
   "test/fuzz/fuzz.ts",
   "test/full-disk/run.ts",
   "test/formats/make.ts",
+  "test/formats/jobs/make.ts",
   "test/golden/rewrite.ts",
   "test/bench/auto-repair.ts",
   "test/bench/bench.ts",
