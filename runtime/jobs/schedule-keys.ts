@@ -1,7 +1,6 @@
 /**
- * Where schedules are stored. They are hidden keys in every engine, so that processes of all releases fire a time with the same
- * compare-and-swap. Each schedule also has a placeholder among the waiting jobs: workers learn of changes by it, and earlier releases
- * find the unnamed schedule there.
+ * Where schedules are stored. They are hidden keys in every engine, and a compare-and-swap fires each time once. Each schedule also has
+ * a placeholder among the waiting jobs, by which workers learn of changes.
  */
 
 import { LIMITS } from "../api/limits.js";
@@ -26,7 +25,7 @@ export function scheduleDataKey({ queue, name }: ScheduleName): string {
   return hiddenKey(["schedule-data", queue, ...(name === undefined ? [] : [name])]);
 }
 
-/** Exists if the jobs have options. They are not in the plan, because earlier releases write it again without the fields that they lack. */
+/** Exists if the jobs have options. */
 export function scheduleOptionsKey({ queue, name }: ScheduleName): string {
   return hiddenKey(["schedule-options", queue, ...(name === undefined ? [] : [name])]);
 }

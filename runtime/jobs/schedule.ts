@@ -11,7 +11,6 @@ import type { Value } from "../api/operations.js";
 import type { Store, StoreTransaction } from "../api/store.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
-import { sentKey } from "./keys/layout.js";
 import {
   type Plan,
   placeholderKey,
@@ -91,19 +90,10 @@ async function advance(t: StoreTransaction, found: StoredSchedule, job: Schedule
   }
   // A stored time in the future has been overruled by `longestWait`, so the job is that of the latest time that was missed.
   const time = dueAt <= now ? dueAt : cronOf(pattern, timeZone).previousRuns(1, new Date(now))[0]?.getTime();
-  if (time !== undefined) await send(t, found, new Date(time).toISOString(), job);
+  if (time !== undefined)
+    t.send(found.queue, job.data, { ...job.options, id: idOf(found, new Date(time).toISOString()) });
   if (next === undefined) await unschedule(t, found);
   else storePlan(t, found, { pattern, timeZone, dueAt: next });
-}
-
-async function send(t: StoreTransaction, which: ScheduleName, time: string, job: ScheduledJob): Promise<void> {
-  if (which.name === undefined) {
-    // Earlier releases use the bare time as the id. Deduplicating by it keeps one job for each time during a rolling deploy.
-    const key = sentKey(which.queue, time);
-    if ((await t.get(key)).value !== undefined) return;
-    t.put(key, Date.now(), { ttlMs: DEDUPLICATION_MS });
-  }
-  t.send(which.queue, job.data, { ...job.options, id: idOf(which, time) });
 }
 
 /** The id names the schedule because receivers use it as an idempotency key. Its form is one that `new Date(job.id)` can parse. */

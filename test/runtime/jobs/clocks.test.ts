@@ -4,7 +4,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
-import { SCHEDULE, sentKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
+import { SCHEDULE, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { schedule } from "../../../runtime/jobs/schedule.js";
 import { checkSchedule } from "../../../runtime/jobs/validation.js";
 import { t } from "../../tap.js";
@@ -57,15 +57,12 @@ const PAST = "2020-01-01T00:00:00.000Z";
 
 const ids: Tried = async (t, [shop]) => {
   const longest = "q".repeat(64);
-  for (const queue of ["sales", longest, "deployed"]) await storePlan(shop, queue, "UTC", Date.parse(PAST));
+  for (const queue of ["sales", longest]) await storePlan(shop, queue, "UTC", Date.parse(PAST));
   const [sales = ""] = await pollIds(shop, "sales");
   const [other = ""] = await pollIds(shop, longest);
   t.not(sales, other, "two schedules with the same time have different ids");
   t.ok(other.length <= 128);
   t.equal(new Date(other).toISOString(), PAST, "the id still parses as its time");
-  t.not((await shop.get(sentKey("sales", PAST))).value, undefined, "an earlier release finds that this time was sent");
-  await shop.put(sentKey("deployed", PAST), 1);
-  t.same(await pollIds(shop, "deployed"), [], "a time that an earlier release has sent is not sent again");
 };
 
 const zones: Tried = async (t, [shop]) => {
