@@ -1,18 +1,17 @@
-/** A process of an earlier release and one of this checkout share a database, as they do during a rolling deploy. */
+/** A process of 0.11.0 and one of this checkout share a database, as they do during a rolling deploy. */
 
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
-import { NO_HISTORY, ROLLING, released } from "../../released.js";
+import { NO_HISTORY, released } from "../../released.js";
 
 const ORDERS = 60;
-const releasing = Promise.all(NO_HISTORY ? [] : [released(), ...ROLLING.map((version) => released(version))]);
 
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
-    const [old, ...later] = (await releasing) as [typeof current, ...(typeof current)[]];
+    const old = await released("0.11.0");
     // Each statement uses up a number, as a refused commit does.
     const gap =
       kind === "PostgreSQL"
@@ -20,11 +19,8 @@ for (const kind of sampledKinds("MariaDB")) {
         : "begin; insert ignore into ayes_changes (txn, changes, made) values ('', '', 0); rollback";
     const server = await startSqlServer(t, kind);
     const pairs = {
-      "e813e223 has created the tables": [old, current],
-      "e813e223 joins this version's tables": [current, old],
-      ...Object.fromEntries(
-        later.map((release, index) => [`${ROLLING[index]} has created the tables`, [release, current]]),
-      ),
+      "0.11.0 has created the tables": [old, current],
+      "0.11.0 joins this version's tables": [current, old],
     };
     for (const [name, releases] of Object.entries(pairs)) {
       await t.test(name, async (t) => {
@@ -50,8 +46,7 @@ for (const kind of sampledKinds("MariaDB")) {
         const sell = async (shop: (typeof shops)[number]) => {
           for (let order = 0; order < ORDERS; order += 1) {
             await shop.transaction(async (t) => {
-              // The releases queue in different ways at a key that they read.
-              if (!releases.includes(old)) await t.get("sold");
+              await t.get("sold");
               t.add("sold", 1);
               t.send("mails", order);
             });
