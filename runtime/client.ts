@@ -224,8 +224,11 @@ export function join<Joined extends Stores>(
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
   const { log } = withGuardedLog(options);
-  const opening = async () =>
-    new EngineStore(await openSqlEngine(copyOfArgument(stores, 1), { log }), forApplications(log));
+  const opening = async () => {
+    const store = new EngineStore(await openSqlEngine(copyOfArgument(stores, 1), { log }), forApplications(log));
+    await store.jobs.store.start?.().catch((error: unknown) => store.close().then(() => Promise.reject(error)));
+    return store;
+  };
   return handedOut(publicStore(opening, aborts)) as Promise<Group<Joined>>;
 }
 

@@ -11,10 +11,8 @@ export async function claimJobs(
   const { queue } = request;
   // An event that is being delivered can make a job due.
   if (internal.isBusy) await internal.ended(queue);
-  const adopted = await store.adopt?.(queue);
-  if (adopted === "too-few") return { jobs: [], nextMs: 0, isWithheld: true };
-  const claim = internal.startIn(await store.claimer.claim(request), queue);
-  return adopted === "some" ? { ...claim, nextMs: 0 } : claim;
+  await store.adopt?.(queue);
+  return internal.startIn(await store.claimer.claim(request), queue);
 }
 
 let thisWorker: string | undefined;

@@ -21,14 +21,17 @@ export type { QueueStats, QueueStatus };
 
 export interface JobStore {
   readonly writer: JobWriter;
-  /** Callers do not keep it, because it can be another object after `adopt`. */
   readonly claimer: JobClaimer;
   readonly leases: JobLeases;
   readonly reader: JobReader;
   /** Whether the first write creates tables. */
   readonly usesTables: boolean;
-  /** Moves some of the queue's jobs from keys into the table. It must precede each claim. */
-  adopt?(queue: string): Promise<Adopted>;
+  /** Moves the jobs that are stored as keys into the table. It creates the tables only if there are such jobs. */
+  migrate?(): Promise<MovedJobs>;
+  /** Like `migrate`, for the start of an application. It rejects only if this role cannot migrate, and waits for a limited time. */
+  start?(): Promise<void>;
+  /** Like `migrate`, for one queue. It must precede each claim. */
+  adopt?(queue: string): Promise<void> | undefined;
   /** Reports events until the returned function is called. It does not keep the process alive. */
   subscribe(queue: string, listener: QueueListener): () => void;
   /** Reports `ready` to the subscribers of all processes, where the store can. Otherwise they find out by polling. */
@@ -45,8 +48,8 @@ export interface JobStore {
   close(): Promise<void>;
 }
 
-/** After `too-few`, the remaining jobs are older than those in the table, so nothing may be claimed yet. */
-export type Adopted = "all" | "some" | "too-few";
+/** `running` counts the jobs that have stayed keys, because a worker holds their leases. */
+export type MovedJobs = { moved: number; running: number };
 
 export interface JobClaimer {
   /**
@@ -181,13 +184,13 @@ export type JobChange =
       expected?: JobSummary;
     }
   /** Checks the job that was sent at `sentAt` just before the commit, without locking it. */
-  | { kind: "unreplaced"; queue: string; id: string; sentAt: number; isInKeys: boolean }
+  | { kind: "unreplaced"; queue: string; id: string; sentAt: number }
   /** Makes a waiting job due that is delayed. */
   | { kind: "wake"; queue: string; id: string; onChange?: () => void }
   | { kind: "hold"; job: ClaimedJob }
   | Ending
   | Withdrawal
-  /** Moves a job that is not running from keys to tables. Only tables accept it. */
+  /** Inserts a job that was stored as keys. The lease of a running job has expired. Only tables accept it. */
   | { kind: "adopt"; job: JobRecord };
 
 /** Deletes waiting jobs without a trace, or throws `refusal` unless all of them exist and have never been claimed or replaced. */
@@ -393,7 +396,9 @@ export type JobRecord = {
   txn?: string | undefined;
   /** Set if the job was sent with `replace`. A table also sets it for any job that has had a failed attempt. */
   mayBeReplacement?: true | undefined;
-  /** For export and adoption: until when a done or cancelled job is kept, and until when the id deduplicates. */
+  /** For export and migration: until when a done or cancelled job is kept, and until when the id deduplicates. */
   keptUntil?: number | undefined;
   deduplicatesUntil?: number | undefined;
+  /** For migration: whether a newer job has the same id. */
+  isSuperseded?: boolean;
 };

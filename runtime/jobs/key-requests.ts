@@ -30,6 +30,10 @@ export function isTooLarge(error: unknown): boolean {
   return error instanceof AyesError && error.code === "too-large";
 }
 
+export function mayPassIfSmaller(error: unknown): boolean {
+  return error instanceof AyesError && SMALLER_MAY_PASS.includes(error.code);
+}
+
 /** Reads any number of keys, in as many requests as their number and size require. */
 export async function readAll(reader: KeyReader, keys: readonly string[]): Promise<ReadResult[]> {
   if (keys.length === 0) return [];
@@ -86,7 +90,7 @@ export async function inBatches<T>(
       await work(batch);
       start += batch.length;
     } catch (error) {
-      if (batch.length === 1 || !(error instanceof AyesError) || !SMALLER_MAY_PASS.includes(error.code)) throw error;
+      if (batch.length === 1 || !mayPassIfSmaller(error)) throw error;
       count = batch.length >> 1;
     }
   }

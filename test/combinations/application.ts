@@ -1,7 +1,6 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
 import type { Store, Stores } from "../../runtime/client.js";
-import { JOB_TABLES } from "../../runtime/participants/database/jobs/layout.js";
 import { layoutOf } from "../../runtime/participants/database/layout.js";
 import { defaultDeadlines, serve } from "../fixture.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
@@ -68,10 +67,10 @@ export async function startApplication(
   if (keys !== "outside") {
     // The keys stay in the database that has their tables, which an earlier release of the application has made there.
     await makeKeyTables(keys, parts[keys].client);
-    // As the owner, the observer would create the job tables.
-    const { database, address } = parts[keys];
-    const login = configuration.privileges === "documented without job tables" ? address.user : database.address.user;
-    const own = await kept("the pool of the observer", plainClient(database, login));
+    const own = await kept(
+      "the pool of the observer",
+      plainClient(parts[keys].database, parts[keys].database.address.user),
+    );
     const observer = await kept("the observer", defaultDeadlines.join({ [keys]: own.store() }));
     return { configuration, parts, observer, shop: await kept("the shop", defaultDeadlines.join(stores)) };
   }
@@ -143,18 +142,15 @@ async function plainClient({ driver, address }: OwnedDatabase, user = address.us
 }
 
 /** The owner makes the tables that the application will need, and then a role that may only use them. */
-async function migrate({ entry, keys, role, privileges }: Configuration, database: OwnedDatabase): Promise<string> {
+async function migrate({ entry, keys, role }: Configuration, database: OwnedDatabase): Promise<string> {
   const owner = await plainClient(database);
   try {
-    if (keys === "first" && privileges === "documented") await layoutOf(owner.store())?.migrate({});
-    else if (keys === "first") await makeKeyTables("first", owner);
+    if (keys === "first") await layoutOf(owner.store())?.migrate({});
     else if (entry === "join" || role !== "prepares")
       await (await defaultDeadlines.join({ first: owner.store() })).close();
   } finally {
     await owner.close();
   }
-  if (privileges === "documented without job tables")
-    await database.query(`drop table ${JOB_TABLES.join(", ")} cascade`);
   return (await database.addClerk?.()) ?? "";
 }
 

@@ -44,8 +44,7 @@ export const DIMENSIONS = {
     "innodb_snapshot_isolation",
   ],
   charset: ["UTF-8", "latin1 database", "utf8mb3 pool"],
-  // A role with the documented privileges cannot create the job tables that an earlier release did not have.
-  privileges: ["owner", "documented", "documented without job tables"],
+  privileges: ["owner", "documented"],
   pool: ["default", "one connection", "exhausted", "PgBouncer"],
   second: [
     "none",
@@ -106,11 +105,7 @@ const RULES: readonly Rule[] = [
   },
   {
     reason: "embedded databases have no roles to log in with",
-    excludes: { database: ["PGlite", "SQLite"], privileges: ["documented", "documented without job tables"] },
-  },
-  {
-    reason: "only the database that keeps the keys has job tables",
-    excludes: { keys: ["outside", "second"], privileges: ["documented without job tables"] },
+    excludes: { database: ["PGlite", "SQLite"], privileges: ["documented"] },
   },
   { reason: "SQLite has no pool", excludes: { database: ["SQLite"], pool: ["one connection", "exhausted"] } },
   { reason: "PGlite always has one connection", excludes: { database: ["PGlite"], pool: ["default"] } },

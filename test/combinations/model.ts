@@ -127,7 +127,7 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
 }
 
 function runsOf(configuration: Configuration, scenario: Scenario): Expected["runs"] {
-  const { joinsDeciderLast, sendsJob } = touchesOf(scenario);
+  const { joinsDeciderLast } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
   // MariaDB's setting protects the application's rows from the first read on, but never causes a retry for a key.
@@ -142,9 +142,7 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
     (ending === "row conflict" && protectsRows && contestedSide(configuration, scenario) === "first");
   // A blind write over a snapshot may be applied to the latest value or be retried.
   const mayBeStale = ending === "key conflict" && hasSnapshot && configuration.keys === "first";
-  // The first commit of a job finds out that this role cannot have job tables, and its function is retried to write keys.
-  const mayLackTables = sendsJob && configuration.privileges === "documented without job tables";
-  const retries = [isStale || mayBeStale, joinsDeciderLast, mayLackTables].filter(Boolean).length;
+  const retries = [isStale || mayBeStale, joinsDeciderLast].filter(Boolean).length;
   return { least: isStale ? 2 : 1, most: 1 + retries };
 }
 

@@ -6,8 +6,9 @@ import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import type { Migration, MigrationOptions } from "../../../runtime/participants/database/layout.js";
 import { failuresIn, reasonIn } from "../../../runtime/participants/error-causes.js";
 import { jsonLine } from "../../statements/json.js";
+import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
-import { printWarning } from "../../terminal/engine.js";
+import { printWarning, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { output, type RemoteFlags } from "../../terminal/options.js";
 import { placeOf } from "../../terminal/place.js";
@@ -19,7 +20,7 @@ type MigrateFlags = RemoteFlags & MigrationOptions & { print?: boolean };
 
 const ABOUT =
   "Creates the tables and functions of Ayes in PostgreSQL, MariaDB, MySQL or SQLite, or upgrades them to this " +
-  "release. It is safe to run again, and while applications are running.\n\n" +
+  "release. It moves jobs that are stored as keys into the job table. It is safe to run again, and while applications are running.\n\n" +
   "With --schema, it also moves tables of Ayes from the search_path into that schema. Processes without the " +
   "option `schema` fail from then on.";
 
@@ -75,11 +76,24 @@ async function migrate(named: string | undefined, flags: MigrateFlags): Promise<
       throw (grant !== undefined && unknownRole(error, grant)) || error;
     });
     for (const warning of await layout.check()) printWarning(warning);
-    const lines = json ? [jsonLine({ schema, ...migration, granted: grant })] : linesOf(migration, schema, grant);
+    const movedJobs = decisionsOnly ? undefined : await moveJobs(url);
+    const done = { ...migration, movedJobs };
+    const lines = json ? [jsonLine({ schema, ...done, granted: grant })] : linesOf(done, schema, grant);
     return `${lines.join("\n")}\n`;
   });
   process.stdout.write(text);
   return EXIT.done;
+}
+
+/** Resolves with the number of jobs that have moved from keys into the job table, unless that is zero. */
+async function moveJobs(url: string): Promise<number | undefined> {
+  const { moved = 0, running = 0 } =
+    (await withStore(url, async ({ jobs }) => jobs.store.migrate?.(), "on-write")) ?? {};
+  if (running > 0)
+    printWarning(
+      `workers are still running ${counted(running, "job")} from keys. This release cannot read or cancel such a job, and moves it when it has ended. To wait for that, repeat this command before you deploy`,
+    );
+  return moved || undefined;
 }
 
 /** PostgreSQL rolls the whole migration back. MariaDB and MySQL have committed the tables before they reach the grant. */
@@ -97,14 +111,19 @@ function unknownRole(error: unknown, role: string): AyesError | undefined {
   });
 }
 
-function linesOf(migration: Migration, schema: string | undefined, grant: string | undefined): string[] {
-  const { previousVersion, version, created, replaced, movedFrom } = migration;
+function linesOf(
+  migration: Migration & { movedJobs: number | undefined },
+  schema: string | undefined,
+  grant: string | undefined,
+): string[] {
+  const { previousVersion, version, created, replaced, movedFrom, movedJobs } = migration;
   const isUpgraded = previousVersion > 0 && previousVersion < version;
   const steps = [
     movedFrom !== undefined && `moved the tables from the schema ${movedFrom} to ${schema}`,
     created.length > 0 && `created ${created.join(", ")}${schema === undefined ? "" : ` in the schema ${schema}`}`,
     replaced !== undefined && `replaced the outdated ${replaced.join(", ")}`,
     isUpgraded && `upgraded the layout from version ${previousVersion}`,
+    movedJobs !== undefined && `moved ${counted(movedJobs, "job")} from keys into the job table`,
     grant !== undefined && `granted the use of the tables to ${grant}`,
   ].filter((step) => step !== false);
   const summary = `the tables are ${steps.length === 0 ? "already " : ""}up to date (layout version ${version})`;

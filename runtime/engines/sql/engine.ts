@@ -8,9 +8,9 @@ import type { Stores } from "../../api/participants.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { readOf } from "../../encoding/results.js";
-import { SqlJobStore } from "../../jobs/sql-job-store.js";
 import { JobCommits } from "../../jobs/tables/commits.js";
 import { JobDatabase } from "../../jobs/tables/job-database.js";
+import { TableJobStore } from "../../jobs/tables/table-job-store.js";
 import type { Branches } from "../../participants/branches.js";
 import { Coordinator } from "../../participants/coordinator.js";
 import type { Member } from "../../participants/member.js";
@@ -48,11 +48,7 @@ export async function openSqlEngine(stores: Stores, options: SqlOptions): Promis
   const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, isReadOnly, migration });
   const homes = new KeyHomes(coordinator, isLazy, isReadOnly);
   const engine = new SqlEngine(coordinator, homes, { onClose, log });
-  await coordinator.open(async () => {
-    await homes.look();
-    // A send in the application's transaction could not find the tables later, if that transaction has the pool's last connection.
-    if (homes.found && !isLazy) await engine.findJobTables();
-  });
+  await coordinator.open(() => homes.look());
   engine.files.start();
   return engine;
 }
@@ -64,13 +60,11 @@ export class SqlEngine implements Engine {
   readonly files: EngineFiles;
   readonly #keys: SqlKeys;
   readonly #turnLocks: TurnLocks;
-  readonly #jobDatabase: JobDatabase;
   readonly #onClose: SqlOptions["onClose"];
   #isClosed = false;
 
   constructor(participants: Coordinator, homes: KeyHomes, { onClose, log }: Pick<SqlOptions, "onClose" | "log">) {
-    this.#jobDatabase = new JobDatabase(participants, homes, () => this.#requireOpen(), log);
-    const jobs = new JobCommits(this.#jobDatabase);
+    const jobs = new JobCommits(new JobDatabase(participants, homes, () => this.#requireOpen()));
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
     const files = new EngineFiles(this, sqlFiles(keys, homes), { log, isReadOnly: homes.isReadOnly });
@@ -88,16 +82,11 @@ export class SqlEngine implements Engine {
       forgetsAborts: true,
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
-      jobStore: (access, outages) => new SqlJobStore(jobs, access, outages),
+      jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
       count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,
     };
-  }
-
-  /** Creates no tables. The first use of jobs reports a failure. */
-  async findJobTables(): Promise<void> {
-    await this.#jobDatabase.findExisting().catch(() => undefined);
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions, branches?: Branches): Promise<Snapshot> {

@@ -14,7 +14,7 @@ import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { JobChange } from "../../jobs/job-store.js";
 import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
-import { jobEntries } from "../../jobs/upgrade/export.js";
+import { jobEntries } from "../../jobs/tables/export.js";
 import { alreadyEnded } from "../../participants/branch-errors.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
@@ -47,7 +47,6 @@ const PAUSE_MS = 20;
 const STANDBY_MS = 100;
 const EXPIRE_MS = 5000;
 const COPY_MS = 24 * 60 * 60 * 1000;
-const NO_JOB_TABLE: Why = { code: "conflict", detail: "the database turned out to have no table for jobs" };
 
 type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
 /** `committed` must be called after the commit. It returns the position of the change, if that is known. */
@@ -209,7 +208,9 @@ export class SqlKeys {
     if (!hasKeys && !hasJobs) return await commitDecidedByDatabase(branches);
     try {
       if (hasJobs) jobs.database.requireOpen();
-      if (hasJobs && !jobs.database.home) await this.#firstUse.jobs.beforeCommit(branches);
+      // The commits of the migration come before the tables count as ready.
+      if (hasJobs && !jobs.database.home && changes[0]?.kind !== "adopt")
+        await this.#firstUse.jobs.beforeCommit(branches);
       if (!this.#homes.found) await this.#firstUse.keys.beforeCommit(branches);
     } catch (error) {
       return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
@@ -227,8 +228,6 @@ export class SqlKeys {
   /** Throws an error that a retry cannot help with. */
   #whyNotReady(error: unknown): Why {
     const { kind, why } = asAyesError(error);
-    // The next attempt writes its jobs as keys.
-    if (this.#jobs.database.isRefused && why.code === "invalid") return NO_JOB_TABLE;
     if (kind === "request") throw error;
     return why;
   }

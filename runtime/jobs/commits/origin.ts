@@ -1,6 +1,6 @@
 /**
  * The transactions that a job must wait for. Their ids follow the trace context in the job's `traceparent`, each after a space. Every engine
- * and every export keeps that field, so they need no migration, and an earlier release merely ignores such a context.
+ * and every export keeps that field, so they need no migration.
  */
 
 type Traced = { traceparent?: string | undefined };

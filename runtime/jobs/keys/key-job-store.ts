@@ -1,4 +1,4 @@
-/** Keeps jobs in hidden keys: for clusters, for etcd, and for SQL databases without the job table. `layout.ts` describes the keys. */
+/** Keeps jobs in hidden keys: for clusters and for etcd. `layout.ts` describes the keys. */
 
 import { AyesError } from "../../api/errors.js";
 import type { FunctionResult } from "../../api/transactions.js";
@@ -24,7 +24,7 @@ import type {
   QueueListener,
   Withdrawal,
 } from "../job-store.js";
-import { commit, entriesOf, scannerOf } from "../key-requests.js";
+import { commit, entriesOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
 import { QueueMap } from "../queue-map.js";
 import type { BulkChange } from "../selection/summary.js";
@@ -41,12 +41,10 @@ import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
 import { listJobs, scanJobs } from "./listing.js";
 import { locateJobs } from "./locating.js";
-import { JobLookup } from "./lookup.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending/sender.js";
 import { expiredLeases, queueStats } from "./stats.js";
 import { blockersOf } from "./summaries.js";
-import { findUnfinished } from "./transfer.js";
 import { Transitions } from "./transitions.js";
 
 /** The most polls for expired leases in progress, for all queues together. */
@@ -188,24 +186,6 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
 
   changeMany(change: BulkChange): Promise<number> {
     return changeMany(this.#keys, change);
-  }
-
-  /** Whether the queue has waiting, running or failed jobs. The commit does not check it. */
-  async hasUnfinished(t: JobTransaction, queue: string): Promise<boolean> {
-    return (await findUnfinished(scannerOf(t, this.#keys), queue, 1, ["failed", "running"])).length > 0;
-  }
-
-  /** Whether an unfinished job has this id, so that a replacement belongs here. */
-  async isUnfinished(t: JobTransaction, { queue, id }: NewJob): Promise<boolean> {
-    const { queued, running, replacement } = await new JobLookup(t, scannerOf(t, this.#keys), queue, id).find(false);
-    return (queued ?? running ?? replacement) !== undefined;
-  }
-
-  /** False if the queue has no job in any state. It costs one request. */
-  async mayHaveJobs(queue: string): Promise<boolean> {
-    const states = ["waiting", "running", "failed", "done", "cancelled"] as const;
-    const scans = states.map((state) => ({ prefix: allOf(state, queue), limit: 1, values: false }));
-    return (await this.#keys.snapshot({ scans })).pages.some(({ entries, next }) => entries.length > 0 || next);
   }
 
   prepare(): void {

@@ -1,113 +1,23 @@
-/** Converts between the keys of jobs and the records that all stores share: for adoption into tables, and for export from them. */
+/** Converts the records that all stores share into the keys of jobs, for the export of a job table. */
 
 import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { Value } from "../../api/operations.js";
 import { idAt } from "../../encoding/ids.js";
 import { decodeValue } from "../../encoding/values.js";
-import type { JobRecord, KeyAccess } from "../job-store.js";
-import { readEncoded } from "../key-requests.js";
-import { type KeyTransaction, leaveGroup } from "./groups.js";
+import type { JobRecord } from "../job-store.js";
 import { historyWrites } from "./history.js";
 import {
-  allOf,
   dataKey,
   type FailedRow,
   failedKey,
-  groupKey,
-  idIn,
   indexKey,
   type JobRow,
   lineKey,
   type Placed,
-  SCHEDULE,
   sentKey,
-  WAITING_RANGES,
   waitingKey,
 } from "./layout.js";
-import { indexed, indexWrites, inlineData, isInline, type KeyWrite, put, putEncoded, recordOf } from "./rows.js";
-
-type Taken = { id: string; state: "waiting" | "failed"; row: JobRow };
-
-/** The keys of up to `limit` jobs that wait for no other job, or are in one of the other states. */
-export async function findUnfinished(
-  keys: Pick<KeyAccess, "snapshot">,
-  queue: string,
-  limit: number,
-  others: readonly ("failed" | "running")[],
-): Promise<string[]> {
-  const prefixes = [
-    ...WAITING_RANGES.map((parts) => allOf("waiting", queue, ...parts)),
-    ...others.map((state) => allOf(state, queue)),
-  ];
-  // The placeholder of a schedule may take one entry.
-  const { pages } = await keys.snapshot({
-    scans: prefixes.map((prefix) => ({ prefix, limit: limit + 1, values: false })),
-  });
-  const found = pages.flatMap(({ entries }) => entries.map(({ key }) => String(key)));
-  return found.filter((key) => idIn(key) !== SCHEDULE).slice(0, limit);
-}
-
-/**
- * Deletes the jobs at these keys with the jobs behind them in their groups, `limit` in all, and returns them in their order. The keys
- * by which ids deduplicate stay until they expire, because earlier releases read only those.
- */
-export async function takeJobs(
-  t: KeyTransaction,
-  queue: string,
-  keys: readonly string[],
-  limit: number,
-): Promise<JobRecord[]> {
-  const taken: Taken[] = [];
-  const found = (await t.read(keys)).filter(({ value }) => value !== undefined);
-  await t.read(found.flatMap(({ value }) => groupKeysOf(queue, value as JobRow)));
-  for (const { key, value } of found) {
-    if (taken.length >= limit) break;
-    const state = String(key).startsWith(allOf("failed", queue)) ? "failed" : "waiting";
-    t.del(key);
-    taken.push({ id: idIn(key), state, row: value as JobRow });
-    taken.push(...(await takeFollowers(t, queue, value as JobRow, limit - taken.length)));
-  }
-  const apart = taken.filter(({ row }) => row.data === undefined);
-  const [data, sent] = await Promise.all([
-    readEncoded(
-      t,
-      apart.map(({ id }) => dataKey(queue, id)),
-    ),
-    t.read(apart.map(({ id }) => sentKey(queue, id))),
-  ]);
-  return taken.map((job) => {
-    const { id, row, state } = job;
-    const index = apart.indexOf(job);
-    if (index >= 0) t.del(dataKey(queue, id));
-    if (row.isIndexed) t.del(indexKey(queue, id));
-    const sentAt = sent[index]?.value;
-    const deduplicatesUntil = typeof sentAt === "number" ? sentAt + DEDUPLICATION_MS : undefined;
-    return { ...recordOf({ queue, id, row }, state, inlineData(row) ?? data[index] ?? "null"), deduplicatesUntil };
-  });
-}
-
-function groupKeysOf(queue: string, { group }: JobRow): string[] {
-  return group === undefined ? [] : [groupKey(queue, group)];
-}
-
-/** Removes the first job of a group and up to `limit` jobs that follow it without a gap. The next job then waits in its place. */
-async function takeFollowers(t: KeyTransaction, queue: string, first: JobRow, limit: number): Promise<Taken[]> {
-  const { group, place } = first;
-  if (group === undefined || place === undefined) return [];
-  const last = (await t.get<number>(groupKey(queue, group))).value ?? place;
-  const places = Array.from({ length: Math.min(limit, last - place) }, (_, index) => place + index + 1);
-  const taken: Taken[] = [];
-  let previous = first;
-  for (const { value } of await t.read(places.map((one) => lineKey(queue, group, one)))) {
-    const next = value as Placed | undefined;
-    if (!next || next.isReplacement) break;
-    await leaveGroup(t, queue, previous, false);
-    taken.push({ id: next.id, state: "waiting", row: next.row });
-    previous = next.row;
-  }
-  await leaveGroup(t, queue, previous, true);
-  return taken;
-}
+import { indexed, indexWrites, isInline, type KeyWrite, put, putEncoded } from "./rows.js";
 
 /** `expiresAt` is in milliseconds since 1970. */
 export type JobEntry = { key: string; value: Value; expiresAt?: number };

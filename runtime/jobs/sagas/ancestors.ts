@@ -27,7 +27,7 @@ import type { Teardowns } from "./teardowns.js";
 
 const MAX_PARENTS = 1000;
 
-type Ancestor = JobName & { run: string; sentAt: number; group: string | undefined; isInKeys: boolean };
+type Ancestor = JobName & { run: string; sentAt: number; group: string | undefined };
 type Lineage = {
   /** The unfinished ancestors, nearest first. They end before a parent that has succeeded, because its children go on alone. */
   ancestors: Ancestor[];
@@ -80,13 +80,13 @@ export class Ancestors {
       isFresh ? undefined : scannerOf(t, this.#parts.keys).snapshot({ keys: ancestors.map(headKey) }),
     ]);
     const changes: JobChange[] = [];
-    for (const [index, { queue, id, run, sentAt, isInKeys }] of ancestors.entries()) {
+    for (const [index, { queue, id, run, sentAt }] of ancestors.entries()) {
       if ((teardowns[index]?.value as Teardown | undefined)?.stops) return undefined;
       if (!heads) continue;
       const head = heads.entries[index]?.value as Head | undefined;
       if (head?.run !== run || head.state === "ended") break;
       if (head.state !== "open") return undefined;
-      changes.push({ kind: "unreplaced", queue, id, sentAt, isInKeys });
+      changes.push({ kind: "unreplaced", queue, id, sentAt });
     }
     return changes;
   }
@@ -156,7 +156,7 @@ export class Ancestors {
     // The removal of a replacement hides that the parent was replaced, but the same commit changes the head.
     if (!newest && (await keys.read([headKey(parent)]))[0]?.version !== storedHead?.version)
       return this.#readParent(step);
-    const ancestor = { ...parent, run, sentAt, group: newest?.group, isInKeys: typeof newest?.locator === "string" };
+    const ancestor = { ...parent, run, sentAt, group: newest?.group };
     return { ancestors: [ancestor], mayBeCancelled: teardown?.value !== undefined };
   }
 

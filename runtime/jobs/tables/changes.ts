@@ -10,12 +10,13 @@ import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
 import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
 import { JOB_CHANGED } from "../selection/summary.js";
-import { type JobHome, requiringColumns } from "./added-columns.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
+import type { JobHome } from "./job-database.js";
 import { heldByKeys } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
-import { adoptStatements, batchesOf, insertingNow, insertStatements } from "./sending/inserts.js";
+import { adoptStatements } from "./sending/adopted-rows.js";
+import { batchesOf, insertingNow, insertStatements } from "./sending/inserts.js";
 import { withdrawing } from "./withdrawals.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
@@ -43,7 +44,6 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
   const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
   const duplicates = yield* heldByKeys(sql, jobs, hasKeyIds);
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
-  yield* requiringColumns(home, [...jobs, ...adopted]);
   const statements = yield* adoptStatements(sql, adopted);
   statements.unshift(...lockWaitsOf(home, changes));
   const addressed = yield* addressingEvents(sql, jobs);

@@ -21,7 +21,7 @@ export class JobCommits {
 
   /** Reads what the changes depend on, in the branch that is going to write them. The tables must be ready. Throws why they cannot commit. */
   rowsOf(branch: KeyBranch, changes: readonly JobChange[], hasKeys: boolean): Promise<RowsPart> | RowsPart {
-    const home = this.database.home as JobHome;
+    const home = this.database.target as JobHome;
     branch.seal();
     const locked = groupLocksOf(changes);
     const setting = {

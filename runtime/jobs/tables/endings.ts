@@ -17,7 +17,6 @@ import {
   encodedIn,
   numberIn,
   type Sql,
-  selectAdded,
   selectEncoded,
   textIn,
   update,
@@ -30,8 +29,8 @@ import { compact } from "../../support/defined-properties.js";
 import { needsNotice, noticeOf } from "../failure-notices.js";
 import { withError } from "../job-errors.js";
 import type { ClaimedJob, Ending, JobChange, NewJob } from "../job-store.js";
-import type { JobHome } from "./added-columns.js";
 import { errorColumns } from "./error-columns.js";
+import type { JobHome } from "./job-database.js";
 import { insertStatements } from "./sending/inserts.js";
 
 /** A leased row under its lock. Undefined stands for null. */
@@ -122,7 +121,7 @@ function* dataOf(sql: Sql, number: number): Script<NewJob["data"]> {
 }
 
 function heldColumns(sql: Sql): Fragment {
-  return columns("number", "lease", "state", sql.storedText("errors"), selectAdded(sql, "worker"), sql.now, ...NUMBERS);
+  return columns("number", "lease", "state", sql.storedText("errors"), sql.storedText("worker"), sql.now, ...NUMBERS);
 }
 
 function heldIn([number, , state, errors, worker, now, ...others]: Row): Held {

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
-import type { Log } from "../../api/log.js";
+import { within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import { warnOnce } from "../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../participants/branch-errors.js";
@@ -14,7 +14,8 @@ import { type Sql, sqlOf } from "../../participants/database/jobs/sql.js";
 import { reasonIn } from "../../participants/error-causes.js";
 import { factsOf, namedError } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
-import { AddedColumns, type JobHome } from "./added-columns.js";
+import { addColumns } from "../migrations/added-columns.js";
+import type { KeysToTable } from "../migrations/keys-to-table.js";
 import { hasKeyIds } from "./key-jobs.js";
 
 /** How often a statement is attempted when it meets a deadlock, a lock timeout or a serialization failure. */
@@ -22,10 +23,16 @@ const ATTEMPTS = 4;
 const BACKOFF_MS = 20;
 /** How long the answer to whether ids are stored as keys is trusted. It is checked again after half of that time. */
 const KEY_IDS_MS = 10_000;
+/** How long the start of an application waits for the tables and their migration. */
+const START_MS = 5000;
+const MIGRATE =
+  "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application";
+const UNMIGRATED =
+  "some jobs are still stored as keys, and are left out until `ayes migrate` or an application has moved them";
 const DENIED = "this role may not read the table ayes_jobs";
 const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
 
-export type { JobHome };
+export type JobHome = { member: Member; adapter: DecidingAdapter<unknown>; place: string; sql: Sql };
 export type JobScript<Result> = (sql: Sql, home: JobHome) => Script<Result>;
 
 type KeyHome = { member: Member; tables: KeyTables };
@@ -44,37 +51,39 @@ type KeyHomes = {
 export class JobDatabase {
   /** Throws `closed` once the engine is closed. */
   readonly requireOpen: () => void;
+  /** The job store sets it, because a migration commits transaction functions. */
+  migration: Pick<KeysToTable, "isNeeded" | "catchUp"> | undefined;
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
-  readonly #log: Log | undefined;
-  readonly #columns: AddedColumns;
   readonly #opening = new Lazy(() => this.#open());
   #home: JobHome | undefined;
+  #target: JobHome | undefined;
+  #upgrading: Promise<JobHome> | undefined;
+  /** Whether this role or this server has turned out not to allow the tables or their columns. */
   #isRefused = false;
+  #isComplete = false;
   #readable: JobHome | undefined;
   #hasKeyIds = false;
   /** When the latest check began, and when the latest check that has an answer did. */
   #keyIdsCheckedAt = 0;
   #keyIdsKnownAt = 0;
 
-  constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void, log: Log | undefined) {
-    this.#log = log;
+  constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void) {
     this.requireOpen = requireOpen;
     this.#coordinator = coordinator;
     this.#homes = homes;
-    this.#columns = new AddedColumns(coordinator, !homes.isLazy, log);
     // Otherwise a first transaction that reads a key and sends a job would be retried. The first use of jobs reports a failure.
     homes.afterCreation = (home) => this.#findOrCreate(home).catch(() => undefined);
   }
 
-  /** Present once the tables are ready. */
+  /** Present once the tables are ready, and the jobs have been migrated. */
   get home(): JobHome | undefined {
     return this.#home;
   }
 
-  /** Whether this role or this server has turned out not to allow the tables. `findExisting` can still find them later. */
-  get isRefused(): boolean {
-    return this.#isRefused && !this.#home;
+  /** Like `home`, but also present during the migration, whose commits need the tables. */
+  get target(): JobHome | undefined {
+    return this.#target;
   }
 
   /** The database that holds the jobs or is going to, known without waiting. */
@@ -94,18 +103,41 @@ export class JobDatabase {
     return this.#hasKeyIds || now - this.#keyIdsKnownAt > KEY_IDS_MS;
   }
 
+  /** A send in the application's transaction could not find the tables later, if that transaction has the pool's last connection. */
+  async start(): Promise<void> {
+    if (!this.#homes.found) return;
+    await within(START_MS, this.findExisting()).catch((error: unknown) => {
+      // The first use of jobs reports any other failure.
+      if (this.#isRefused) throw error;
+    });
+  }
+
   /** Finds or creates the tables. Rejects with `invalid` if this role or this server cannot have them. */
   async open(): Promise<JobHome> {
     this.requireOpen();
     return this.#home ?? this.#opening.get();
   }
 
-  /** Like `open`, but resolves with undefined where that would create tables. */
+  /** Like `open`, but resolves with undefined where that would create tables that no stored job needs. */
   async findExisting(): Promise<JobHome | undefined> {
     this.requireOpen();
     if (this.#home) return this.#home;
     const found = this.#homes.found ?? (await this.#homes.findExisting());
-    return found && this.#explaining(found.member, () => this.#find(found));
+    const home = found && (await this.#explaining(found.member, () => this.#find(found)));
+    return home ?? (found && !this.#homes.isLazy && (await this.migration?.isNeeded()) ? this.open() : undefined);
+  }
+
+  /** Like `findReadable`, for callers that read only the table. A command migrates nothing, but must not hide that jobs are missing. */
+  async findComplete(): Promise<JobHome | undefined> {
+    const home = await this.findReadable();
+    if (this.#isComplete || !this.#homes.isLazy || !this.#homes.found) return home;
+    if (await this.migration?.isNeeded()) {
+      if (!home)
+        throw new AyesError("invalid", "the jobs of this database are still stored as keys", { next: MIGRATE });
+      warnOnce("AYES_SCHEMA", UNMIGRATED);
+    }
+    this.#isComplete = true;
+    return home;
   }
 
   /** Like `findExisting`, but also for a role that may only read the jobs. */
@@ -122,7 +154,7 @@ export class JobDatabase {
       // A dashboard that leaves out the table would say that all is well.
       if (access === "denied" && isReadOnly)
         throw new AyesError("invalid", DENIED, { next: "grant it SELECT on ayes_jobs" });
-      // An application with such a role keeps its jobs as keys. A command is expected to show the jobs of all applications.
+      // An application with such a role has no jobs. A command is expected to show the jobs of all applications.
       if (access === "denied" && isLazy) warnOnce("AYES_SCHEMA", UNREADABLE);
       if (access !== "granted") return undefined;
       await this.#examineReadable(candidate);
@@ -133,7 +165,7 @@ export class JobDatabase {
 
   async #examineReadable(home: JobHome): Promise<void> {
     const { adapter, member, sql } = home;
-    await this.#columns.find(home);
+    await this.#requireColumns(home, false);
     await adapter.keys.ask(sql.onPrimary(q`select 1 as one from ${sql.leases} where 1 = 0`)).catch((error: unknown) => {
       if (this.#coordinator.explain(member.name, error)?.code === "unavailable") throw error;
       sql.mayReadLeases = false;
@@ -143,7 +175,6 @@ export class JobDatabase {
   /** Runs work in the database, and retries it after a conflict. */
   async use<Result>(work: (home: JobHome) => Promise<Result>, known = this.#home): Promise<Result> {
     const home = known ?? (await this.open());
-    this.#columns.refresh(home);
     for (let attempt = 1; ; attempt += 1) {
       this.requireOpen();
       try {
@@ -154,13 +185,6 @@ export class JobDatabase {
       }
       await sleep(Math.random() * BACKOFF_MS);
     }
-  }
-
-  /** Like `use`, for work that does not need the job tables, which this role may lack. */
-  async withKeyTables<Result>(work: (home: JobHome) => Promise<Result>): Promise<Result> {
-    return this.#explaining(this.expected.member, async () =>
-      work(this.#home ?? (await homeIn(await this.#homes.find()))),
-    );
   }
 
   /** Runs one query on the primary. `ask` is another connection than one of the pool. */
@@ -231,10 +255,29 @@ export class JobDatabase {
     if (this.#home || this.#homes.isReadOnly) return this.#home;
     const home = await homeIn(found);
     if (!(await home.adapter.jobs.find(home.place))) return undefined;
-    await this.#columns.ensure(home);
+    this.#upgrading ??= this.#upgrade(home).finally(() => {
+      this.#upgrading = undefined;
+    });
+    return this.#upgrading;
+  }
+
+  /** A command alters no table and moves no job. Key tables that are still being created hold no jobs. */
+  async #upgrade(home: JobHome): Promise<JobHome> {
+    const { isLazy, found } = this.#homes;
+    await this.#requireColumns(home, !isLazy);
+    this.#target ??= home;
+    if (found && !isLazy) await this.migration?.catchUp();
     await this.#checkKeyIds(home);
-    this.#home ??= home;
+    this.#home = this.#target;
     return this.#home;
+  }
+
+  async #requireColumns(home: JobHome, mayAlter: boolean): Promise<void> {
+    const { missing, failure } = await addColumns(home, mayAlter);
+    if (missing.length === 0) return;
+    if (failure !== undefined && this.#coordinator.explain(home.member.name, failure)) throw failure;
+    const reason = failure === undefined ? "" : `, and Ayes could not add them: ${reasonIn(failure)}`;
+    throw this.#refuse(`the table ayes_jobs lacks the columns ${missing.join(", ")}${reason}`);
   }
 
   async #create(found: KeyHome): Promise<JobHome> {
@@ -245,22 +288,18 @@ export class JobDatabase {
     // Another process may have been faster.
     const home = await this.#find(found);
     if (home) return home;
-    if (failure instanceof AyesError && failure.code === "invalid") throw this.#refuse(member, failure);
+    this.#isRefused = failure instanceof AyesError && failure.code === "invalid";
     if (failure instanceof AyesError || this.#coordinator.explain(member.name, failure)) throw failure;
     const detail =
       failure === undefined
         ? "the database has tables for jobs, but this role may not use them"
         : `the database has no tables for jobs, and Ayes could not create them: ${reasonIn(failure)}`;
-    const next =
-      "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application";
-    throw this.#refuse(member, new AyesError("invalid", detail, { next }));
+    throw this.#refuse(detail);
   }
 
-  #refuse({ name, label }: Member, error: AyesError): AyesError {
-    const says = `${label} keeps its jobs as keys, which is slower and does not allow the option \`transaction\`: ${error.message}`;
-    if (!this.#isRefused) this.#log?.({ level: "warn", event: "jobs-as-keys", says, store: name });
+  #refuse(detail: string): AyesError {
     this.#isRefused = true;
-    return error;
+    return new AyesError("invalid", detail, { next: MIGRATE });
   }
 
   async #checkKeyIds({ adapter, sql }: JobHome): Promise<void> {

@@ -1,4 +1,4 @@
-/** Queries on the hidden keys of jobs. Older releases and roles without the job tables store jobs there, and every release its schedules. */
+/** Queries on the hidden keys of jobs. They hold the schedules, and the jobs that `migrations/keys-to-table.ts` has not moved yet. */
 
 import { prefixRange } from "../../../actors/data/key-order.js";
 import type { KeyPart } from "../../api/composite-keys.js";
@@ -12,8 +12,8 @@ import { columns } from "../../participants/database/jobs/sql.js";
 import { keyIn } from "../../participants/database/key-tables.js";
 import type { NewJob } from "../job-store.js";
 import { dataKey, sentKey } from "../keys/layout.js";
+import { JOB_STATES } from "../validation.js";
 
-const STATES = ["waiting", "running", "failed", "line"] as const;
 /** In hexadecimal digits: the end of a number, followed by the start of a text. */
 const NUMBER_THEN_TEXT = q`2173`;
 
@@ -48,7 +48,7 @@ export function amongKeys(sql: Sql, keys: readonly string[]): Fragment {
 
 /** The values that `keyProbes` needs for a queue. */
 export function keyBoundsOf(queue: string): Cell[] {
-  const ranges = [["waiting", queue, "schedule"], ...STATES.map((state) => [state, queue])];
+  const ranges = [["waiting", queue, "schedule"], ...JOB_STATES.map((state) => [state, queue])];
   return [Buffer.from(hiddenKey(["schedule", queue])), ...ranges.flatMap((parts) => boundsOf(parts))];
 }
 
@@ -58,8 +58,8 @@ export function keyProbes(sql: Sql, [plan = null, start = null, end = null, ...b
   // The placeholder of the schedule without a name waits among the delayed jobs, with an empty id after its time.
   const hasId = q`(${digits} not like '%${NUMBER_THEN_TEXT}00' or ${digits} like '%${NUMBER_THEN_TEXT}%${NUMBER_THEN_TEXT}00')`;
   const isJob = q`(encoded < ${start} or encoded >= ${end}) and ${hasId}`;
-  const jobs = STATES.map((state, index) =>
-    firstKey(sql, bounds.slice(2 * index), state === "waiting" ? isJob : undefined),
+  const jobs = JOB_STATES.map((state, index) =>
+    firstKey(sql, bounds.slice(2 * index), state === "waiting" ? isJob : isLive(sql)),
   );
   const named = q`select version from ${sql.keys} where encoded >= ${start} and encoded < ${end} order by encoded limit ${LIMITS.pageEntries}`;
   return [

@@ -11,7 +11,6 @@ import {
   columns,
   INDEX_ORDER,
   inStage,
-  maxAttemptsOf,
   numberIn,
   type Sql,
   withNumbers,
@@ -174,7 +173,7 @@ function leaseColumns(sql: Sql): Fragment {
     "sent_at",
     "due_at",
     "started_at",
-    maxAttemptsOf(sql, "j"),
+    "max_attempts",
   );
 }
 

@@ -26,7 +26,7 @@ import { groupBoundsOf, hasKeysOfGroup } from "./key-jobs.js";
 const BATCH = 1000;
 /** Each group costs a subquery. */
 const MAX_GROUPS = 200;
-/** When to check again whether a group still has jobs as keys. An earlier release ends such a job without touching the table. */
+/** When to check again whether a group still has jobs as keys. The end of such a job does not touch the table. */
 const KEY_JOBS_MS = 1000;
 
 type Settled = {
@@ -43,7 +43,7 @@ type Settled = {
   priority: number;
   /** The end of the retention of a done or cancelled job, or the time at which a job has failed. */
   endAt: number;
-  /** The job is the first of its group in the table, but older jobs of the group are keys. Adoption leaves a running job there. */
+  /** The job is the first of its group in the table, but older jobs of the group are keys. The migration leaves a running job there. */
   isBehindKeys?: boolean;
 };
 

@@ -2,12 +2,18 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { FunctionResult } from "../../api/transactions.js";
+import { currentScope } from "../../async/nesting.js";
 import type { Outages } from "../../diagnostics/outages.js";
+import type { Fingerprint } from "../../participants/database/jobs/job-tables.js";
 import { runScript } from "../../participants/database/jobs/script.js";
 import { groupBy } from "../../participants/database/jobs/sql.js";
+import { withTransaction } from "../commits/origin.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
-import { type JobReader, type JobWriter, needsLease, type Withdrawal } from "../job-store.js";
+import { type JobReader, type JobWriter, type MovedJobs, needsLease, type Withdrawal } from "../job-store.js";
+import { BATCH_SIZE, chunksOf, commit, readAll } from "../key-requests.js";
+import { sentKey } from "../keys/layout.js";
+import { KeysToTable } from "../migrations/keys-to-table.js";
 import type { BulkChange } from "../selection/summary.js";
 import { TableClaimer } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
@@ -33,12 +39,16 @@ export class TableJobStore implements JobStore, JobWriter {
   /** Finds or creates the tables. */
   readonly database: JobDatabase;
   readonly #commits: JobCommits;
+  readonly #keys: KeyAccess;
+  readonly #migration: KeysToTable;
   readonly #batches: SendBatches;
   readonly #applicationSends: ApplicationSends;
   readonly #finisher: Finisher;
   readonly #reserve: Reserve;
   readonly #cleanup: Cleanup;
   readonly #subscriptions: Subscriptions;
+  /** For each subscribed queue: whether a claim has checked for jobs as keys, so that the poll finds all later ones. */
+  readonly #isPolled = new Map<string, boolean>();
   readonly #listener: CommitListener = (changes) => this.#onCommit(changes);
 
   constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
@@ -46,6 +56,10 @@ export class TableJobStore implements JobStore, JobWriter {
     const reserve = new Reserve(database);
     const leases = new TableLeases(database, reserve, (endings) => this.finish(endings), outages);
     const cleanup = new Cleanup(database, outages.loop("finished jobs cannot be deleted"));
+    const migration = new KeysToTable(keys, outages);
+    database.migration = migration;
+    this.#migration = migration;
+    this.#keys = keys;
     this.database = database;
     this.reader = new TableReader(database);
     this.#commits = commits;
@@ -54,7 +68,7 @@ export class TableJobStore implements JobStore, JobWriter {
     this.#reserve = reserve;
     this.leases = leases;
     this.#cleanup = cleanup;
-    this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
+    this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, migration, outages });
     this.#applicationSends = new ApplicationSends(database, this.#subscriptions.notifications);
     this.claimer = new TableClaimer({
       database,
@@ -66,9 +80,22 @@ export class TableJobStore implements JobStore, JobWriter {
     commits.listeners.add(this.#listener);
   }
 
-  /** Has each poll call `listener` for the subscribed queues that have jobs as hidden keys. */
-  onKeyJobs(listener: (queue: string) => void): void {
-    this.#subscriptions.onKeyJobs = listener;
+  start(): Promise<void> {
+    return this.database.start();
+  }
+
+  async migrate(): Promise<MovedJobs> {
+    if (!(await this.#migration.isNeeded())) return { moved: 0, running: 0 };
+    await this.database.open();
+    return this.#migration.run();
+  }
+
+  adopt(queue: string): Promise<void> | undefined {
+    if (this.#isPolled.get(queue)) return undefined;
+    return this.database.open().then(async () => {
+      await this.#migration.catchUp(queue);
+      if (this.#isPolled.has(queue)) this.#isPolled.set(queue, true);
+    });
   }
 
   write(t: JobTransaction, changes: readonly JobChange[]): undefined {
@@ -80,11 +107,13 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   sendIn(...given: Parameters<JobWriter["sendIn"]>): Promise<void> | undefined {
+    noteInserted(given[1]);
     this.database.requireOpen();
     return this.#applicationSends.send(...given);
   }
 
   withdrawIn(...given: Parameters<JobWriter["withdrawIn"]>): Promise<void> | undefined {
+    noteInserted(given[2]);
     this.database.requireOpen();
     return this.#applicationSends.withdraw(...given);
   }
@@ -129,14 +158,36 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
-    return this.#subscriptions.add(queue, listener);
+    const unsubscribe = this.#subscriptions.add(queue, listener);
+    this.#isPolled.set(queue, false);
+    return () => {
+      unsubscribe();
+      if (!this.#subscriptions.has(queue)) this.#isPolled.delete(queue);
+    };
   }
 
   async forget(queue: string, id: string): Promise<boolean> {
     const hasChanged =
       (await this.#mayChange(queue, id)) && (await this.database.transaction((sql) => forgetting(sql, queue, id)));
     if (hasChanged) this.#cleanup.request(queue);
+    await this.#freeKeyIds(queue, [id]);
     return hasChanged;
+  }
+
+  /** A job that was migrated from keys has left the key by which its id deduplicates. */
+  async #freeKeyIds(queue: string, ids: readonly string[]): Promise<void> {
+    if (!this.database.home || !this.database.hasKeyIds) return;
+    const stored = await readAll(
+      this.#keys,
+      ids.map((id) => sentKey(queue, id)),
+    );
+    const held = ids.filter((_, index) => stored[index]?.value !== undefined);
+    const jobs = await this.reader.locate(queue, held);
+    // The clean-up may have deleted the row of a cancelled job already, but keeps that of a done job.
+    const freed = held
+      .filter((_, index) => (jobs[index]?.newest?.state ?? "cancelled") === "cancelled")
+      .map((id) => sentKey(queue, id));
+    for (const some of chunksOf(freed, BATCH_SIZE)) await commit(this.#keys, (t) => some.map((key) => t.del(key)));
   }
 
   async retry(queue: string, id: string): Promise<number> {
@@ -152,11 +203,20 @@ export class TableJobStore implements JobStore, JobWriter {
     const ids = await this.database.transaction((sql) => changingMany(sql, change));
     if (ids.length > 0) this.#noteEnded(queue, true);
     change.onChanged?.(ids);
+    if (change.action === "remove") await this.#freeKeyIds(queue, ids);
     return ids.length;
   }
 
   async requireChangeable(queue: string, id: string): Promise<void> {
     await this.#mayChange(queue, id);
+  }
+
+  fingerprint(): Promise<Fingerprint> {
+    return this.database.use(({ adapter, place }) => adapter.jobs.fingerprint(place));
+  }
+
+  flush(): Promise<boolean> {
+    return this.database.use(async ({ adapter, place }) => adapter.jobs.flush?.(place) ?? false);
   }
 
   prepare(): void {
@@ -166,6 +226,7 @@ export class TableJobStore implements JobStore, JobWriter {
 
   async close(): Promise<void> {
     this.#commits.listeners.delete(this.#listener);
+    this.#migration.close();
     await Promise.all([this.#subscriptions.close(), this.#cleanup.close(), this.leases.lost.close()]);
     this.#reserve.close();
   }
@@ -214,4 +275,11 @@ export class TableJobStore implements JobStore, JobWriter {
 
 function isClosing(ending: Ending): ending is Ending & { kind: "released" } {
   return ending.kind === "released" && ending.isClosing === true;
+}
+
+/** Within a transaction function, the application's transaction can be the handle of `t.join`. */
+function noteInserted(jobs: readonly NewJob[]): void {
+  const scope = currentScope();
+  if (scope && jobs.length > 0) scope.hasInsertedJobs = true;
+  for (const job of jobs) job.traceparent = withTransaction(job.traceparent, scope?.txn);
 }

@@ -16,14 +16,9 @@ export function refusalOfFunction(configuration: Configuration): RegExp | undefi
 }
 
 /** The error for the option `transaction` with a transaction on this database. It must say what to do instead. */
-export function refusalOfTransaction({ keys, privileges }: Configuration, side: Side): RegExp | undefined {
+export function refusalOfTransaction({ keys }: Configuration, side: Side): RegExp | undefined {
   if (keys === "outside") return /^threw invalid: .*only with join\(\).*t\.send/s;
-  const lacksTables = privileges === "documented without job tables";
-  if (keys !== side)
-    return lacksTables
-      ? /^threw invalid: .*(jobs are stored in|ayes migrate)/s
-      : /^threw invalid: .*jobs are stored in/s;
-  return lacksTables ? /^threw invalid: .*ayes migrate/s : undefined;
+  return keys === side ? undefined : /^threw invalid: .*jobs are stored in/s;
 }
 
 /** Creating the job tables takes a connection. If the application's transaction has the only one, the very first send is refused. */

@@ -17,7 +17,7 @@ import { FULL_POOL, Processes, Scene } from "./scene.js";
 import { SEQUENCE_RULES } from "./sequences.js";
 
 /** `start` resolves with a function that opens the engine for one more process. */
-type Kind = { start(t: Test): Promise<() => Promise<Engine>>; skip?: string | false; usesKeys?: boolean };
+type Kind = { start(t: Test): Promise<() => Promise<Engine>>; skip?: string | false };
 
 function joined({ start, skip }: Database): Kind {
   return {
@@ -47,7 +47,6 @@ const KINDS: Record<string, Kind> = {
       return () => openEtcdEngine(server.url(), {});
     },
   },
-  "keys in PostgreSQL": { ...joined(DATABASES.PostgreSQL), usesKeys: true },
   ...Object.fromEntries(Object.entries(DATABASES).map(([name, database]) => [`tables in ${name}`, joined(database)])),
   "tables in MySQL": {
     skip: SKIP.MySQL,
@@ -62,9 +61,8 @@ const RULES = Object.entries({ ...CLAIM_RULES, ...LEASE_RULES, ...CHANGE_RULES, 
 
 /** Kinds that run the same code share the rules. Under every seed, each rule meets the keys and each dialect of SQL. */
 const SHARES: Record<string, { stride: number; first: number }> = {
-  "a cluster": { stride: 3, first: 0 },
-  etcd: { stride: 3, first: 1 },
-  "keys in PostgreSQL": { stride: 3, first: 2 },
+  "a cluster": { stride: 2, first: 0 },
+  etcd: { stride: 2, first: 1 },
   "tables in MariaDB": { stride: 2, first: 0 },
   "tables in MySQL": { stride: 2, first: 1 },
   "tables in PGlite": { stride: 4, first: 0 },
@@ -81,11 +79,11 @@ const CHOSEN = new RegExp(process.env.AYES_JOB_STORES ?? "");
 
 /** Two files share the kinds, because one file would come close to its time limit on a busy machine. */
 export function testJobStores(on: "keys" | "tables"): void {
-  for (const [name, { start, skip = false, usesKeys = false }] of Object.entries(KINDS)) {
+  for (const [name, { start, skip = false }] of Object.entries(KINDS)) {
     if (!CHOSEN.test(name) || name.startsWith("tables") !== (on === "tables")) continue;
     t.test(name, { skip }, async (t) => {
       const openEngine = await start(t);
-      const processes = new Processes([await openEngine(), await openEngine()], usesKeys);
+      const processes = new Processes([await openEngine(), await openEngine()], false);
       try {
         if (name.startsWith("tables")) t.ok(processes.hasOwnStore, "the database keeps its jobs in tables");
         for (const [rule, test] of sample(RULES, SHARES[name] ?? { stride: 1 })) {

@@ -4,8 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
 import { postgres, type Store } from "../../../runtime/client.js";
+import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
 import { jobsOf, queuesOf } from "../../../runtime/jobs/inspection.js";
-import { join } from "../../fixture.js";
+import { EngineStore } from "../../../runtime/transactions/store.js";
+import { generous, join } from "../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { contains, type Test, t } from "../../tap.js";
 import { takeWarning, warningsWith } from "./warnings.js";
@@ -16,7 +18,10 @@ t.teardown(() => server?.stop());
 type Scene = { shop: Store; pool: Pool; admin: Pool };
 let databases = 0;
 
-/** Joins a new database as a role that owns it and is no superuser. Unless it `hasTable`, its jobs are keys. */
+/**
+ * Joins a new database as a role that owns it and is no superuser.
+ * Unless it `hasTable`, it uses the job store of clusters and etcd, whose requests only a database can refuse one by one.
+ */
 async function start(t: Test, hasTable = false): Promise<Scene> {
   databases += 1;
   const name = `shop${databases}`;
@@ -27,14 +32,19 @@ async function start(t: Test, hasTable = false): Promise<Scene> {
   const admin = new Pool({ ...server?.options, database: name });
   const pool = new Pool({ ...server?.options, database: name, user: name });
   await join({ db: postgres(pool) }).then((first) => first.put("first", 1).then(() => first.close()));
-  if (!hasTable) await admin.query("drop table ayes_jobs, ayes_job_leases, ayes_job_queues, ayes_migrations");
   await admin.query("revoke create on schema public from pg_database_owner");
-  const shop = await join({ db: postgres(pool) });
+  const shop = await (hasTable ? join({ db: postgres(pool) }) : generous(withKeyJobs)(pool));
   t.teardown(async () => {
     await shop.close();
     await Promise.all([pool.end(), admin.end()]);
   });
   return { shop, pool, admin };
+}
+
+async function withKeyJobs(pool: Pool): Promise<Store> {
+  const engine = await openSqlEngine({ db: postgres(pool) }, {});
+  delete engine.capabilities.jobStore;
+  return new EngineStore(engine);
 }
 
 /** Makes the database refuse the rows of `ayes_keys` whose text, with key and value, matches a pattern. */

@@ -1,15 +1,13 @@
 /** Uploads with transaction functions in etcd and in the other databases, and what only a database can do to them. */
 
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { pglite, type Store } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
-import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../servers/pglite-folder.js";
-import type { PostgresServer } from "../../servers/postgres-server.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 import { inEtcd } from "../jobs/shops.js";
@@ -49,10 +47,7 @@ for (const kind of sampledKinds("MySQL")) {
       await t.test(`the application's transaction in ${level}`, (t) => checkLevel(t, app, connect, begin));
     }
     await pool.end();
-    if (isPostgres)
-      await t.test("a role that cannot have the job table", (t) =>
-        checkKeys(t, database, (server.process as PostgresServer).socketPath),
-      );
+    if (isPostgres) await t.test("a role that may not use the job table", (t) => checkRefusal(t, database));
   });
 }
 
@@ -139,30 +134,11 @@ async function checkLevel(t: Test, app: Store, connect: Connect, begin: readonly
   t.same(await scene.survivors(), [key]);
 }
 
-/** The jobs are hidden keys at first, and move to the table once the role may use it. */
-async function checkKeys(t: Test, database: Database, socketPath: string): Promise<void> {
+async function checkRefusal(t: Test, database: Database): Promise<void> {
   await database.query(`create role limited login;
     grant all on ayes_keys, ayes_changes, ayes_decisions to limited; grant all on all sequences in schema public to limited`);
   await using limited = await join({ db: database.store({ user: "limited" }) });
-  await checkEngine(t, limited, limited, 5);
-  const before = new Scene(limited);
-  const [key, forgotten] = [await before.write(), await before.write()];
-  t.same(await database.query(`select id from ayes_jobs where queue = '${before.queue}'`), []);
-  await limited.close();
-  const proxy = await BreakpointProxy.to(socketPath);
-  t.teardown(() => proxy.close());
-  await using owner = await join({ db: database.store(proxy.options) });
-  const after = new Scene(owner, before);
-  // The jobs move after `keep` has searched the table, and before it reads the keys.
-  proxy.sequence = [
-    {
-      statement: /select number as c0, .* and state = 'waiting' and not/,
-      moment: "after",
-      action: () => after.uploads.sweep(),
-    },
-  ];
-  await owner.transaction((transaction) => after.uploads.keep(key, { transaction }));
-  t.same(proxy.sequence, [], "the search was held");
-  t.ok(after.has(forgotten));
-  t.same(await after.survivors(), [key]);
+  const scene = new Scene(limited);
+  await t.rejects(scene.write(), { code: "invalid", message: /may not use them.*ayes migrate/ });
+  t.same(existsSync(scene.folder) ? scene.files() : [], [], "no file is written without its deletions");
 }

@@ -10,11 +10,9 @@ import {
   encodedIn,
   inOrderOf,
   inStage,
-  maxAttemptsOf,
   numberIn,
   numbersWithin,
   type Sql,
-  selectAdded,
   selectEncoded,
   sizeOf,
   textIn,
@@ -171,9 +169,9 @@ function* fetching(
 function recordColumns(sql: Sql, isSummary = false): Fragment {
   const texts = [
     ...(["id", "group_name", "errors"] as const).map(sql.storedText),
-    selectAdded(sql, "worker"),
-    selectAdded(sql, "traceparent"),
-    maxAttemptsOf(sql),
+    sql.storedText("worker"),
+    sql.storedText("traceparent"),
+    q`max_attempts`,
   ];
   const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
     isSummary ? null : value,

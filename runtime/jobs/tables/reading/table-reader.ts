@@ -65,7 +65,7 @@ export class TableReader implements JobReader {
 
   /** Resolves with undefined if there are no tables: a read does not create them. */
   async #read<Result>(script: (sql: Sql) => Script<Result>): Promise<Result | undefined> {
-    const home = await this.#database.findReadable();
+    const home = await this.#database.findComplete();
     if (!home) return undefined;
     const { adapter, sql } = home;
     return this.#database.use(async () => runScript(script(sql), (statements) => adapter.keys.ask(statements)), home);

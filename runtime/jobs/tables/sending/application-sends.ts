@@ -8,9 +8,8 @@ import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js
 import { type Fragment, q, trusted } from "../../../participants/database/fragment.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
-import { columns, flag, noteColumns, sqlOf } from "../../../participants/database/jobs/sql.js";
+import { columns, flag, sqlOf } from "../../../participants/database/jobs/sql.js";
 import type { NewJob, Withdrawal } from "../../job-store.js";
-import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
 import { addressingEvents } from "../reading/locating.js";
@@ -176,16 +175,14 @@ function writingInParts(transaction: ApplicationTransaction, hasParts: boolean):
 
 /** Returns false, and writes nothing, if the transaction belongs to another database. */
 function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
-  const { sql, place, adapter } = home;
+  const { sql, adapter } = home;
   const insert = creation || all.some(({ replace }) => replace) ? undefined : adapter.jobs.insert;
   if (!insert && (yield* isElsewhere(home, scope, creation))) return false;
   const duplicates = yield* heldByKeys(sql, all, hasKeyIds);
   // Tables that may be missing have no job for an event.
   const addressed = yield* addressingEvents(sql, creation ? [] : all);
   const jobs = all.filter((job) => !duplicates.has(job)).map(addressed);
-  // The statements leave a table of an earlier release as it is.
-  if (creation) noteColumns(sql, yield [...creation.statements.map(trusted), sql.listColumns(place)]);
-  yield* requiringColumns(home, jobs);
+  if (creation) yield creation.statements.map(trusted);
   const [first = []] = insert ? batchesOf(jobs) : [];
   if (insert && !(yield* insert.inScope(first, scope))) return false;
   yield* insertingNow(home, jobs.slice(first.length), sql.guardedZero);

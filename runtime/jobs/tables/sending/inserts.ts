@@ -16,20 +16,15 @@ import type { Script } from "../../../participants/database/jobs/script.js";
 import {
   type Assignments,
   assign,
-  assignAdded,
   assignValues,
   cellsOf,
   columns,
   groupBy,
   IS_FINISHED,
   type Sql,
-  update,
-  withIds,
 } from "../../../participants/database/jobs/sql.js";
-import { delayKindOf } from "../../job-errors.js";
 import type { JobRecord, NewJob } from "../../job-store.js";
-import type { JobHome } from "../added-columns.js";
-import { errorColumns } from "../error-columns.js";
+import type { JobHome } from "../job-database.js";
 
 /** The most rows of one statement, and the most data unless a single job has more. */
 const MAX_ROWS = 500;
@@ -163,7 +158,6 @@ function rowOf(sql: Sql, job: Marked, zero: Term, mayFollow: boolean): Assignmen
   return {
     ...sharedColumns(sql, job),
     state: q`'waiting'`,
-    ...assignAdded(sql, { traceparent: job.traceparent }),
     attempt: zero,
     crashes: job.replace ? 0 : null,
     sent_at: now,
@@ -176,7 +170,8 @@ function rowOf(sql: Sql, job: Marked, zero: Term, mayFollow: boolean): Assignmen
   };
 }
 
-function sharedColumns(sql: Sql, { queue, id, priority, group, data, maxAttempts }: NewJob | JobRecord): Assignments {
+export function sharedColumns(sql: Sql, job: NewJob | JobRecord): Assignments {
+  const { queue, id, priority, group, data, maxAttempts, traceparent } = job;
   const [text, bytes] = cellsOf(data);
   return assignValues(sql, {
     queue,
@@ -185,19 +180,20 @@ function sharedColumns(sql: Sql, { queue, id, priority, group, data, maxAttempts
     group_name: group,
     data: text,
     data_bytes: bytes,
-    ...(sql.hasMaxAttempts && { max_attempts: maxAttempts }),
+    max_attempts: maxAttempts,
+    traceparent,
   });
 }
 
 /** The place of a waiting job in the index. It is ready unless a claim must settle it at `pendingAt`. */
-function placeOf(priority: number, sentAt: Term, pendingAt: Term | undefined): Assignments {
+export function placeOf(priority: number, sentAt: Term, pendingAt: Term | undefined): Assignments {
   if (pendingAt === undefined) return { stage: STAGE.ready, sort_rank: -priority, sort_at: sentAt };
   return { stage: STAGE.pending, sort_rank: 0, sort_at: pendingAt };
 }
 
 type Table = { names: Fragment; rows: Fragment[]; insert: Fragment };
 
-function tableOf(sql: Sql, given: readonly Assignments[]): Table {
+export function tableOf(sql: Sql, given: readonly Assignments[]): Table {
   const all = Object.keys(given[0] ?? {}) as JobColumn[];
   const names = listOf(all.map(trusted));
   const rows = given.map((row) => listOf(all.map((column) => row[column] ?? null)));
@@ -240,17 +236,10 @@ function replacing(sql: Sql): Assignments {
     "sort_rank",
     "sort_at",
     "deduplicates_until",
-    ...(sql.hasAddedColumns ? ["traceparent" as const] : []),
-    ...(sql.hasMaxAttempts ? ["max_attempts" as const] : []),
+    "traceparent",
+    "max_attempts",
   ];
-  const cleared: JobColumn[] = [
-    "suspect",
-    "error",
-    "errors",
-    "started_at",
-    "finished_at",
-    ...(sql.hasAddedColumns ? ["worker" as const] : []),
-  ];
+  const cleared: JobColumn[] = ["suspect", "error", "errors", "started_at", "finished_at", "worker"];
   const inPlace = (column: JobColumn, value: Term) => [
     column,
     q`case when ${isInPlace} then ${value} else ${stored(column)} end`,
@@ -261,81 +250,4 @@ function replacing(sql: Sql): Assignments {
     ["reserved", q`case when ${isInPlace} then ${OWNER} else ${RETIRED} end`],
     inPlace("state", q`'waiting'`),
   ]);
-}
-
-/** Returns the statements for jobs that move from keys. A job whose id is taken is kept all the same, without owning the id. */
-export function* adoptStatements(sql: Sql, jobs: readonly JobRecord[]): Script<Fragment[]> {
-  const statements: Fragment[] = [];
-  for (const [queue, some] of groupBy(jobs, (job) => job.queue)) {
-    // Of several jobs with one id, the unfinished one or else the last one owns it.
-    const owners = new Map(
-      [...some.filter(isFinished), ...some.filter((job) => !isFinished(job))].map((job) => [job.id, job]),
-    );
-    const isOver = q`case when ${IS_FINISHED} and lease is null then 1 else 0 end`;
-    const taken = yield [
-      q`select ${columns("number", sql.storedText("id"), isOver)} ${withIds(sql, queue, [...owners.keys()])} and reserved = ${OWNER}`,
-    ];
-    for (const [number, selected, mayRetire] of taken) {
-      const id = sql.idIn(selected);
-      const job = owners.get(id);
-      if (job && !isFinished(job) && Number(mayRetire) === 1)
-        statements.push(update(sql, [Number(number)], { reserved: null }));
-      else owners.delete(id);
-    }
-    const { insert } = tableOf(
-      sql,
-      some.map((job) => adoptedRow(sql, job, owners.get(job.id) === job)),
-    );
-    statements.push(insert);
-  }
-  return statements;
-}
-
-function isFinished({ state }: JobRecord): boolean {
-  return state === "done" || state === "cancelled";
-}
-
-function adoptedRow(sql: Sql, job: JobRecord, isOwner: boolean): Assignments {
-  const [result, result_bytes] = cellsOf(job.result);
-  return {
-    ...sharedColumns(sql, job),
-    ...assignValues(sql, { ...errorColumns(job.errors), result, result_bytes }),
-    ...adoptedState(job),
-    ...assignAdded(sql, { worker: job.worker, traceparent: job.traceparent }),
-    ...(job.state === "waiting" && delayKindOf(job) === "delayed" && { error: null }),
-    attempt: job.attempt,
-    crashes: job.mayBeReplacement ? 0 : null,
-    sent_at: job.sentAt,
-    due_at: job.dueAt ?? job.sentAt,
-    started_at: job.startedAt ?? null,
-    reserved: isOwner ? OWNER : null,
-    deduplicates_until: job.deduplicatesUntil ?? null,
-  };
-}
-
-/** A job that was running when it was exported waits again. */
-function adoptedState({
-  state,
-  group,
-  priority,
-  sentAt,
-  dueAt,
-  finishedAt = sentAt,
-  keptUntil = 0,
-}: JobRecord): Assignments {
-  if (state === "done" || state === "cancelled") {
-    const place = { stage: STAGE[state], sort_rank: 0, sort_at: keptUntil };
-    return { ...place, state: trusted(`'${state}'`), turn: null, finished_at: finishedAt, kept_until: keptUntil };
-  }
-  const turn = group === undefined ? null : TURN.adopted;
-  const waiting = {
-    ...placeOf(priority, sentAt, turn ? 0 : dueAt),
-    state: q`'waiting'`,
-    turn,
-    finished_at: null,
-    kept_until: null,
-  };
-  if (state !== "failed") return waiting;
-  const place = turn ? {} : { stage: STAGE.failed, sort_rank: 0, sort_at: finishedAt };
-  return { ...waiting, ...place, state: q`'failed'`, finished_at: finishedAt };
 }

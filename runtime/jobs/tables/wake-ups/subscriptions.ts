@@ -4,6 +4,7 @@ import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
 import type { Fragment } from "../../../participants/database/fragment.js";
 import type { QueueListener } from "../../job-store.js";
+import type { KeysToTable } from "../../migrations/keys-to-table.js";
 import type { Cleanup } from "../cleanup.js";
 import type { JobDatabase } from "../job-database.js";
 import type { TableLeases } from "../leases.js";
@@ -23,14 +24,13 @@ type Parts = {
   reserve: Reserve;
   leases: TableLeases;
   cleanup: Cleanup;
+  migration: Pick<KeysToTable, "wake">;
   outages: Outages;
 };
 type Subscribed = { listeners: Set<QueueListener>; schedules?: string };
 
 export class Subscriptions {
   readonly notifications: Notifications;
-  /** Is called by each poll that finds jobs of a subscribed queue as hidden keys. */
-  onKeyJobs: ((queue: string) => void) | undefined;
   readonly #parts: Parts;
   readonly #queues = new Map<string, Subscribed>();
   readonly #poll = new Poll();
@@ -48,6 +48,10 @@ export class Subscriptions {
 
   get failure(): LoopHealth["failure"] {
     return this.#health.failure;
+  }
+
+  has(queue: string): boolean {
+    return this.#queues.has(queue);
   }
 
   add(queue: string, given: QueueListener): () => void {
@@ -130,7 +134,7 @@ export class Subscriptions {
       setTimeout(() => this.report("leases", queue), RESCUE_DELAY_MS).unref();
     }
     if (needsCleanup) this.#parts.cleanup.request(queue);
-    if (hasKeyJobs) this.onKeyJobs?.(queue);
+    if (hasKeyJobs) this.#parts.migration.wake();
     // A schedule may have changed between the start of the subscription and its first poll.
     if (schedules !== subscribed.schedules) this.report("schedules", queue);
     subscribed.schedules = schedules;

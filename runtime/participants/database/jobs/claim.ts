@@ -6,18 +6,15 @@ import type { Taken, TakenJob, Wanted } from "./job-tables.js";
 import { HAS_HISTORY, STAGE } from "./layout.js";
 import type { Script } from "./script.js";
 import {
-  assignAdded,
   columns,
   encodedIn,
   flag,
   INDEX_ORDER,
   inOrderOf,
   inStage,
-  maxAttemptsOf,
   numberIn,
   numbersWithin,
   type Sql,
-  selectAdded,
   selectEncoded,
   sizeOf,
   textIn,
@@ -59,7 +56,7 @@ function* probing(sql: Sql, wanted: Wanted): Script<Omit<Taken, "jobs"> & { now:
 function* leasing(sql: Sql, wanted: Wanted, now: number): Script<TakenJob[]> {
   const { limit, bytes, lease, leaseMs, worker, minAttempts = 0 } = wanted;
   const found = yield [
-    q`select ${columns("number", sizeOf(sql, "data"), flag(HAS_HISTORY), maxAttemptsOf(sql, "j"))} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
+    q`select ${columns("number", sizeOf(sql, "data"), flag(HAS_HISTORY), "max_attempts")} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
   ];
   const end = found.findIndex(([, , , maxAttempts]) => Number(maxAttempts ?? minAttempts) < minAttempts);
   const numbers = numbersWithin(end < 0 ? found : found.slice(0, end), bytes);
@@ -73,9 +70,9 @@ function* leasing(sql: Sql, wanted: Wanted, now: number): Script<TakenJob[]> {
       stage: STAGE.leased,
       sort_rank: 0,
       sort_at: now + leaseMs,
-      ...assignAdded(sql, { worker }),
+      worker: sql.value(worker),
     }),
-    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), selectAdded(sql, "traceparent"), maxAttemptsOf(sql), sql.storedText("group_name"))}
+    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), sql.storedText("traceparent"), "max_attempts", sql.storedText("group_name"))}
       ${withNumbers(sql, numbers)}`,
   ];
   return inOrderOf(numbers, rows).map((row, index) => takenJob(sql, row, now, Number(found[index]?.[2]) === 1));

@@ -39,7 +39,7 @@ export interface JobTables {
   creationIn?(transaction: ApplicationTransaction): Promise<Creation | undefined> | Creation;
   /** A condition that holds in every other database that has our tables. `scope` is that of the decision log. */
   isElsewhere(place: string, scope: string): Fragment;
-  /** These two implement the methods of `JobStore` with the same names. They need only the key tables. */
+  /** These two implement the methods of `JobStore` with the same names. */
   fingerprint(place: string): Promise<Fingerprint>;
   flush?(place: string): Promise<boolean>;
   /** Whether an error says that one of our tables or functions does not exist. */

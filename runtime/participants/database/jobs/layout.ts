@@ -27,8 +27,8 @@ export const JOB_TABLES: readonly string[] = [JOBS_TABLE, LEASES_TABLE, QUEUES_T
 export const JOBS_LAYOUT = 2;
 
 /**
- * Older tables of version 2 lack some of these columns of `ayes_jobs`. They are nullable, so releases that do not know them keep working, and
- * the version stays the same. `worker` is the process of the latest claim, and `traceparent` the context of the span that sent the job.
+ * A job table from before 0.2.0 has version 2 too, but lacks some of these columns until a migration adds them.
+ * `worker` is the process of the latest claim, and `traceparent` the context of the span that sent the job.
  */
 export const ADDED_COLUMNS = ["worker", "traceparent", "max_attempts"] as const;
 

@@ -6,16 +6,13 @@ import { type Fragment, listOf, q, type Term, trusted } from "../fragment.js";
 import { KEYS_TABLE } from "../key-tables.js";
 import type { Cell, JobDialect, RowChange } from "./dialect.js";
 import type { Lease } from "./job-tables.js";
-import { JOBS_TABLE, type JobColumn, LEASES_TABLE, missingColumns, QUEUES_TABLE } from "./layout.js";
+import { JOBS_TABLE, type JobColumn, LEASES_TABLE, QUEUES_TABLE } from "./layout.js";
 
 /** Both dialects, and the qualified names of the tables. `clock` moves on within a message, unlike `now`. */
 export type Sql = JobDialect &
   Pick<Dialect, "idIn"> &
   Record<"storedText" | "hex" | "size", (column: ColumnName) => Fragment> &
   Record<"clock" | "jobs" | "leases" | "queues" | "keys", Fragment> & {
-    /** Whether the job table is known to have `worker` and `traceparent`, and `max_attempts`. Both can become true at any time. */
-    hasAddedColumns: boolean;
-    hasMaxAttempts: boolean;
     /** Like `storedText`, for the first characters. */
     startOf(column: ColumnName, characters: number): Fragment;
     /** False for a role that may read only the job table. */
@@ -47,42 +44,8 @@ export function sqlOf(keys: Dialect, jobs: JobDialect, place: string): Sql {
     leases: trusted(place + LEASES_TABLE),
     queues: trusted(place + QUEUES_TABLE),
     keys: trusted(place + KEYS_TABLE),
-    hasAddedColumns: false,
-    hasMaxAttempts: false,
     mayReadLeases: true,
   };
-}
-
-/** Takes the rows of `listColumns`, and returns the columns that the job table lacks. */
-export function noteColumns(sql: Sql, listed: readonly Row[]): string[] {
-  const missing = missingColumns(listed);
-  sql.hasAddedColumns ||= missing.every((column) => column === "max_attempts");
-  sql.hasMaxAttempts ||= !missing.includes("max_attempts");
-  return missing;
-}
-
-/**
- * Selects `max_attempts` of the row that is called `alias`. A migration can add the column unnoticed, and the limit of a job must hold from
- * that moment. So until the column is known, its name resolves to the table if the table has it, and otherwise to an outer null.
- */
-export function maxAttemptsOf(
-  { jobs, hasMaxAttempts }: Pick<Sql, "jobs" | "hasMaxAttempts">,
-  alias: "j" | typeof JOBS_TABLE = JOBS_TABLE,
-): Fragment {
-  if (hasMaxAttempts) return q`max_attempts`;
-  return q`(select (select max_attempts from ${jobs} own where own.number = ${trusted(alias)}.number)
-    from (select nullif(0, 0) as max_attempts) fallback)`;
-}
-
-type AddedColumn = "worker" | "traceparent";
-
-export function selectAdded(sql: Sql, column: AddedColumn): Term {
-  return sql.hasAddedColumns ? sql.storedText(column) : null;
-}
-
-/** The values are dropped if the table lacks the columns. */
-export function assignAdded(sql: Sql, values: Partial<Record<AddedColumn, Cell>>): Assignments {
-  return sql.hasAddedColumns ? assignValues(sql, values) : {};
 }
 
 export function assignValues(sql: Sql, values: Partial<Record<JobColumn, Cell>>): Assignments {

@@ -5,7 +5,7 @@ import { isDue, takenJob } from "../../database/jobs/claim.js";
 import type { Taken, Wanted } from "../../database/jobs/job-tables.js";
 import { HAS_HISTORY, STAGE } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
-import { INDEX_ORDER, maxAttemptsOf, numberIn, type Sql } from "../../database/jobs/sql.js";
+import { INDEX_ORDER, numberIn, type Sql } from "../../database/jobs/sql.js";
 import { NOW } from "../dialect.js";
 import { type Position, ScanCursor } from "./scan-cursor.js";
 import type { Invoke, StoredQuery } from "./stored-query.js";
@@ -39,7 +39,7 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
     bytes text, traceparent text, max_attempts integer, group_name text, priority integer, history integer, started bigint, pending bigint,
     more integer, micros bigint, paused integer`,
   text: (table, given) => {
-    const { jobs, keys, hasAddedColumns } = table;
+    const { jobs, keys } = table;
     const ready = q`from ${jobs} where stage = ${STAGE.ready} and queue = ${given.job_queue} and (${given.allows_suspects} or suspect is null)`;
     return q`
   with clock as (
@@ -50,7 +50,7 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
   ), picked as (
     select ready.* from jsonb_to_recordset(${given.ranges}) part (rank bigint, due bigint, first bigint, next bigint), lateral (
       select ctid as place, coalesce(octet_length(data), octet_length(data_bytes), 0) as size, ${HAS_HISTORY}::integer as history,
-        coalesce(${maxAttemptsOf(table)} < ${given.min_attempts}, false) as is_excluded
+        coalesce(max_attempts < ${given.min_attempts}, false) as is_excluded
       ${ready}
         and (sort_rank, sort_at, number) >= (part.rank, part.due, part.first) and sort_rank < part.next
       ${INDEX_ORDER} for update skip locked) ready
@@ -61,12 +61,12 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
     from clock where (select count(*) from picked) >= 0
   ), leased as (
     update ${jobs} j set state = 'running', attempt = attempt + 1, started_at = (select started from scan), lease = ${given.new_lease},
-      stage = ${STAGE.leased}, sort_rank = 0, sort_at = (select started from scan) + ${given.lease_ms}${hasAddedColumns ? q`, worker = ${given.new_worker}` : q``}
+      stage = ${STAGE.leased}, sort_rank = 0, sort_at = (select started from scan) + ${given.lease_ms}, worker = ${given.new_worker}
     from (select place, history, sum(size) over (rows unbounded preceding) - size as bytes_before,
       bool_or(is_excluded) over (rows unbounded preceding) as is_cut from picked) p
     where j.ctid = place and bytes_before < ${given.room_bytes} and not is_cut
     returning j.number, id, attempt, crashes, suspect, turn, sent_at as sent, due_at as due, data, encode(data_bytes, 'hex') as bytes,
-      ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, ${maxAttemptsOf(table, "j")} as max_attempts, group_name, priority, history
+      traceparent, max_attempts as max_attempts, group_name, priority, history
   )
   select leased.*, started, pending,
     (select 1 where jsonb_array_length(${given.ranges}) > 1

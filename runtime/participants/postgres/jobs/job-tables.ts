@@ -144,7 +144,7 @@ export class PostgresJobs implements JobTables {
     this.#decisions = await this.#findDecisions();
     this.#place = place;
     await this.#database.run(catchUpJobsIn(place));
-    // The functions need the columns, which a migration can add at any time.
+    // The functions need the columns, which a migration adds after this call.
     const hasColumns = await this.#holds([hasColumnsIn(place)]);
     if (hasColumns) await this.#findFunctions(place);
     this.#searchAt = hasColumns ? Number.POSITIVE_INFINITY : performance.now() + SEARCH_MS;

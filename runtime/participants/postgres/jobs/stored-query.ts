@@ -26,7 +26,7 @@ export const CACHED_PLANS: readonly string[] = [
   "plan_cache_mode = force_generic_plan",
 ];
 
-type Table = Pick<Sql, "jobs" | "keys" | "hasAddedColumns" | "hasMaxAttempts">;
+type Table = Pick<Sql, "jobs" | "keys">;
 
 export type StoredQuery<Name extends string> = {
   /** How the name of the function begins. */
@@ -47,15 +47,7 @@ export type Invoke = <Name extends string>(
 
 export function functionFor(place: string, { prefix, parameters, columns, text }: StoredQuery<string>): StoredFunction {
   const names = Object.fromEntries(Object.keys(parameters).map((name) => [name, trusted(name)]));
-  const query = text(
-    {
-      jobs: trusted(place + JOBS_TABLE),
-      keys: trusted(place + KEYS_TABLE),
-      hasAddedColumns: true,
-      hasMaxAttempts: true,
-    },
-    names,
-  );
+  const query = text({ jobs: trusted(place + JOBS_TABLE), keys: trusted(place + KEYS_TABLE) }, names);
   return internalFunction(place + prefix, {
     parameters: Object.entries(parameters).map((parameter) => parameter.join(" ")),
     returns: `table (${columns})`,

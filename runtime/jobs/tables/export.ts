@@ -1,4 +1,4 @@
-/** Exports the rows of the job table as the hidden keys of the key store. Every engine can import those, and `join()` adopts them. */
+/** Exports the rows of the job table as the hidden keys of the key store. Every engine can import those, and a database then moves them into its table. */
 
 import { newId } from "../../encoding/ids.js";
 import type { Ask } from "../../participants/database/adapter.js";
@@ -10,8 +10,8 @@ import { keyIn } from "../../participants/database/key-tables.js";
 import type { JobRecord } from "../job-store.js";
 import { dataKey, groupKey, sentKey } from "../keys/layout.js";
 import { finishedEntries, type JobEntry, sentEntry, unfinishedEntries } from "../keys/transfer.js";
-import { amongKeys } from "../tables/key-jobs.js";
-import { type ScannedPage, scanning } from "../tables/reading/inspection.js";
+import { amongKeys } from "./key-jobs.js";
+import { type ScannedPage, scanning } from "./reading/inspection.js";
 
 /** The jobs of a group are ordered by `turn`, and then by their number. */
 const PASSES = [q`turn = ${TURN.head}`, q`turn = ${TURN.adopted}`, q`(turn is null or turn = ${TURN.sent})`];
@@ -37,7 +37,7 @@ export async function* jobEntries(sql: Sql, ask: Ask): AsyncGenerator<JobEntry> 
 
 type Context = { keys: ReadonlyMap<string, unknown>; groups: Map<string, Group>; now: number };
 
-/** The keys that these jobs would collide with, because jobs that are not adopted yet have them. Only groups come with their value. */
+/** The keys that these jobs would collide with, because jobs that are not migrated yet have them. Only groups come with their value. */
 async function storedKeys(sql: Sql, ask: Ask, jobs: ScannedPage["jobs"]): Promise<Map<string, unknown>> {
   const ids = jobs.flatMap(({ job: { queue, id } }) => [sentKey(queue, id), dataKey(queue, id)]);
   const groups = jobs.flatMap(({ job: { queue, group } }) => (group === undefined ? [] : groupKey(queue, group)));
