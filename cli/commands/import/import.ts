@@ -72,7 +72,10 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
   return withStore(url, async (store, { capabilities }) => {
     // Makes the tables, also for an empty input.
     await capabilities.export.scope();
-    return imported(store, file, flags);
+    const code = await imported(store, file, flags);
+    // An export has its jobs as keys, and a database keeps them in a table.
+    await store.jobs.store.migrate?.();
+    return code;
   });
 }
 

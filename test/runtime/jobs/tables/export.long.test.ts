@@ -101,6 +101,10 @@ for (const kind of sampledKinds("MariaDB")) {
     await copy(source.url, serving.url).finally(() => gate.resolve());
     await check(t, cluster, ids, expected);
     await copy(serving.url, target.url);
+    const rows = async () => (await target.query("select id from ayes_jobs")).length;
+    t.equal(await rows(), 14, "the import has moved the jobs into the table");
+    t.match(await runAyes(folder, ["import", "jobs.jsonl", "--url", target.url]), { code: 0 });
+    t.equal(await rows(), 14, "a second import repeats no job");
     await using restored = (await join({ db: target.store() })) as Store;
     await check(t, restored, ids, expected);
     for (const store of [cluster, restored]) await run(t, store);
