@@ -19,7 +19,7 @@ export const IDLE_POLL_MS = 30_000;
 /** How many jobs a poll reads ahead, and for how long they are used. etcd goes through all waiting jobs to find the first ones. */
 const PREFETCH = 200;
 const PREFETCH_MS = 1000;
-/** The longest backoff after another dispatcher, or a worker of an earlier release, has claimed the same jobs. */
+/** The longest backoff after another dispatcher has claimed the same jobs. */
 const CONFLICT_BACKOFF_MS = 20;
 /** For this long after such a conflict, claims choose at random among the first jobs. */
 const CONTENTION_MS = 1000;

@@ -25,7 +25,7 @@ export type Finished = { state: FinishedState; serial: string; finished: Finishe
 export function historyWrites(job: StoredJob, outcome: Outcome, stamp?: Stamp): KeyWrite[] {
   const { queue, id } = job;
   const { state, keepMs } = outcome;
-  const { data, error: _, ...row } = plainRow(job.row);
+  const { data, ...row } = plainRow(job.row);
   const isIndexed = row.isIndexed || data === undefined;
   if (keepMs === 0) return isIndexed ? [del(indexKey(queue, id))] : [];
   const { serial, ...times } = stamp ?? stampNow(isIndexed ? newId() : id, keepMs);

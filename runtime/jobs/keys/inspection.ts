@@ -133,8 +133,7 @@ export async function recordsOf(
     const data = isSummary ? "null" : (inlineData(job.row) ?? stored.get(job));
     if (data === undefined) return [];
     const record = recordOf({ queue, ...job }, state, data);
-    // Earlier releases record neither their worker nor their renewals.
-    if (!renewals || record.worker === undefined) return record;
+    if (!renewals) return record;
     const { since, limitMs = 0, program } = job.row as RunningRow;
     return { ...record, leaseExpiresAt: Math.max(since + limitMs, renewals.get(program) ?? 0) };
   });

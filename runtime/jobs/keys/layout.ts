@@ -1,7 +1,4 @@
-/**
- * The hidden keys of jobs. An unfinished job has one small row, and the key of that row tells its state: waiting, running or failed.
- * Earlier releases read and write the same keys, and carry along the fields of a row that they do not know.
- */
+/** The hidden keys of jobs. An unfinished job has one small row, and the key of that row tells its state: waiting, running or failed. */
 
 import { prefixRange } from "../../../actors/data/key-order.js";
 import type { Key, KeyPart } from "../../api/composite-keys.js";
@@ -33,7 +30,7 @@ export type JobRow = Position & {
   traceparent?: string | undefined;
   /** The transaction that sent the job. It cannot know its own id, so it writes `true`, which stands for the version of the key. */
   txn?: string | true | undefined;
-  /** The latest error. Earlier releases write only this field, and not `errors`. */
+  /** The latest error, in the rows up to 0.11.0. See `old-rows.ts`. */
   error?: string;
   errors?: readonly JobError[] | undefined;
   crashes?: number | undefined;
@@ -59,7 +56,7 @@ export type RunningRow = JobRow & {
   timer?: string | undefined;
   /** The length of the lease. */
   limitMs?: number | undefined;
-  /** Names the lease. Earlier releases use the version that their claim gave this row, and write it here only when they change the row. */
+  /** Names the lease. In a row from before 0.2.0, the version of the row does. */
   lease?: string | undefined;
 };
 
@@ -73,7 +70,7 @@ export type Placed = { id: string; row: JobRow; isReplacement?: boolean | undefi
 
 export type FinishedState = "done" | "cancelled";
 
-/** Where the newest job with an id waits, or where its record is. An earlier release may have moved the job since. */
+/** Where the newest job with an id waits, or where its record is. It is out of date if a large transaction has moved the job since. */
 export type IndexEntry = Position | { state: FinishedState; serial: string };
 
 export type KeyRange = { start: string; end: string };
@@ -96,7 +93,7 @@ export function generatedAt(id: string): number | undefined {
   return GENERATED_ID.test(id) ? timeOf(id) : undefined;
 }
 
-/** Ready jobs sort by priority and age, and delayed jobs by their due time. Earlier releases claim only jobs without a priority. */
+/** Ready jobs sort by priority and age, and delayed jobs by their due time. */
 export function waitingKey(queue: string, id: string, position: Position | JobRow): string {
   const { sentAt, dueAt, priority } = position;
   if (!priority) return hiddenKey(["waiting", queue, ...(dueAt === undefined ? ["now", sentAt] : ["then", dueAt]), id]);

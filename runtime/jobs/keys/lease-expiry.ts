@@ -7,7 +7,7 @@ import type { ClaimedJob, Expired, KeyAccess } from "../job-store.js";
 import { entriesOf, readAll } from "../key-requests.js";
 import type { Heartbeats } from "./heartbeat.js";
 import { allOf, idIn, type RunningRow, signKey } from "./layout.js";
-import { isClaimedByEarlierRelease, type LeasedJob, leasedJob } from "./rows.js";
+import { type LeasedJob, leasedJob } from "./rows.js";
 
 const POLL_MS = 2000;
 const IDLE_POLL_MS = 30_000;
@@ -117,10 +117,10 @@ export class LeaseMonitor {
 }
 
 function heartbeatOf({ row }: LeasedJob): string | undefined {
-  return row.program ?? (isClaimedByEarlierRelease(row) ? undefined : row.timer);
+  return row.program ?? row.timer;
 }
 
-/** A missing heartbeat is not enough: earlier releases write their first heartbeat after the claim, and none over HTTP. */
+/** A missing heartbeat is not enough: a claim does not rewrite a recent heartbeat, which can then expire before the lease does. */
 function isOverdue({ row, leaseMs }: LeasedJob): boolean {
   return row.since + leaseMs <= Date.now();
 }

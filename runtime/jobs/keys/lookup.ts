@@ -1,6 +1,6 @@
 /**
  * Finds a job by its id. The key of a plain job follows from its id, and other jobs have an index entry. A search is needed only for
- * a job that an earlier release has written, or whose index entry did not fit into its transaction.
+ * a job whose index entry did not fit into its transaction, or that was stored before 0.2.0.
  */
 
 import { LIMITS } from "../../api/limits.js";
@@ -32,10 +32,8 @@ import {
   waitingKey,
   withSender,
 } from "./layout.js";
+import { OLD_ID_DELAY_MS } from "./old-rows.js";
 import { type LeasedJob, leasedJob } from "./rows.js";
-
-/** Earlier releases read the clock for `sentAt` just before they generate the id. */
-const ID_DELAY_MS = 5000;
 
 /** A job that waits or has failed. `isBehind` is set if it waits for earlier jobs of its group, and `key` is then its `lineKey`. */
 export type Queued = { state: "waiting" | "failed"; key: string; row: JobRow; isBehind?: boolean };
@@ -104,19 +102,19 @@ export class JobLookup {
     return (await this.#search({ prefix: allOf("waiting", this.#queue) })) ?? this.#searchGroups();
   }
 
-  /** A job with a priority may have been ranked since, or an earlier release may have made it wait without its priority. */
+  /** A job with a priority may have been ranked since. */
   async #at(position: Position): Promise<Queued | undefined> {
     const [queue, id] = [this.#queue, this.#id];
     const { priority, group, place } = position;
     const keys = [waitingKey(queue, id, position)];
-    if (priority) keys.push(rankedKey(queue, id, position), waitingKey(queue, id, { ...position, priority: 0 }));
+    if (priority) keys.push(rankedKey(queue, id, position));
     const waiting = await this.#waitingAt(keys);
     if (waiting || group === undefined || place === undefined) return waiting;
     const key = lineKey(queue, group, place);
     const [stored] = await this.#reader.read([key]);
     const placed = stored && placedIn(stored);
     if (placed?.id !== id) return undefined;
-    // The first job of a group waits under another key than its index entry says if an earlier release has retried it.
+    // The first job of a group waits under another key than its index entry says if that entry is out of date.
     const [first] = (await this.#keys.snapshot({ scans: [{ prefix: allOf("line", queue, group), limit: 1 }] })).pages;
     if (first?.entries[0]?.key === key)
       return (await this.#search({ prefix: allOf("waiting", queue) })) ?? behind(key, placed);
@@ -144,7 +142,7 @@ export class JobLookup {
   async #searchInline(): Promise<Queued | undefined> {
     const time = generatedAt(this.#id);
     if (time === undefined) return undefined;
-    const [start, end] = [time - ID_DELAY_MS, time + 1].map((at) => allOf("waiting", this.#queue, "now", at));
+    const [start, end] = [time - OLD_ID_DELAY_MS, time + 1].map((at) => allOf("waiting", this.#queue, "now", at));
     const ready = await this.#search({ start, end, reverse: true });
     if (ready || !(await mayBeDelayed(this.#keys, this.#queue, this.#id))) return ready;
     return this.#search(laterOf(this.#queue));

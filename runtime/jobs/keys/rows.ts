@@ -1,7 +1,7 @@
 /** Converts the rows of unfinished jobs, and computes the writes that need no reads. */
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
-import type { JobError, JobState } from "../../api/jobs.js";
+import type { JobState } from "../../api/jobs.js";
 import type { WritableValue } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
@@ -19,12 +19,10 @@ import {
   type RunningRow,
   waitingKey,
 } from "./layout.js";
+import { convertedFields, OLD_LEASE_MS } from "./old-rows.js";
 
 /** The only kinds of operation that `applyWrites` can pass on to a transaction function. */
 export type KeyWrite = Extract<KeyOperation, { op: "put" | "del" }>;
-
-/** The lease of a job that an earlier release has claimed. */
-const RELEASED_LEASE_MS = 8000;
 
 export type StoredJob = { queue: string; id: string; row: JobRow };
 
@@ -36,8 +34,7 @@ export function isKeyJob(job: ClaimedJob): job is LeasedJob {
 }
 
 export function leasedJob(queue: string, id: string, row: RunningRow, version: string, data?: Encoded): LeasedJob {
-  const { attempt, crashes = 0, isSuspect = false, limitMs: leaseMs = RELEASED_LEASE_MS } = row;
-  const lease = (isClaimedByEarlierRelease(row) ? undefined : row.lease) ?? version;
+  const { attempt, crashes = 0, isSuspect = false, limitMs: leaseMs = OLD_LEASE_MS, lease = version } = row;
   const { sentAt, dueAt = sentAt, since: startedAt } = row;
   const claim = { lease, leaseMs, attempt, crashes, isSuspect, sentAt, dueAt, startedAt, hasHistory: true };
   return {
@@ -52,11 +49,6 @@ export function leasedJob(queue: string, id: string, row: RunningRow, version: s
   };
 }
 
-/** Such a worker loses its job when the row is written, and would then retry it. */
-export function isClaimedByEarlierRelease({ since, startedAt }: RunningRow): boolean {
-  return since !== startedAt;
-}
-
 export function inlineData({ data }: JobRow): Encoded | undefined {
   return data === undefined ? undefined : encodeValue(data);
 }
@@ -66,20 +58,21 @@ export function isInline(job: { id: string; isNamed: boolean; group?: string | u
   return !job.isNamed && job.group === undefined && isSmall(job.data) && generatedAt(job.id) !== undefined;
 }
 
-/** Drops the fields that belong to one state. Earlier releases leave them in the row. */
+/** Drops the fields that belong to one state. */
 export function plainRow(row: JobRow): JobRow {
   const stored: JobRow & Partial<RunningRow & FailedRow & { isFirst: boolean }> = row;
-  const { since, program: _, timer: _t, limitMs: _l, lease: _n, failedAt: _f, isFirst: _i, ...plain } = stored;
-  // Earlier releases carry along the worker of an earlier attempt.
-  if (since !== undefined && since !== row.startedAt) Object.assign(plain, { startedAt: since, worker: undefined });
-  if (row.error !== undefined) plain.errors = errorsOf(row);
-  return plain;
-}
-
-function errorsOf(row: JobRow & Partial<FailedRow>): readonly JobError[] {
-  const { errors = [], error, attempt, failedAt, delayedAt, sentAt } = row;
-  if (error === undefined || error === errors.at(-1)?.error) return errors;
-  return withError(errors, { attempt: Math.max(1, attempt), at: failedAt ?? delayedAt ?? sentAt, error });
+  const {
+    since: _s,
+    program: _,
+    timer: _t,
+    limitMs: _l,
+    lease: _n,
+    failedAt: _f,
+    isFirst: _i,
+    error: _e,
+    ...plain
+  } = stored;
+  return Object.assign(plain, convertedFields(stored));
 }
 
 export function recordOf({ queue, id, row }: StoredJob, state: JobState, data: Encoded): JobRecord {
@@ -132,7 +125,7 @@ export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "d
     const delay = ending.delayMs > 0 && { dueAt: now + ending.delayMs, delayedAt: now };
     const { stepError } = ending;
     const errors = stepError && withError(row.errors ?? [], { ...stepError, ...compact({ startedAt, worker }) });
-    return { ...row, attempt: row.attempt - 1, ...delay, ...(errors && { error: stepError.error, errors }) };
+    return { ...row, attempt: row.attempt - 1, ...delay, ...(errors && { errors }) };
   }
   const { error, retryMs, crash } = ending;
   return {
@@ -140,7 +133,6 @@ export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "d
     ...(retryMs !== undefined && { dueAt: now + retryMs, delayedAt: now }),
     ...(crash && { crashes: (row.crashes ?? 0) + 1 }),
     isSuspect: crash?.isSuspect || undefined,
-    error,
     errors: withError(row.errors ?? [], { attempt: row.attempt, at: now, error, ...compact({ startedAt, worker }) }),
   };
 }

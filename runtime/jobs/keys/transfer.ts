@@ -72,7 +72,6 @@ function rowOf({
   traceparent,
   maxAttempts,
 }: JobRecord): JobRow {
-  const error = errors.at(-1)?.error;
   return {
     attempt,
     sentAt,
@@ -83,7 +82,7 @@ function rowOf({
     worker,
     traceparent,
     maxAttempts,
-    ...(error !== undefined && { error, errors }),
+    ...(errors.length > 0 && { errors }),
   };
 }
 

@@ -30,7 +30,6 @@ import {
   indexed,
   indexWrites,
   inlineData,
-  isClaimedByEarlierRelease,
   isInline,
   type KeyWrite,
   type LeasedJob,
@@ -51,7 +50,7 @@ export class Transitions {
   readonly #keys: Pick<KeyAccess, "snapshot">;
   /** What a new row has as its `txn`. */
   readonly #txn: true | undefined;
-  /** By the index key of their job. Earlier releases did not make these writes, so a transaction must not fail because of them. */
+  /** By the index key of their job. A job works without these writes, so a transaction must not fail because of them. */
   readonly #optional = new Map<string, OptionalWrites>();
 
   constructor(t: KeyTransaction, keys: Pick<KeyAccess, "snapshot" | "isCluster">) {
@@ -137,15 +136,12 @@ export class Transitions {
       this.#t.put(dataKey(queue, id), decodeValue(job.data));
       updateInGroup(this.#t, queue, { id, row });
       this.#wait({ queue, id, row }, !queued.isBehind);
-    } else if (running && !isClaimedByEarlierRelease(running.row)) {
+    } else if (running) {
       const follower = { id, row: { ...firstRow(job, this.#txn), isIndexed: true }, isReplacement: true };
       const { row, isFirst } = await enterGroup(this.#t, queue, follower);
       this.#putReplacement(job, { ...row, isFirst });
       this.#updateRunning(running, { isReplaced: true });
-    } else {
-      if (running) await this.#cancelRunning(running, 0);
-      return false;
-    }
+    } else return false;
     return true;
   }
 
@@ -233,10 +229,6 @@ export class Transitions {
   }
 
   async #cancelRunning(job: LeasedJob, keepMs: number): Promise<void> {
-    if (isClaimedByEarlierRelease(job.row)) {
-      this.#t.del(runningKey(job.queue, job.id));
-      return this.#end(job, { state: "cancelled", keepMs });
-    }
     this.#record(job, { state: "cancelled", keepMs, data: await this.#dataOf(job, keepMs) });
     this.#updateRunning(job, { isCancelled: true, isReplaced: undefined });
     this.#t.del(cancellationKey(job.queue));

@@ -57,7 +57,7 @@ function* entriesOf(job: JobRecord, reserved: number | undefined, context: Conte
   }
   // A job that has a replacement is never run again.
   if (reserved === REPLACED) return;
-  // Two unfinished jobs can have one id after releases were mixed. Keys cannot hold both under that id.
+  // Two unfinished jobs can have one id after a migration from keys. Keys cannot hold both under that id.
   const hasOwnId = reserved === OWNER && !keys.has(dataKey(queue, id));
   yield* unfinished(hasOwnId ? job : { ...job, id: newId() }, context);
 }

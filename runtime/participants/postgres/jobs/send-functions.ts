@@ -67,7 +67,7 @@ ${insertionIn(place, source, "data")}
 end`;
 }
 
-/** The SQL for `hiddenKey([kind, queue, id])`. An import or an older release leaves such keys, and they deduplicate the id. */
+/** The SQL for `hiddenKey([kind, queue, id])`. A job that was stored as keys leaves such keys, and they deduplicate the id. */
 function heldKey(kind: "sent" | "data"): string {
   const parts = ["job_queue", "given_id"].map((text) => `convert_to('s' || ${text}, 'UTF8') || decode('00', 'hex')`);
   return [`decode('${hexOf(hiddenKey([kind]))}', 'hex')`, ...parts].join(" || ");

@@ -116,6 +116,27 @@ t.test(
   },
 );
 
+t.test("a job that was running before 0.2.0 can be cancelled or replaced, and keeps its only error", async (t) => {
+  const { s } = await inCluster(t);
+  for (const id of ["cancelled", "replaced"]) {
+    await s.keys.put(hiddenKey(["data", s.queue, id]), "old");
+    await s.keys.put(hiddenKey(["running", s.queue, id]), {
+      attempt: 2,
+      sentAt: 1,
+      since: 2,
+      program: "P",
+      error: "no",
+    });
+  }
+  t.equal(await s.store.cancel(s.queue, "cancelled", KEEP_MS), true);
+  await s.send("new", { id: "replaced", replace: true });
+  const { jobs } = await s.store.expired(s.queue, () => false);
+  t.equal(jobs.length, 2);
+  for (const job of jobs) await s.fail(job, 0);
+  t.match(await s.get("cancelled"), { state: "cancelled", startedAt: 2, errors: [{ attempt: 2, error: "no" }] });
+  t.strictSame(dataOf(await s.claim()), ["new"]);
+});
+
 t.test("a burst of polls for expired leases does not read all leases each time", async (t) => {
   const { s, engine } = await inCluster(t);
   await s.write(numbers(1000).map((number) => s.sending(number)));
