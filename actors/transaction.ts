@@ -93,7 +93,14 @@ export type Span = { after: Position; upTo: Position };
 /** The changes of one transaction. At equal positions, the lower id comes first. */
 export type Change = { position: Position; txn: TxnId; writes: Pick<Write, "key" | "value">[] };
 /** Asks for changes after `since`, up to `upTo`: about `limit` transactions and `bytes`, and all of the last position. */
-export type ChangeQuery = { since: Position; upTo: Position; limit: number; bytes: number };
+export type ChangeQuery = {
+  since: Position;
+  upTo: Position;
+  limit: number;
+  bytes: number;
+  /** POS7. Asks for the changes that are stored, even if the replica has missed others among them. */
+  allowsGaps?: boolean;
+};
 /** All changes after `since` up to a position; or `begin`, if only changes after that are known. */
 export type ChangesFound = { changes: Change[]; upTo: Position } | { begin: Position };
 

@@ -87,7 +87,7 @@ export class ChangeIndex {
    */
   select(query: ChangeQuery, known: Position, load: (row: number) => readonly Change[]): ChangesFound {
     const { since, upTo } = query;
-    const begin = Math.max(this.#passed, known);
+    const begin = Math.max(this.#passed, query.allowsGaps ? 0 : known);
     if (since < begin) return { begin };
     const rows = this.#rows.slice(this.#firstBeyond(since)).filter(({ count }) => count > 0);
     const floors = floorsOf(rows);

@@ -226,7 +226,7 @@ export class Membership {
       case "rows":
         return isOld ? say() : this.#newcomer.onRows(sponsor, body, env);
       case "past":
-        return isOld ? say() : this.#newcomer.onPast(sponsor, body.step, this.#positions.learn(body), env);
+        return isOld ? say() : this.#newcomer.onPast(sponsor, body, this.#positions, env);
       case "ends":
         return both(local.adopt(body), say({ target: source, body: { kind: "want", step: body.step, keys: [] } }));
     }

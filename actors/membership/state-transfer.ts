@@ -12,9 +12,9 @@ import { entriesIn } from "../data/page.js";
 import type { Begin, Ends, Message, Offer, Past, Rows, Want } from "../message.js";
 import { FORGOTTEN_ROWS, withOwnSums } from "../outcomes/forgotten-ids.js";
 import type { Env, Outgoing, Output } from "../protocol.js";
+import type { Positions } from "../reads/positions.js";
 import type { Concluded, Horizon } from "../record.js";
 import type {
-  Change,
   Effect,
   Entry,
   Incarnation,
@@ -305,8 +305,10 @@ export class Newcomer {
    * POS7. Notes missed changes for those that follow this replica. The data stays as it is, since offers see to that:
    * what these changes wrote is written again as it stands, in the same commit.
    */
-  onPast(sponsor: Incarnation, step: number, news: readonly Change[], env: Env): Output {
-    const changed = news.flatMap(({ position, txn, writes }) => {
+  onPast(sponsor: Incarnation, past: Past, positions: Positions, env: Env): Output {
+    const settled = storedAfter(positions.known.upTo, env);
+    const changed = positions.learn(past).flatMap(({ position, txn, writes }) => {
+      if (settled.has(txn)) return [];
       return writes.map((write): Effect => ({ key: write.key, value: write.value, version: txn, position }));
     });
     const last = new Map(changed.map((write) => [write.key, write]));
@@ -317,7 +319,7 @@ export class Newcomer {
       if (stored ? value !== undefined && isSame : value === undefined) return [];
       return [stored ? { key, ...stored } : { key, value: undefined, version: "" }];
     });
-    this.#wanted = { sponsor, step, keys: [] };
+    this.#wanted = { sponsor, step: past.step, keys: [] };
     return { records: [], writes: [...changed, ...current], messages: [this.#ask(sponsor.node)] };
   }
 
@@ -325,6 +327,13 @@ export class Newcomer {
     const { step, keys } = this.#wanted ?? { step: 0, keys: [] };
     return { target, body: { kind: "want", step, keys: [...keys] } };
   }
+}
+
+/** POS7. A replica that has settled a commit since it failed has that change already. Its log may have forgotten the commit. */
+function storedAfter(since: Position, env: Env): Set<TxnId> {
+  const all = Number.MAX_SAFE_INTEGER;
+  const found = env.changes({ since, upTo: all, limit: all, bytes: all, allowsGaps: true });
+  return "begin" in found ? storedAfter(found.begin, env) : new Set(found.changes.map(({ txn }) => txn));
 }
 
 function ownOf(keys: readonly Key[], env: Env): Entry[] {

@@ -39,8 +39,6 @@ export class Positions {
   #isMember = true;
   /** Whether nothing was committed between then and its return. */
   #isWhole = false;
-  /** Transactions that it had promised before it failed, and has settled since: it knows these changes too. */
-  readonly #ahead = new Set<TxnId>();
   /** The proposals for all promised transactions, lowest first: later promises are higher. */
   readonly #promised = new PassingMap<TxnId, Position>();
 
@@ -123,9 +121,9 @@ export class Positions {
     this.#isMember = false;
   }
 
-  /** POS7. Takes in changes that it has missed, and returns those that it does not know. */
+  /** POS7. Takes in changes that it has missed, and returns those after the span that it knows. */
   learn({ since, upTo, changes }: { since: Position; upTo: Position; changes: readonly Change[] }): Change[] {
-    const news = changes.filter(({ position, txn }) => position > this.#upTo && !this.#ahead.has(txn));
+    const news = changes.filter(({ position }) => position > this.#upTo);
     if (since > this.#upTo) this.#after = since;
     this.#upTo = Math.max(this.#upTo, upTo);
     return news;
@@ -142,21 +140,14 @@ export class Positions {
     this.#after = this.#begin;
     this.#upTo = position;
     this.#isMember = true;
-    this.#ahead.clear();
   }
 
   note(record: LogRecord): void {
     if (record.kind === "mismatched") this.note(record.real);
     if ("position" in record) this.#clock = Math.max(this.#clock, record.position ?? 0);
-    if (record.kind === "concluded" && record.position !== undefined) this.#committed(record.txn, record.position);
+    if (record.kind === "concluded" && this.#isMember) this.#upTo = Math.max(this.#upTo, record.position ?? 0);
     if (record.kind === "prepared") this.#promised.set(record.txn, firstPosition(record.position, record.writes));
     else if (letsGo(record)) this.#promised.delete(record.txn);
-  }
-
-  #committed(txn: TxnId, position: Position): void {
-    if (position <= this.#upTo) return;
-    if (this.#isMember) this.#upTo = position;
-    else this.#ahead.add(txn);
   }
 
   /** The transactions that hold a proposal. */
@@ -173,7 +164,6 @@ export class Positions {
       previous = position;
     }
     assert(this.#after <= this.#upTo, "the span of the known changes ends before it begins");
-    assert(!this.#isMember || this.#ahead.size === 0, "a member knows changes beyond its last commit");
   }
 
   snapshot(): PositionsSnapshot {
