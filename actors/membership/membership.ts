@@ -9,7 +9,7 @@
  */
 
 import type { LockTable } from "../locks.js";
-import type { Ends, Join, MembershipMessage, Offer, Past, Prepare, Rows } from "../message.js";
+import type { Begin, Ends, Join, MembershipMessage, Offer, Past, Prepare, Rows } from "../message.js";
 import { both, type Env, forcing, type Output, say } from "../protocol.js";
 import type { Positions } from "../reads/positions.js";
 import type { Survived } from "../record.js";
@@ -68,6 +68,8 @@ export class Membership {
   /** Replicas that wait to be admitted. */
   #applicants: readonly Applicant[] = [];
   #changes = 0;
+  /** The last change of the view that this replica has begun. */
+  #proposed: Begin | undefined;
   #alarmAt: Millis | undefined = 0;
 
   constructor(founders: Founders, { positions, locks }: { positions: Positions; locks: LockTable }) {
@@ -235,7 +237,13 @@ export class Membership {
   /** Repeats questions that have had no answer. */
   onAlarm(local: LocalTransactions, env: Env): Output {
     if (this.#alarmAt === undefined || env.now < this.#alarmAt) return say();
-    if (this.#serves) return this.#retry(local, env);
+    // UP9. The lock shows that the change is still open.
+    const open = this.#locks.writer(VIEW_KEY) === this.#proposed?.txn ? this.#proposed : undefined;
+    return both(open ? local.begin(open) : say(), this.#serves ? this.#retry(local, env) : this.#apply(local, env));
+  }
+
+  /** Asks the other replicas for admission, or begins a view with them (UP3). */
+  #apply(local: LocalTransactions, env: Env): Output {
     this.#alarmAt = env.now + env.settings.inquireAfterMs;
     const others = env.nodes.filter((node) => node !== env.self);
     const body = this.#join(local);
@@ -330,7 +338,8 @@ export class Membership {
       ...(since !== undefined && { since }),
     };
     this.#changes += 1;
-    return local.begin(changeTo(view, changeId(number, env, this.#changes)));
+    this.#proposed = changeTo(view, changeId(number, env, this.#changes));
+    return local.begin(this.#proposed);
   }
 
   /** UP1. Removes failed replicas from the up-set. */

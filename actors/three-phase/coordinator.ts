@@ -40,6 +40,8 @@ const NOTHING: Asked = { processes: [], view: undefined, fingerprint: UNKNOWN, a
 /** 3PC1. Begins a transaction. A repeated request joins the first one; another request under the same id is refused. */
 export function onBegin(state: ProcessState, client: Client, begin: Begin, env: Env): Step {
   const print = fingerprint(begin.operations, begin.checks);
+  // UP9. Only a change of the view names its electorate.
+  if (begin.electorate && isVoting(state)) return ask(state, prepareOf(state, begin, env));
   if (state.phase !== "blank") return onRepeatedBegin(state, client, print, env);
   if (state.memory === "expired") return still(state, report(state, client, { code: "expired", node: env.self }));
   const working = enroll(state, begin, { client, print }, env);
