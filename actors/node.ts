@@ -112,9 +112,9 @@ export class Node {
     return this.#expiries.upTo;
   }
 
-  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "forgetsAlone" | "backsOff"> {
-    const { nodes, replicas, wasAlone, floor, forgetsAlone = false, backsOff } = this.#options;
-    return { nodes, replicas, forgetsAlone, backsOff, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
+  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "backsOff"> {
+    const { nodes, replicas, wasAlone, floor, backsOff } = this.#options;
+    return { nodes, replicas, backsOff, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
   }
 
   get recollection(): Recollection {
@@ -225,7 +225,7 @@ export class Node {
   }
 
   #enroll(order: Enroll, turn: Turn): void {
-    turn.enroll(order, this.#options.replicas);
+    turn.enroll(order);
     const { nodes, replicas, wasAlone, floor } = turn;
     Object.assign(this.#options, { nodes, replicas, wasAlone, floor });
     this.#convene(turn);

@@ -91,10 +91,7 @@ export class Transactions {
     this.#participating = new Ledger("participant", new Participation({ "2pc": all.participant, "3pc": all.member }));
     this.#pending = pending;
     const ledger = this.#participating;
-    this.#retention = new Retention(
-      { coordinator: this.#coordinating, participant: ledger },
-      actor.forgetsAlone === true,
-    );
+    this.#retention = new Retention({ coordinator: this.#coordinating, participant: ledger });
     this.#searcher = {
       ledger,
       positions: this.positions,

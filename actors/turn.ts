@@ -34,8 +34,6 @@ import type { Settings } from "./waits/timeouts.js";
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &
   Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">> & {
-    /** FORGET2. The coordinator asks no replica before it forgets, because a participant up to 0.9.0 would drop that envelope. */
-    forgetsAlone?: boolean | undefined;
     /** BACK1 to BACK3. It is off for the model checker, where no time passes, and in recordings up to 0.10.0. */
     backsOff?: boolean | undefined;
   };
@@ -114,8 +112,8 @@ export class Turn implements Env {
     this.expiries = expiries;
   }
 
-  /** Changes the nodes of the cluster for the rest of the turn. `before`: the replicas until now. */
-  enroll({ nodes, replicas, wasAlone, floor }: Enroll, before: readonly NodeId[]): void {
+  /** Changes the nodes of the cluster for the rest of the turn. */
+  enroll({ nodes, replicas, wasAlone, floor }: Enroll): void {
     this.nodes = nodes;
     this.replicas = replicas;
     this.wasAlone ||= wasAlone;
@@ -124,8 +122,6 @@ export class Turn implements Env {
     // VOUCH1. A higher clock would hide lost commits at the next start.
     if (this.#world.isHeld) return;
     this.#positions.raise(floor ?? 0);
-    // POS8. A coordinator of 0.5.0 sends no floor before it removes a replica.
-    if (before.some((replica) => !replicas.includes(replica))) this.#positions.leap();
     // The clock has to become durable, although there may be nothing else to write.
     this.output.isForced ||= this.#positions.clock > clock;
   }

@@ -148,6 +148,8 @@ function* admitMachine(node: NodeId, layout: Layout): Procedure<NodeId> {
     yield* step("dial", node, false);
     yield* step("assign", layout);
     yield* step("enroll", layout);
+    // POS8. The copy was ahead of its source, and a watch may have followed it.
+    if (isLaunched) yield* raisePositions(layout.replicas, layout);
     throw error;
   }
 }
@@ -184,7 +186,6 @@ function* whileStopped(node: NodeId, keeper: Keeper, work: () => Procedure): Pro
  * before that storage is gone, so no crash can come in between. A new copy is ahead of its source, so an addition counts too.
  */
 function* raisePositions(replicas: readonly NodeId[], members: Members): Procedure {
-  // The floor travels with the members that the nodes know, because a participant of 0.5.0 fails on any other order.
   const order = { ...orderOf(members), floor: (yield* step("highestPosition", replicas)) + RAISE };
   yield* step("saveFloor", order);
   const raised = yield* step("raise", replicas, order);

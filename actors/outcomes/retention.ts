@@ -28,12 +28,10 @@ export const BACKLOG = 20_000;
 
 export class Retention {
   readonly #ledgers: Readonly<Record<RoleName, Outcomes>>;
-  readonly #forgetsAlone: boolean;
   #asked: RetentionSnapshot = {};
 
-  constructor(ledgers: Readonly<Record<RoleName, Outcomes>>, forgetsAlone: boolean) {
+  constructor(ledgers: Readonly<Record<RoleName, Outcomes>>) {
     this.#ledgers = ledgers;
-    this.#forgetsAlone = forgetsAlone;
   }
 
   /** FORGET3. Whether new two-phase commits must be refused, because their aborts could not be forgotten. */
@@ -50,7 +48,7 @@ export class Retention {
     for (const role of ROLES) if (this.#asked[role] && !roles.includes(role)) delete this.#asked[role];
     if (roles.length === 0) return SILENCE;
     const hasData = env.isUpSet === true || env.replicas.includes(env.self);
-    const alone = roles.filter((role) => this.#forgetsAlone || (hasData && role === "participant"));
+    const alone = roles.filter((role) => hasData && role === "participant");
     const records = alone.map((role) => {
       const ledger = this.#ledgers[role];
       const txns = ledger.due(retainedOutcomes, env.lean);

@@ -19,7 +19,7 @@ export const COPIED: Position = Number.MAX_SAFE_INTEGER;
 /** POS8. More than a member can be ahead of the others. Numbers suffice for a million of these. */
 const LEAP = 2 ** 33;
 
-/** POS8. A copy and a removal together put a replica ahead by three eighths of this. Positions suffice for 250,000 changes. */
+/** POS8. A copy puts a replica ahead by an eighth of this. Positions suffice for 250,000 changes. */
 export const RAISE: Position = 2 ** 35;
 
 /**

@@ -19,7 +19,6 @@ export type NodeSpec = {
   replicas: NodeId[];
   /** See `NodeOptions`. */
   founders?: NodeId[] | undefined;
-  forgetsAlone?: boolean | undefined;
   /** See `Env`. */
   wasAlone?: boolean | undefined;
   floor?: number | undefined;

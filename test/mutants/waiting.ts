@@ -43,8 +43,8 @@ function processEnds(duty: string, outcome: "committed" | "aborted"): Patch[] {
 export const WAITING_MUTANTS: readonly Mutant[] = [
   impatient("FORGET2, a coordinator that wants to forget", "forget-a-coordinator-waits-for-a-replica", {
     file: "actors/outcomes/retention.js",
-    find: "this.#forgetsAlone ||",
-    put: `${IS_LATE} ||`,
+    find: 'hasData && role === "participant"',
+    put: `${IS_LATE} || (hasData && role === "participant")`,
   }),
   impatient(
     "CT4, a prepared participant",

@@ -75,7 +75,6 @@ export type Play = {
   decides?: boolean | undefined;
   /** Whether the failure detector is exact, as three-phase commit needs it. */
   exact?: boolean;
-  forgetsAlone?: boolean | undefined;
   /** Whether states differ by positions and reasons. See `canonicalText`. */
   isPrecise?: boolean;
 };
@@ -207,9 +206,9 @@ function quiet(actor: Actor): Turn {
 }
 
 function newNode(self: NodeId, { epoch }: Disk, play: Play, settings = SETTINGS): Node {
-  const { nodes, replicas, roles, register, decides, forgetsAlone } = play;
+  const { nodes, replicas, roles, register, decides } = play;
   const keeper = decides ? { judge: register } : { register };
-  return new Node({ self, nodes, replicas, epoch, ...keeper, settings, forgetsAlone, ...(roles && { roles }) });
+  return new Node({ self, nodes, replicas, epoch, ...keeper, settings, ...(roles && { roles }) });
 }
 
 function eventsOf(happening: Exclude<Happening, { kind: "flush" | "forget" }>, isDue: boolean): Event[] {

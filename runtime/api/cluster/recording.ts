@@ -48,7 +48,6 @@ export type Standpoint = {
     replicas: readonly NodeId[];
     wasAlone?: boolean | undefined;
     floor?: number | undefined;
-    forgetsAlone?: boolean | undefined;
     backsOff?: boolean | undefined;
   };
   /** The state of its core that its log does not have; only when it was running already. */

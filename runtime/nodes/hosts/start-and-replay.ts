@@ -24,8 +24,8 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
     const { epoch, reach } = storage;
     const register = spec.register && REGISTER;
     const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
-    const { wasAlone, floor, forgetsAlone } = spec;
-    const core = new TimedNode({ ...options, wasAlone, floor, forgetsAlone, backsOff: true }, meter.phases);
+    const { wasAlone, floor } = spec;
+    const core = new TimedNode({ ...options, wasAlone, floor, backsOff: true }, meter.phases);
     const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
     const logTail = new LogTail();
     let records = 0;

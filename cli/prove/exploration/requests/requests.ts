@@ -23,8 +23,6 @@ export type RequestsOptions = ClientOptions & {
   crashes: number;
   /** How many nodes may forget (default 0). Each of them may do so at any time, and again later. */
   forget?: number;
-  /** FORGET2. Whether the coordinator forgets without asking, as on several machines (default false). */
-  forgetsAlone?: boolean;
   /** Other rules than the shipped ones. */
   roles?: Partial<Roles>;
 };
@@ -59,13 +57,13 @@ export class Requests implements TransitionSystem<RequestsState, Step[]> {
   readonly #reactions = new Map<string, Extract<Step, { does: "client" }>[]>();
 
   constructor(options: RequestsOptions, invariants: (system: Requests) => readonly Invariant<RequestsState>[]) {
-    const { participants, first, bothProtocols = false, roles, forgetsAlone } = options;
+    const { participants, first, bothProtocols = false, roles } = options;
     const replicas = Array.from({ length: participants }, (_, index) => `n${index + 1}`);
     const exact = first === "3pc" || bothProtocols;
     this.options = options;
     this.nodes = [COORDINATOR, ...replicas];
     this.txns = txnsOf(options);
-    const play = { nodes: this.nodes, replicas, roles, exact, forgetsAlone, isPrecise: true };
+    const play = { nodes: this.nodes, replicas, roles, exact, isPrecise: true };
     this.cast = new Cast(play, this.txns, (actor) => essence(actor, play));
     this.#client = new Client(this.cast, options);
     // Three-phase commit elects the lowest id, so its replicas are not alike.

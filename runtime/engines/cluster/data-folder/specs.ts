@@ -39,7 +39,6 @@ export function specsOf(parts: SpecParts): NodeSpec[] {
     replicas,
     founders: membership === "up-set" ? replicas : undefined,
     ...(wasAlone(shape) && { wasAlone: true }),
-    ...(shape.machines && { forgetsAlone: true }),
     folder: join(folder, "nodes", self),
     create: !complete,
     sinceEpoch: epochs[self] ?? 0,

@@ -44,8 +44,7 @@ export class RecordedLife {
     this.#storage.commit({ records, writes, reach });
     const { members = { nodes: [...new Set([...coordinators, ...replicas])], replicas } } = begun;
     const founders = membership === "up-set" ? members.replicas : undefined;
-    // Recordings up to 0.9.0 lack `forgetsAlone`, and their coordinators have asked no replica.
-    const options = { self: node, forgetsAlone: true, ...members, epoch, reach, settings, validator };
+    const options = { self: node, ...members, epoch, reach, settings, validator };
     this.core = new Node({ ...options, founders, judge: ROUTER });
     if (begun.core) this.core.restore(begun.core);
     else for (const record of records) this.core.replay(record);
