@@ -338,7 +338,7 @@ export type Join = {
   up: NodeId[];
   inDoubt?: true;
   /** The position up to which it knows all changes. */
-  since?: Position;
+  since: Position;
 };
 
 /**

@@ -34,7 +34,7 @@ import type { Settings } from "./waits/timeouts.js";
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &
   Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">> & {
-    /** BACK1 to BACK3. It is off for the model checker, where no time passes, and in recordings up to 0.10.0. */
+    /** BACK1 to BACK3. It is off for the model checker, where no time passes. */
     backsOff?: boolean | undefined;
   };
 

@@ -28,11 +28,8 @@ import type {
 } from "../transaction.js";
 import { VIEW_KEY } from "./view.js";
 
-/**
- * A replica that asks to be made a member. `since`: the position up to which it knows all changes; nodes of earlier
- * versions do not say.
- */
-export type Applicant = { node: NodeId; since: Position | undefined };
+/** A replica that asks to be made a member. `since`: the position up to which it knows all changes. */
+export type Applicant = { node: NodeId; since: Position };
 
 /** The transactions of the same node, for membership. */
 export type LocalTransactions = {
@@ -76,7 +73,7 @@ export class Sponsor {
   #written = new Set<Key>();
   /** The attempts whose end the newcomer knows. */
   readonly #ended = new Map<TxnId, number>();
-  #told: Position | undefined;
+  #told: Position;
   #last: Message | undefined;
   /** How many keys the request had that the last rows answered. */
   #wantedKeys = 0;
@@ -107,8 +104,8 @@ export class Sponsor {
     return this.#step;
   }
 
-  /** The position up to which the newcomer knows all changes, if it takes any. */
-  get told(): Position | undefined {
+  /** The position up to which the newcomer knows all changes. */
+  get told(): Position {
     return this.#told;
   }
 
@@ -179,7 +176,7 @@ export class Sponsor {
     // Sends changes that are on disk, and only then how their transactions ended.
     const goal = moment.env.frontier;
     for (let past = this.#past(goal, moment.env); past; past = this.#past(goal, moment.env)) moment = yield past;
-    const isTold = ({ position = 0 }: Concluded) => position <= (this.#told ?? position);
+    const isTold = ({ position = 0 }: Concluded) => position <= this.#told;
     const records = [...new Set([...early, ...this.#untold(moment.local)])].filter(isTold);
     const horizon = moment.local.horizon();
     const hasForgotten = horizon.other || horizon.ordered !== "" || horizon.ahead !== undefined;
@@ -199,7 +196,7 @@ export class Sponsor {
   /** The next changes up to a position. If some have left the store, the newcomer has a gap. */
   #past(upTo: Position, env: Env): Past | undefined {
     const since = this.#told;
-    if (since === undefined || since >= upTo) return undefined;
+    if (since >= upTo) return undefined;
     const found = env.changes({ since, upTo, limit: CHANGES, bytes: BYTES });
     if ("begin" in found) {
       this.#told = found.begin;
@@ -226,8 +223,8 @@ export class Sponsor {
 }
 
 /** Whether the changes since this position need more than one message. */
-function exceedsPage(since: Position | undefined, env: Env): boolean {
-  if (since === undefined || since >= env.frontier) return false;
+function exceedsPage(since: Position, env: Env): boolean {
+  if (since >= env.frontier) return false;
   const found = env.changes({ since, upTo: env.frontier, limit: CHANGES, bytes: BYTES });
   return "begin" in found ? exceedsPage(found.begin, env) : found.upTo < env.frontier;
 }

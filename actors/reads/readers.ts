@@ -20,8 +20,7 @@ export type Waiting = {
   client: Address;
   read: Read;
   until: Millis;
-  /** Absent in the recordings of 0.3.0 and earlier. */
-  wait?: Wait;
+  wait: Wait;
   /** The read was overtaken, and holds later writes until then. */
   holdsUntil?: Millis;
   /** Deleted keys have let a page reach another lock. That could go on, so the read now holds its whole ranges. */
@@ -52,7 +51,7 @@ export class Readers {
     return [];
   }
 
-  #answer({ client, read, until }: Waiting, seen: Seen, waited: boolean, env: Env): Outgoing[] {
+  #answer({ client, read, until }: Omit<Waiting, "wait">, seen: Seen, waited: boolean, env: Env): Outgoing[] {
     return this.#counts.answerOrStart(client, read, answer(read, seen, waited, env), until, env);
   }
 
@@ -64,7 +63,7 @@ export class Readers {
     for (const waiting of this.#waiting) {
       const { read, until, wait } = waiting;
       // READ2.
-      const seen = wait && isLocked(wait.blocked, locks) ? wait : look(read, wait?.covered ?? [], locks, env);
+      const seen = isLocked(wait.blocked, locks) ? wait : look(read, wait.covered, locks, env);
       if (!("covered" in seen)) answers.push(...this.#answer(waiting, seen, true, env));
       else if (env.now >= until) answers.push(...this.#answer(waiting, { blocked: seen.blocked }, true, env));
       else left.push(seen === wait ? waiting : overtaken(waiting, seen, env));
@@ -114,7 +113,7 @@ export class Readers {
   /** READ2. After a turn, no read waits for a lock that has been released. */
   assertInvariants(locks: LockTable): void {
     for (const { wait } of this.#waiting)
-      assert(wait !== undefined && isLocked(wait.blocked, locks), "a read waits for a lock that nobody holds");
+      assert(isLocked(wait.blocked, locks), "a read waits for a lock that nobody holds");
   }
 
   snapshot(): Waiting[] {
@@ -134,7 +133,7 @@ function isLocked({ key, txn }: Blocked, locks: LockTable): boolean {
 }
 
 function overtaken(waiting: Waiting, wait: Wait, env: Env): Waiting {
-  const hasGrown = waiting.hasGrown || wait.covered !== waiting.wait?.covered;
+  const hasGrown = waiting.hasGrown || wait.covered !== waiting.wait.covered;
   return { ...waiting, wait, hasGrown, holdsUntil: holdOf(waiting, env) };
 }
 
@@ -152,7 +151,7 @@ function needsAny(
   { read: { keys, ranges: asked = [], held = [] }, wait, hasGrown }: Waiting,
   written: ReadonlySet<Key>,
 ): boolean {
-  const ranges = hasGrown ? asked : (wait?.covered ?? []).map((range) => ({ range }));
+  const ranges = hasGrown ? asked : wait.covered.map((range) => ({ range }));
   const isWritten = (part: { key: Key } | { range: KeyRange }): boolean =>
     "key" in part ? written.has(part.key) : [...written].some((key) => isWithin(key, part.range));
   return keys.some((key) => written.has(key)) || ranges.some(isWritten) || held.some(isWritten);

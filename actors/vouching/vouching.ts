@@ -22,7 +22,7 @@ import {
   testifyOfThreePhase,
 } from "./testimony.js";
 
-/** `remote`: a connection between machines. A report about a node of 0.5.0 or earlier has no link, because that node cannot vouch. */
+/** `remote`: a connection between machines. */
 export type Link = "local" | "remote";
 
 export type VouchingOptions = { self: NodeId; epoch: number; coordinators: readonly NodeId[]; settings: Settings };

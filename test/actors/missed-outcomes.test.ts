@@ -9,7 +9,6 @@ import { Positions } from "../../actors/reads/positions.js";
 import { answerAsBystander } from "../../actors/three-phase/conclusion.js";
 import { member } from "../../actors/three-phase/member.js";
 import { participant } from "../../actors/two-phase/variants/ways.js";
-import { comparableText } from "../../runtime/engines/cluster/history/comparison.js";
 import { t } from "../tap.js";
 
 t.test("the history begins after a later commit that the replica had applied before its crash", async (t) => {
@@ -44,13 +43,11 @@ t.test("an outcome that the sponsor forgets during its last round still reaches 
   const ledger = new Ledger("participant", new Participation({ "2pc": participant, "3pc": member }));
   ledger.replay({ kind: "concluded", txn: "order-1", attempt: 1, outcome: "committed", position: 1 });
   const local = { isQuiet: () => true, ends: () => ledger.ends(), horizon: () => ledger.horizon } as LocalTransactions;
-  const env = { scan: () => [] } as unknown as Env;
-  const sponsor = new Sponsor({ node: "n2", since: undefined }, 0);
+  const env = { scan: () => [], frontier: 1 } as unknown as Env;
+  const sponsor = new Sponsor({ node: "n2", since: 1 }, 0);
   sponsor.begin(local, env);
   t.match(sponsor.goOn(local, env), [{ body: { kind: "offer", exact: true } }]);
   ledger.forgetNow(["order-1"], 0);
   const [{ body = {} } = {}] = sponsor.goOn(local, env);
   t.match(body, { kind: "ends", records: [{ txn: "order-1" }], horizon: { other: true } });
-  const { horizon: _horizon, ...recorded } = Object(body);
-  t.equal(comparableText(body), comparableText(recorded), "a recording of 0.5.0 has no horizon, and still replays");
 });

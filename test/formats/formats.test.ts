@@ -69,19 +69,17 @@ for (const version of versions) {
   if (existsSync(requests))
     t.test(`the requests that ayes ${version} has committed`, (t) => expectRequests(t, requests, version));
 
-  t.test(`the recordings of ayes ${version} replay`, async (t) => {
-    const names = readdirSync(join(FORMATS, version)).filter((name) => name.startsWith("recording"));
-    t.ok(names.length > 0, "there is a recording");
-    for (const name of names) {
-      const lines = gunzipSync(readFileSync(join(FORMATS, version, name)))
-        .toString()
-        .trimEnd()
-        .split("\n");
-      t.match(rerun(lines), Array(4).fill({ unheard: 0 }), name);
+  // Recordings replay from 0.11.0 on.
+  const recording = join(FORMATS, version, "recording.gz");
+  if (existsSync(recording))
+    t.test(`the recording of ayes ${version} replays`, async (t) => {
+      const lines = gunzipSync(readFileSync(recording)).toString().trimEnd().split("\n");
+      t.match(rerun(lines), Array(4).fill({ unheard: 0 }));
       const altered = lines.map((line) => line.replaceAll('"not-a-number"', '"conflict"'));
       t.match(rerun(altered), { what: /"conflict".* in the recording/ }, "another error code is still a difference");
-    }
-  });
+      const older = lines.map((line) => line.replace(',"backsOff":true', ""));
+      t.throws(() => rerun(older), { code: "invalid", message: /from Ayes 0\.10\.0 or earlier/ });
+    });
 }
 
 t.test("the transaction that ayes 0.9.0 has left stuck ends, and its acknowledged write is present", async (t) => {

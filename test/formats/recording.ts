@@ -1,4 +1,4 @@
-/** Records commits, aborts and a restart. It uses only calls of the first release, so that every release can make its own recording. */
+/** Records commits, aborts and a restart. */
 
 import { equal } from "node:assert/strict";
 import { writeFileSync } from "node:fs";

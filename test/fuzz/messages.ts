@@ -50,7 +50,7 @@ export const MESSAGES: OneOfEach = {
   "state-report": { kind: "state-report", ...of, round: 1, group: ["n1"], precommitted: true, position: 1 },
   consult: { kind: "consult", ...of, round: 1, recovering: true },
   recovering: { kind: "recovering", ...of, group: ["n1"], round: 1 },
-  join: { kind: "join", number: 1, up: ["n1"] },
+  join: { kind: "join", since: 0, number: 1, up: ["n1"] },
   offer: {
     kind: "offer",
     step: 1,

@@ -77,7 +77,7 @@ export const READS: readonly Mutant[] = [
     patches: [
       {
         file: READERS,
-        find: "look(read, wait?.covered ?? [], locks, env)",
+        find: "look(read, wait.covered, locks, env)",
         put: 'look({ ...read, consistency: "committed" }, [], locks, env)',
       },
     ],
@@ -90,7 +90,7 @@ export const READS: readonly Mutant[] = [
   {
     name: "a read is woken while its lock is held",
     test: GOLDEN,
-    patches: [{ file: READERS, find: "wait && isLocked(wait.blocked, locks) ?", put: "false ?" }],
+    patches: [{ file: READERS, find: "isLocked(wait.blocked, locks) ?", put: "false ?" }],
   },
   {
     name: "an overtaken read holds no writes",

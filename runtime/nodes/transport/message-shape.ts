@@ -231,7 +231,7 @@ const KINDS: Kinds = {
   "state-report": { ...attempt, round: isCount, group: texts, precommitted: isFlag, position: isPosition },
   consult: { ...attempt, round: isCount, recovering: isFlag, bystander: isMark, bound: isMark },
   recovering: { ...attempt, group: texts, round: isCount, bound: isMark },
-  join: { number: isCount, up: texts, inDoubt: isMark, since: isPosition },
+  join: { number: isCount, up: texts, inDoubt: isMark, since: isCount },
   offer: { step: isCount, versions: listOf(isOffered), exact: isFlag, start: optional(isText), end: optional(isText) },
   want: { step: isCount, keys: texts },
   rows: { step: isCount, entries: listOf(record({ key: isText, stored: optional(isStored) })) },

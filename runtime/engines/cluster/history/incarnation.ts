@@ -7,13 +7,14 @@ import { MemoryStorage } from "../../../../storage/memory.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
 import { type Heading, type Standpoint, type StoredRow, storedRowOf } from "../../../api/cluster/recording.js";
+import { AyesError } from "../../../api/errors.js";
 import { released } from "../../../nodes/instrumentation/journal.js";
 import { replayAnswers } from "../../../nodes/instrumentation/recorded-world.js";
 import { ROUTER } from "../../../nodes/node-spec.js";
 import { worldOf } from "../../../nodes/state/world.js";
 import { compact } from "../../../support/defined-properties.js";
 import { textOf } from "../tracing/recording-format.js";
-import { comparableText, upgraded } from "./comparison.js";
+import { comparableText } from "./comparison.js";
 
 /** A standpoint with all its rows. */
 export type Begun = Standpoint & { rows: StoredRow[] };
@@ -35,14 +36,22 @@ export class RecordedLife {
   #lazy: LogRecord[];
   #turn: number;
 
-  constructor({ coordinators, replicas, membership, settings }: Heading, begun: Begun) {
-    const { node, epoch, turn, reach, records, lazy, rows, validator } = begun;
+  constructor({ membership, settings }: Heading, begun: Begun) {
+    const { node, epoch, turn, reach, records, lazy, rows, validator, members } = begun;
+    // The header names no release, but only these stored recordings lack `backsOff`.
+    if (!members?.backsOff)
+      throw new AyesError(
+        "invalid",
+        "the recording is from Ayes 0.10.0 or earlier, and this version cannot replay it",
+        {
+          next: "replay it with the version that has made it",
+        },
+      );
     this.epoch = epoch;
     this.#turn = turn;
     this.#lazy = [...lazy];
     const writes = rows.map(([key, value, version, expiresAt]) => ({ key, value, version, ...compact({ expiresAt }) }));
     this.#storage.commit({ records, writes, reach });
-    const { members = { nodes: [...new Set([...coordinators, ...replicas])], replicas } } = begun;
     const founders = membership === "up-set" ? members.replicas : undefined;
     const options = { self: node, ...members, epoch, reach, settings, validator };
     this.core = new Node({ ...options, founders, judge: ROUTER });
@@ -57,10 +66,7 @@ export class RecordedLife {
     this.#turn += 1;
     if (line.turn !== this.#turn) return { what: `turn ${this.#turn} is not in the recording`, cutShort: false };
     this.core.validate(validator);
-    const inputs = line.inputs.map((input) =>
-      input.kind === "message" ? { ...input, body: upgraded(input.body) } : input,
-    );
-    const output = this.core.turn(inputs, {
+    const output = this.core.turn(line.inputs, {
       ...worldOf(line.at, this.#storage, undefined),
       ...replayAnswers(found),
     });
