@@ -89,7 +89,7 @@ export class Node {
     turn.send(this.#readers.wake(this.#transactions.locks, turn));
     turn.send(this.#counts.advance(turn));
     turn.send(this.#followers.wake(turn));
-    this.#take(this.#transactions.forget(turn), turn);
+    if (!world.isHeld) this.#take(this.#transactions.forget(turn), turn);
     if (this.#expiries.endTurn(turn)) turn.output.isForced = true;
     return turn.output;
   }

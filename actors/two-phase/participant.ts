@@ -13,7 +13,7 @@
  */
 
 import type { Decide, Inquire, Message, Prepare } from "../message.js";
-import { assert, cannotRecall, type Env, type Event, type Outgoing, still, undecided } from "../protocol.js";
+import { assert, Broken, cannotRecall, type Env, type Event, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId } from "../transaction.js";
 import { type Ballot, castBallot } from "../vote.js";
 import * as say from "./participant-state.js";
@@ -93,6 +93,9 @@ export class Participant {
     const { txn, phase, memory } = state;
     const hasEnded = phase === "committed" || (phase === "working" && memory !== "unseen");
     if (hasEnded) return still(state, say.ack(source, txn));
+    // VOUCH2. No transaction commits without the vote of this node.
+    if (phase === "working")
+      throw new Broken("stale-store", `the storage of ${env.self} has gone back in time: it lacks its vote on ${txn}`);
     assert(phase === "prepared", `${txn} is told to commit but is ${phase} here`);
     assert(decide.attempt === state.attempt, `${txn} is told to commit another attempt`);
     assert(decide.position !== undefined, `${txn} is told to commit, but not where`);
