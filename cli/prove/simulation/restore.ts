@@ -153,13 +153,19 @@ export class Restore {
       if ("txn" in subject && subject.txn !== undefined) this.#touched.add(subject.txn);
   }
 
-  /** VOUCH3. A coordinator or an in-sync replica can miss a three-phase commit, so only the outcome's record shows that it took part. */
+  /**
+   * VOUCH3. Only the outcome's record shows that a coordinator has led a commit. An in-sync replica can miss a three-phase commit,
+   * so the same holds for its part in one.
+   */
   #cannotName(witness: NodeId, txn: TxnId): boolean {
     const { core } = this.#cluster.actor(witness);
-    const mayMiss = core?.membership() !== undefined || !this.#cluster.replicas.includes(this.#node ?? "");
+    const isCoordinator = !this.#cluster.replicas.includes(this.#node ?? "");
     const isThreePhase = this.#lost.some((record) => "membership" in record && record.txn === txn);
     if (!this.#cluster.replicas.includes(witness)) return this.#released.has(txn);
-    return mayMiss && isThreePhase && core?.evidenceOf(txn).says === "forgotten";
+    return (
+      (isCoordinator || (core?.membership() !== undefined && isThreePhase)) &&
+      core?.evidenceOf(txn).says === "forgotten"
+    );
   }
 
   get #lostVotes(): TxnId[] {

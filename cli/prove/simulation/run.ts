@@ -187,6 +187,7 @@ class Simulation {
       agenda.add(lookAt, () => undefined);
       while (this.#broken.length === 0 && agenda.now < lookAt) agenda.step(lookAt);
       if (this.#broken.length > 0) return;
+      this.#operator.resolveStranded();
       const busy = this.#clients.some((client) => !client.isDone) ? "a client was not answered" : undefined;
       const unsettled = this.#cluster.unsettled() ?? busy;
       if (unsettled === undefined) return;

@@ -62,6 +62,8 @@ export class Evidence {
   readonly #asked = new Map<Attempt, Footprint>();
   /** What an attempt was first prepared to write. The storage that has prepared it may have left. */
   readonly #writes = new Map<Attempt, readonly Write[]>();
+  /** The attempts that were prepared before a replica's storage left. */
+  readonly #outlived = new Set<Attempt>();
   /** Every key that was ever written. */
   readonly #keys = new Set<Key>();
   /** Last writers at a replica after the turn in which it answered, and before it; by the very object of the answer. */
@@ -116,8 +118,16 @@ export class Evidence {
 
   /** MEM1. A missing vote counts as yes, so an abort that only this storage has logged no longer binds. What clients were told does. */
   storageLeaves(node: NodeId): void {
+    const batches = [...this.#replicas.values()].flatMap(({ joint }) => [...joint.keys()]);
+    for (const name of [...this.#writes.keys(), ...batches.map((txn) => nameOf(txn, COUNTED))])
+      this.#outlived.add(name);
     for (const [name, nodes] of this.#vetoes)
       if (nodes.delete(node) && nodes.size === 0) this.#outcomes.get(name)?.delete("aborted");
+  }
+
+  /** FORGET1. Whether a replica whose data could show the outcome of this client-counted transaction has left. */
+  hasOutlivedStorage(txn: TxnId): boolean {
+    return this.#outlived.has(nameOf(txn, COUNTED));
   }
 
   /** MEM9. No replica logs a transaction that only reads (PA7), so its id can run again. It must still write nothing then. */

@@ -6,6 +6,7 @@ import { rebuildLog } from "../../../../actors/changes/rebuilt-log.js";
 import { type Layout, type Procedure, Refusal, type Step } from "../../../../actors/changes/steps.js";
 import { obstacleTo, type Work } from "../../../../actors/changes/work.js";
 import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import { COUNTED } from "../../../../actors/two-phase/variants/vote-count.js";
 import type { SimulatedCluster } from "../cluster.js";
 import type { Plan } from "../plan.js";
 import type { Command, Errand } from "./errands.js";
@@ -53,6 +54,32 @@ export class Operator {
     this.#isHealed = true;
     this.#waiting.length = 0;
     if (this.isIdle) this.#end();
+  }
+
+  /**
+   * HEU5. Decides each transaction whose coordinator has forgotten the outcome, after a replica has lost its storage. The operator
+   * has checked the application's records, and so knows the real outcome.
+   */
+  resolveStranded(): void {
+    const { evidence, history } = this.#around;
+    for (const node of this.#cluster.coordinators) {
+      const actor = this.#cluster.actor(node);
+      for (const { txn, phase, waitingFor } of actor.core?.inDoubt() ?? []) {
+        if (phase !== "gathering" || waitingFor.length > 0 || !evidence.hasOutlivedStorage(txn)) continue;
+        const isCommitted = evidence.committed(txn) || history.transactions.get(txn)?.told === "committed";
+        const outcome = isCommitted ? "committed" : "aborted";
+        this.#cluster.note(`the operator decides that ${txn} has ${outcome}`);
+        actor.obey({
+          kind: "force",
+          txn,
+          attempt: COUNTED,
+          outcome,
+          position: 0,
+          reason: "a lost disk",
+          by: "operator",
+        });
+      }
+    }
   }
 
   #take(errand: Errand): void {
@@ -134,7 +161,7 @@ export class Operator {
     let changes = 0;
     for (let next = procedure.next(); !next.done; ) {
       const { name, args } = next.value;
-      if (name === "force") throw new Error("the simulated operator makes no heuristic decision");
+      if (name === "force") throw new Error("the simulated operator forces no repair");
       if (CHANGING.has(name)) this.#cluster.note(`step ${name} ${JSON.stringify(args[0]) ?? ""}`.slice(0, 100));
       const result = yield* resultOf(() => Reflect.apply(steps[name], undefined, args));
       if (CHANGING.has(name) && ++changes === mishap?.afterSteps && !this.#isHealed) yield* this.#strike(mishap);

@@ -73,6 +73,21 @@ t.test("VOUCH3: a coordinator that has lost only forgotten commits breaks no gua
   t.match(simulate(planOf(41, "2pc", { restore: true })), { restore: "harmless", violations: [] });
 });
 
+t.test("VOUCH1: a coordinator forgets nothing while it waits for its witnesses", async (t) => {
+  t.match(simulate(planOf(2701620, "2pc", { restore: true })), { restore: "refused", violations: [] });
+});
+
+t.test("VOUCH3: no replica can name a lost commit whose outcome it has forgotten", async (t) => {
+  t.match(simulate(planOf(2701655, "2pc", { restore: true })), { restore: "beyond a limit", violations: [] });
+});
+
+t.test("HEU5: an operator decides a transaction whose outcome only a lost disk could show", async (t) => {
+  const lines: string[] = [];
+  const { violations } = simulate(planOf(2700538, "2pc", { operator: true }), (line) => lines.push(line));
+  t.match(lines.join("\n"), /the operator decides/, "this seed still has such a transaction");
+  t.same(violations, []);
+});
+
 t.test("VOUCH5: an in-sync replica may be refused as late as when it would serve", async (t) => {
   const plan = planOf(1442, "3pc", { membership: "up-set", restore: true });
   t.match(simulate(plan), { restore: "beyond a limit", violations: [] });
