@@ -373,7 +373,10 @@ export class Node {
       horizon: () => transactions.horizon,
       mayRepeat: (node) => transactions.backoff?.mayRepeat(node, turn) ?? true,
       adopt: (ends) => transactions.adopt(ends, turn),
-      begin: (begin) => transactions.onMessage(this.#options.self, begin, turn),
+      begin: (begin) => {
+        const output = transactions.onMessage(this.#options.self, begin, turn);
+        return transactions.backoff?.limit(output, turn) ?? output;
+      },
     };
   }
 

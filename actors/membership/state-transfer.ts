@@ -43,7 +43,7 @@ export type LocalTransactions = {
   adopt(ends: Ends): Output;
   /** BACK3. Counts a repeated message. Returns false if that node has answered none of the last ones. */
   mayRepeat(node: NodeId): boolean;
-  /** Begins a transaction as if a client had asked. */
+  /** Begins a transaction as if a client had asked. BACK1 limits the repetitions of UP9. */
   begin(begin: Begin): Output;
 };
 

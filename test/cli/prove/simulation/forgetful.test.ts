@@ -6,7 +6,7 @@ import { t } from "../../../tap.js";
 
 const SEEDS = {
   "UP2: an id that was forgotten while a replica was down does not run again": 100,
-  "UP6: a replica that has discarded a change of the view is not accused": 122,
+  "UP6: a replica that has discarded a change of the view is not accused": 141,
 };
 
 for (const [name, seed] of Object.entries(SEEDS)) {
