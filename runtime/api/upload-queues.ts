@@ -1,6 +1,6 @@
 /** The rules for the queues of `app.uploads()`, which the server and the dashboard share. */
 
-/** How these queues begin. Their names are valid in earlier releases, which can therefore show and export the jobs. */
+/** How these queues begin. */
 export const UPLOAD_QUEUES = "ayes-uploads.";
 
 export function isUploadQueue(queue: string): boolean {

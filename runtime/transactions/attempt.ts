@@ -280,7 +280,7 @@ export class Attempt implements Transaction {
   /** Is called when the function has returned. Waits for what it has not awaited, or throws. */
   settle(writesJobs = !this.jobDraft.isEmpty): Promise<void> | undefined {
     this.jobDraft.requireChecked();
-    // Released programs rely on the time that jobs take to be written, so these calls have until then to finish.
+    // Writing jobs takes time, and these calls have until then to finish.
     if (!writesJobs) {
       this.#calls.requireWritten();
       this.#enlisted.branches?.requireBegun();

@@ -47,7 +47,7 @@ const DETECTORS = [
 ];
 const FEWEST_NODES = 3;
 const MOST_NODES = 5;
-/** Programs of earlier versions have all their transactions led. */
+/** One in so many transactions of a client is led by a coordinator. */
 const LED_EVERY = [1, 4];
 /** The same for those that commit with others. Without any, ids may have another form. */
 const JOINS_EVERY = [Number.POSITIVE_INFINITY, 2, 5];

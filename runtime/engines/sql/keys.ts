@@ -85,7 +85,7 @@ export class SqlKeys {
     const homes = this.#homes;
     if (branches?.isOpen && !homes.found)
       await this.#firstUse.keys.beforeRead(branches, !homes.expected.tables.isSingle);
-    // A pending join may take the pool's last connection. Keys do not wait for it, because released programs send the first statement.
+    // A pending join may take the pool's last connection. Keys do not wait for it, because the function may have to send the first statement.
     if (branches?.isOpen && readsFiles(question)) await branches.afterJoin(homes.expected.member.name);
     const branch = branches?.isOpen ? branches.keyBranchIn(homes.expected.member.name) : undefined;
     const read = async ({ reader, member, tables }: Home) => {

@@ -147,7 +147,7 @@ export class Ancestors {
     const [located = {}] = await store.reader.locate(parent.queue, [parent.id]);
     const { sentAt } = head;
     const { newest } = located;
-    // An earlier release cancels a parent without a teardown.
+    // A parent that was cancelled before 0.3.0 has no teardown.
     if (head.state === "ended") return newest?.sentAt === sentAt && newest.state === "cancelled" ? stopped : free;
     if (wasReplaced(located, sentAt)) {
       await teardowns.commit((sagas) => sagas.endReplaced(parent, sentAt));

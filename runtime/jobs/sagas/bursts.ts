@@ -85,7 +85,7 @@ export class Bursts {
     const onChanged = (changed: readonly string[]): void => {
       for (const id of changed) results.set(id, true);
     };
-    for (const jobs of groupBy(plain, ({ state, locator }) => `${state} ${typeof locator}`).values()) {
+    for (const jobs of groupBy(plain, ({ state }) => state).values()) {
       const change = { action: "cancel", queue, jobs, keepMs, isUrgent: true, onChanged } as const;
       await store.writer.changeMany(change).catch((error: unknown) => {
         // Another transaction may hold one of the jobs, which must not fail the calls for the others.

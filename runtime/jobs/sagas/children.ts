@@ -21,7 +21,6 @@ import {
   parentStepOf,
   partKey,
   readHeads,
-  readSteps,
   type StepName,
   type StepRow,
   stepKey,
@@ -127,11 +126,6 @@ export async function locateChildren(
   return children;
 }
 
-/** Whether the compensation of a saga has begun, and no pivot limits it. */
-export async function isUndoneWholly(keys: KeyAccess, { run, state }: Head): Promise<boolean> {
-  return state !== "open" && state !== "ended" && !(await readSteps(keys, run)).some(({ pivot }) => pivot);
-}
-
 /** Returns the row with the outcome of its child. A large result is written to a key of its own. */
 export function withEnd(t: Pick<JobTransaction, "put">, run: string, row: StepRow, end: ChildEnd): StepRow {
   const thrown = "error" in end ? storedError(end.error) : undefined;
@@ -142,7 +136,7 @@ export function withEnd(t: Pick<JobTransaction, "put">, run: string, row: StepRo
   return { ...row, child: row.child && { ...row.child, endedAt, end: how }, value, thrown, error: thrown?.message };
 }
 
-/** Looks children up, because a process of an earlier release ends a child without reporting it. The map has the names of the steps. */
+/** Looks up the children whose rows have no outcome, as after a child's job was deleted by hand. The map has the names of the steps. */
 export async function endedChildren(
   store: JobStore,
   run: string,

@@ -71,13 +71,7 @@ export function hasFailed({ state, thrown, retryAt }: StepRow): boolean {
   return (state === "failed" && retryAt === undefined) || (state === "waiting" && thrown !== undefined);
 }
 
-/** The step that has begun after the failure of this step. For the rows of an earlier release, only the stored times can tell. */
-export function followerOf(row: StepRow, steps: readonly StepRow[], { strict }: Rules): string | undefined {
-  if (!hasFailed(row)) return undefined;
-  return row.followedBy ?? (strict === undefined ? steps.find((other) => isLater(other, row))?.name : undefined);
-}
-
-function isLater({ order, startedAt }: StepRow, failed: StepRow): boolean {
+export function isLater({ order, startedAt }: StepRow, failed: StepRow): boolean {
   return order > failed.order && startedAt >= (failed.finishedAt ?? Number.POSITIVE_INFINITY);
 }
 

@@ -14,7 +14,7 @@ import { headKey, isChild, type JobName } from "./layout.js";
 /** Without `sentAt`, the job does not exist yet. The first job with its id then gets the events. */
 type Recipient = JobName & { readonly sentAt?: number | undefined };
 type Writer = Pick<JobTransaction, "read" | "put" | "del">;
-/** Earlier releases do not store when an event was sent. Only an undelivered event has a `txn`. */
+/** An event that an earlier release has stored can lack `at`. Only an undelivered event has a `txn`. */
 export type Received = { name: string; value: Value; at?: number | undefined; txn?: string | undefined };
 export type ReceivedEvents = Map<string, Received>;
 

@@ -26,7 +26,7 @@ function readOrCreate(keys: KeyAccess): Promise<Installation> {
     const { value } = await t.get<Installation>(KEY);
     if (value) return value;
     const { pages } = await keys.snapshot({ scans: [{ prefix: hiddenKey(["saga"]), limit: 1, values: false }] });
-    // These sagas are from an earlier release, whose workers compute keys without the id. A rolling deploy gets a day to replace them.
+    // A stored job may have made a call under a key without the id. The day allows for the clock of the database.
     const isUpgrade = pages.some(({ entries, next }) => entries.length > 0 || next);
     const created = { id: randomUUID(), since: isUpgrade ? Date.now() + DAY_MS : 0 };
     t.put(KEY, created);

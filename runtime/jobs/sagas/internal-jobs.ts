@@ -7,14 +7,12 @@ import type { Claim, ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import { DEFAULT_POLICY, failureOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import type { Events } from "./events.js";
-import { childId, internalKindOf, type JobEvent } from "./layout.js";
+import { internalKindOf, type JobEvent, type JobName } from "./layout.js";
+import { type Orphans, orphansIn } from "./old-sagas.js";
 import type { Sagas } from "./sagas.js";
 import { type Expiry, expireAll } from "./transitions.js";
 
 const CONCURRENCY = 8;
-
-/** The unfinished children of a saga that an earlier release has ended. */
-type Orphans = { run: string; children: { queue: string; order: number }[] };
 
 type Parts = { keys: KeyAccess; store: JobStore; sagas: Sagas; events: Events; reports: JobReports };
 
@@ -46,19 +44,15 @@ export class InternalJobs {
   }
 
   async #perform({ queue, id, data: encoded = "null", sentAt }: ClaimedJob): Promise<void> {
-    const { keys, events, reports } = this.#parts;
+    const { keys, sagas, events, reports } = this.#parts;
     const [kind, data] = [internalKindOf(id), decodeValue(encoded)];
     if (kind === "expire") return expireAll(keys, data as Expiry);
-    if (kind === "cancel") return this.#cancel(data as Orphans);
+    const cancel = (child: JobName): Promise<unknown> =>
+      sagas.operations.cancel(child.queue, child.id, DEFAULT_POLICY.keepMs);
+    if (kind === "cancel") return eachOf(orphansIn(data as Orphans), CONCURRENCY, cancel);
     const event = data as JobEvent;
     const isDelivered = await events.deliver(queue, event, sentAt);
     if (!isDelivered && !event.parentRun) reports.droppedEvent(queue, event.id, event.name);
-  }
-
-  #cancel({ run, children }: Orphans): Promise<void> {
-    return eachOf(children, CONCURRENCY, ({ queue, order }) =>
-      this.#parts.sagas.operations.cancel(queue, childId({ run, order }), DEFAULT_POLICY.keepMs),
-    );
   }
 
   async #run(job: ClaimedJob): Promise<void> {

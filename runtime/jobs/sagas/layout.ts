@@ -31,7 +31,7 @@ export type Head = {
   lingerMs?: number | undefined;
   /** Is set when the job is dead-lettered or parked. */
   repair?: Repair | undefined;
-  /** The option of the worker that has begun the saga. An earlier release leaves it out, and sets no `followedBy`. */
+  /** The option of the worker that has begun the saga. See `old-sagas.ts` for a head without it. */
   strict?: boolean | undefined;
   /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
   parked?: "cancelled" | "resent" | undefined;
@@ -66,7 +66,7 @@ export type Teardown = JobName & {
 export type ChildState = {
   queue: string;
   parent: JobName;
-  /** The child was sent with a `deduplicateMs` of zero, which earlier releases do not do. */
+  /** The child was sent with a `deduplicateMs` of zero. */
   reusesId?: true | undefined;
   /** When and how the child has last ended. The commit also sets `value` or `thrown`. A teardown cancels a child without them. */
   endedAt?: number | undefined;
@@ -88,7 +88,7 @@ export type UndoState = {
   queue: string;
   data: Part;
   state: "held" | "sent" | "done" | "cancelled" | "dropped";
-  /** Is set when the compensation is sent. Earlier releases pass all of its fields on to the handler, so they get the right key too. */
+  /** Is set when the compensation is sent. */
   saga?: JobName & { key?: string | undefined };
   /** The compensation inherits it from the saga's job. */
   traceparent?: string | undefined;
@@ -111,9 +111,9 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   until?: number | undefined;
   error?: string | undefined;
   value?: Part | undefined;
-  /** The idempotency key, if it differs from the key that earlier releases compute. */
+  /** The idempotency key. A saga from before the id of the installation has none, and derives it from its `run`. */
   key?: string | undefined;
-  /** See `storedForm`. */
+  /** Up to 0.11.0, an unfinished call is stored with the kind `step` and this field. */
   isCall?: true | undefined;
   pivot?: true | undefined;
   /** The number of failed attempts, for a step with the option `retry`. */
@@ -182,11 +182,6 @@ export function runOf({ queue, id, sentAt }: JobName & { sentAt: number }): stri
 
 export function idempotencyKey(run: string, { key, name }: StepRow): string {
   return key ?? digest(run, name);
-}
-
-/** An earlier release would repeat an unfinished call with another key. It refuses to run a call that is stored as a step. */
-export function storedForm(row: StepRow): StepRow {
-  return row.kind === "call" && row.key && row.state !== "done" ? { ...row, kind: "step", isCall: true } : row;
 }
 
 export function digest(...parts: readonly (string | number)[]): string {
@@ -259,8 +254,8 @@ function stepIn(pattern: RegExp, id: string): StepName | undefined {
 }
 
 /**
- * Internal jobs deliver an event, or expire the steps of a long saga. Earlier releases also send one to cancel children. They wait in the
- * saga's queue, unseen by handlers.
+ * Internal jobs deliver an event, or expire the steps of a long saga. They wait in the saga's queue, unseen by handlers. See
+ * `old-sagas.ts` for `cancel`.
  */
 export type InternalKind = "event" | "expire" | "cancel";
 

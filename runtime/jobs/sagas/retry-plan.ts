@@ -5,8 +5,9 @@ import type { FollowedFailure } from "../../api/sagas.js";
 import type { JobStore, KeyAccess } from "../job-store.js";
 import { nameOf } from "../reports.js";
 import { type Child, locateChildren } from "./children.js";
-import { followerOf, hasFailed, repairOf } from "./failures.js";
+import { hasFailed, repairOf } from "./failures.js";
 import { type Head, type JobName, parentStepOf, type Repair, readHeads, readSteps, type StepRow } from "./layout.js";
+import { followerOf } from "./old-sagas.js";
 
 type Source = { keys: KeyAccess; store: JobStore };
 type Saga = JobName & { head: Head | undefined };

@@ -9,7 +9,7 @@ import { groupBy } from "../../participants/database/jobs/sql.js";
 import type { JobStore, KeyAccess } from "../job-store.js";
 import { inBatches, readAll } from "../key-requests.js";
 import { DEFAULT_POLICY } from "../policy.js";
-import { type Child, isUndoneWholly, locateChildren } from "./children.js";
+import { type Child, locateChildren } from "./children.js";
 import { withHandledFailures } from "./failures.js";
 import {
   hasSucceeded,
@@ -21,6 +21,7 @@ import {
   type Teardown,
   teardownKey,
 } from "./layout.js";
+import { isUndoneWithoutNote } from "./old-sagas.js";
 import { nextAction, type SagaFacts } from "./states.js";
 import type { SagaTransitions } from "./transitions.js";
 
@@ -107,7 +108,7 @@ export async function freeGroups(parts: Parts, run: string, rows: readonly StepR
 async function cancel({ keys, store, commit, teardown, version }: Round, children: readonly Child[]): Promise<void> {
   const others = children.filter(({ newest, head, lease }) => !newest || head || lease || newest.state === "running");
   const plain = children.flatMap((child) => (!others.includes(child) && child.newest) || []);
-  const batches = groupBy(plain, ({ queue, state, locator }) => `${queue} ${state} ${typeof locator}`);
+  const batches = groupBy(plain, ({ queue, state }) => `${queue} ${state}`);
   // The bulk change spares a job that has changed. This read shows that the jobs were found while they still had to stop.
   if ((await keys.read([teardownKey(teardown.run)]))[0]?.version !== version) return;
   const change = { action: "cancel", keepMs: DEFAULT_POLICY.keepMs, isUrgent: true } as const;
@@ -178,10 +179,9 @@ function hasNewestStarted({ newest, row }: Pick<Child, "newest" | "row">): boole
   return newest?.startedAt !== undefined && newest.startedAt !== row.child.unstartedAt;
 }
 
-/** A replacement of the child can have had new effects since. An earlier release leaves no note, so the child's head must tell. */
+/** A replacement of the child can have had new effects since. */
 async function isUndoneByItself(keys: KeyAccess, child: Child): Promise<boolean> {
   const { row, head, newest } = child;
-  const isUnnoted = head !== undefined && !row.child.runs?.includes(head.run);
-  const undoneAt = isUnnoted && (await isUndoneWholly(keys, head)) ? head.sentAt : row.child.undoneAt;
+  const undoneAt = (await isUndoneWithoutNote(keys, child)) ? head?.sentAt : row.child.undoneAt;
   return undoneAt !== undefined && (newest?.sentAt === undoneAt || !hasNewestStarted(child));
 }

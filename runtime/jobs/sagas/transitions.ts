@@ -8,7 +8,7 @@ import { withTransaction } from "../commits/origin.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
 import { commit, inBatches, scannerOf } from "../key-requests.js";
 import { noteInParent, openRowOf } from "./children.js";
-import { reopened, repairOf, type SeenFailures } from "./failures.js";
+import { repairOf, type SeenFailures } from "./failures.js";
 import { deleteInbox, earlyKey, Inbox, leavesEarlyEvents } from "./inbox.js";
 import {
   type Head,
@@ -29,7 +29,6 @@ import {
   stepKey,
   stepsBefore,
   stepUndoneBy,
-  storedForm,
   type Teardown,
   teardownKey,
   undoJob,
@@ -87,10 +86,6 @@ export class SagaTransitions {
       await this.#undo(job, { ...head, state: "compensating" }, steps, "active");
       return hasBegunUndo ? this.#noteUndone({ ...job, run: head.run }, steps) : undefined;
     }
-    // Earlier releases know nothing of `repair`, and repeat the step that has ended the handler only if its row is reopened.
-    const key = !strict && blamed && stepKey({ run: head.run, order: blamed.order });
-    const row = key && (blamed.child ? (await this.#t.get<StepRow>(key)).value : blamed);
-    if (row) this.#t.put<StepRow>(key, storedForm(reopened(row)));
     await this.#keepOpen(job, { ...head, repair, strict }, steps);
   }
 
@@ -138,7 +133,7 @@ export class SagaTransitions {
       this.#beginTeardown(job, head, { stops: waitsOnly ? undefined : "active", outcome: "open" });
   }
 
-  /** An earlier release has dead-lettered this job without listing its failures. */
+  /** A saga that was dead-lettered before 0.3.0 has no list of its failures. */
   async listFailures(job: JobName & { sentAt: number }): Promise<void> {
     const head = await this.#readAny(job);
     if (head?.sentAt !== job.sentAt || head.state !== "open" || head.repair) return;

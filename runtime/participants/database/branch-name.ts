@@ -1,7 +1,7 @@
 /**
  * Names of branches in databases: `ayes:SCOPE:OWNER:TXN:STORE`. By them a program finds what another one has promised, and
  * leaves alone all that is not ours. A server that lists the prepared transactions of all its databases together gets
- * `ayes:SCOPE:OWNER:TXN:DATABASE:STORE`. Releases up to 0.7.0 ignore such a name.
+ * `ayes:SCOPE:OWNER:TXN:DATABASE:STORE`.
  */
 
 import { createHash } from "node:crypto";

@@ -44,7 +44,7 @@ export type Reached = { row: StepRow; isNew: boolean; isNested: boolean };
 /** How a step has settled. `row` is missing if nothing was stored, as for an invalid argument. `error` can be a copy of `original`. */
 export type Outcome = { row?: StepRow; original?: unknown } & ({ value: unknown } | { error: unknown });
 
-/** A parent is resumed this often, to find the children that an earlier release has ended. */
+/** A parent is resumed this often, so that it does not wait for ever for a child that has vanished. */
 export const CHILD_CHECK_MS: number = 60 * 60_000;
 
 /** The time for sleeps, timeouts and backoffs. */

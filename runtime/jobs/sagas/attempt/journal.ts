@@ -11,7 +11,7 @@ import { draftOf } from "../../job-draft.js";
 import { commit, inBatches, readEncoded } from "../../key-requests.js";
 import { resultIn } from "../../outcomes.js";
 import { nameOf } from "../../reports.js";
-import { awaitsRepair, followerOf, reopened } from "../failures.js";
+import { awaitsRepair, reopened } from "../failures.js";
 import { installationOf } from "../installation.js";
 import {
   childId,
@@ -25,11 +25,11 @@ import {
   runOf,
   type StepRow,
   stepKey,
-  storedForm,
   teardownKey,
   undoJob,
   writePart,
 } from "../layout.js";
+import { followerOf } from "../old-sagas.js";
 import { restoredError, storedError } from "../stored-errors.js";
 import { ALREADY_ENDED } from "../transitions.js";
 import type { CheckedUndo } from "../validation.js";
@@ -164,7 +164,7 @@ export class Journal {
     this.#nextOrder = (rows.at(-1)?.order ?? 0) + 1;
     this.order.load(rows);
     if (!head || head.strict !== undefined) return;
-    // The saga has begun in an earlier release, which has not marked its failures.
+    // The head gets `strict` with the next commit, so the marks that it lacks must be stored first.
     const followed = rows.flatMap((row) => {
       const followedBy = followerOf(row, rows, head);
       return followedBy === undefined ? [] : { row, followedBy, error: new Error(row.error) };
@@ -278,7 +278,7 @@ export class Journal {
       row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent };
     }
     if (this.repair) row.repair = this.repair.id;
-    t.put<StepRow>(stepKey(name), storedForm(row));
+    t.put<StepRow>(stepKey(name), row);
     this.#rows.set(row.name, row);
     this.writeHead(t);
     return row;

@@ -1,12 +1,14 @@
 /** Lets the children run again that a retry of their parent reopens. The replay does it, because only the handler has their data. */
 
 import type { StoreTransaction } from "../../../api/store.js";
+import { groupBy } from "../../../participants/database/jobs/sql.js";
 import { draftOf } from "../../job-draft.js";
 import type { NewJob } from "../../job-store.js";
 import { inBatches } from "../../key-requests.js";
-import { type Child, type ChildEnd, endedChildren, isUndoneWholly, locateChildren, withEnd } from "../children.js";
+import { type Child, type ChildEnd, endedChildren, locateChildren, withEnd } from "../children.js";
 import { reopened } from "../failures.js";
 import { type Head, hasSucceeded, headKey, type StepRow, stepKey } from "../layout.js";
+import { isUndoneWithoutNote, mayHaveSucceeded } from "../old-sagas.js";
 import { planRetry } from "../retry-plan.js";
 import type { StepHost } from "./host.js";
 import type { Journal } from "./journal.js";
@@ -63,25 +65,21 @@ async function plansFor(host: StepHost, run: string, given: readonly Reopening[]
 }
 
 /** No step may commit twice. So a child is sent again only if it has no steps, can continue after them, or has been undone as a whole. */
-async function actionFor({ keys }: StepHost, { row, newest, head }: Child): Promise<Plan["action"]> {
+async function actionFor({ keys }: StepHost, child: Child): Promise<Plan["action"]> {
+  const { row, newest, head } = child;
   if (hasSucceeded(row) || newest?.state === "waiting" || newest?.state === "running") return "await";
   if (newest?.state === "done") return "keep";
   if (newest?.state === "failed" && (head?.sentAt !== newest.sentAt || head.state === "open")) return "retry";
   if (head?.parked) return "send";
-  if (head && !row.child.runs?.includes(head.run)) return (await isUndoneWholly(keys, head)) ? "send" : "keep";
-  // An earlier release does not report that a dead-lettered child has succeeded after all.
-  const mayHaveSucceeded = !newest && !row.child.end && row.thrown?.why?.code === "job-failed";
-  return (row.child.canRepeat ?? !mayHaveSucceeded) ? "send" : "keep";
+  return ((await isUndoneWithoutNote(keys, child)) ?? row.child.canRepeat ?? !mayHaveSucceeded(child))
+    ? "send"
+    : "keep";
 }
 
 async function retryAll({ sagas }: StepHost, plans: readonly Plan[]): Promise<void> {
   const failed = plans.flatMap(({ action, child }) => (action === "retry" && child.newest) || []);
-  for (const queue of new Set(failed.map((job) => job.queue))) {
-    for (const place of ["number", "string"]) {
-      const jobs = failed.filter((job) => job.queue === queue && typeof job.locator === place);
-      if (jobs.length > 0) await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 });
-    }
-  }
+  for (const [queue, jobs] of groupBy(failed, (job) => job.queue))
+    await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 });
 }
 
 async function carryOut(

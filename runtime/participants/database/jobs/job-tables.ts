@@ -61,7 +61,7 @@ export interface JobTables {
   readonly isLocal?: boolean;
 }
 
-/** Release 0.5.0 knows only `basic`. `exact` tells more copies from maintenance, and `causes` names what still looks like a copy. */
+/** Every engine has `basic`. `exact` tells more copies from maintenance, and `causes` names what still looks like a copy. */
 export type Fingerprint = { basic: string; exact?: string | undefined; causes?: string };
 
 export type ReadAccess = "granted" | "denied" | "missing";

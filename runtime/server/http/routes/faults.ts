@@ -53,7 +53,7 @@ export const faultRoutes: readonly Route[] = [
     method: "post",
     path: "/v1/nodes/{id}/restart",
     call: "restart",
-    // A restart needs no --chaos, but released clients send this word.
+    // A restart needs no --chaos, but the manual lets clients send this word.
     word: "chaos",
     answer: fromBody([], async (_, { cluster }, node) => {
       const epoch = async () => (await cluster.status()).nodes.find(({ id }) => id === node)?.epoch;

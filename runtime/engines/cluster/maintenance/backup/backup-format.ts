@@ -37,7 +37,7 @@ export type Beginning = {
 export type BackupEntry =
   | Beginning
   | { kind: "rows"; rows: RowPage }
-  /** Ends from other logs, which complete the entry `ends` and precede it. Releases up to 0.10.0 skip them. */
+  /** Ends from other logs, which complete the entry `ends` and precede it. */
   | { kind: "further-ends"; ends: EndRecord[] }
   /** Ends of transactions. Up to the horizon the cluster had forgotten them. */
   | { kind: "ends"; ends: (Concluded | Forced)[]; horizon: Horizon | null }
