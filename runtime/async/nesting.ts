@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { AyesError } from "../api/errors.js";
 import { observeDomain, observeRejections } from "./rejections.js";
 
-const inside = new AsyncLocalStorage<Scope>();
+const inside = new AsyncLocalStorage<Scope | undefined>();
 const running = new Set<Scope>();
 /** The scopes that watch their unhandled rejections. They share one observation of the process. */
 const watching = new Set<Scope>();
@@ -63,6 +63,11 @@ function noteRejection(error: unknown, isLast = false): void {
 
 export function isInside(): boolean {
   return currentScope()?.hasReturned === false;
+}
+
+/** Runs work of Ayes that has its own transactions, although a transaction function may have started it. */
+export function outsideScope<T>(work: () => T): T {
+  return currentScope() ? inside.run(undefined, work) : work();
 }
 
 export function requireOutside(): void {

@@ -7,6 +7,7 @@ import { AyesError, asAyesError } from "../../api/errors.js";
 import { DEDUPLICATION_MS, LIMITS } from "../../api/limits.js";
 import type { Snapshot, SnapshotScan } from "../../api/reads.js";
 import { Rounds } from "../../async/background-loop.js";
+import { outsideScope } from "../../async/nesting.js";
 import { isRefusal, type LoopHealth, type Outages } from "../../diagnostics/outages.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import { groupBy } from "../../participants/database/jobs/sql.js";
@@ -80,7 +81,11 @@ export class KeysToTable {
             refusals.set(queue, asAyesError(error));
           });
       if (isRepeated) continue;
-      for (const refusal of refusals.values()) throw refusal;
+      for (const [queue, { message }] of refusals)
+        throw new AyesError(
+          "invalid",
+          `the job table has refused jobs of queue ${queue}, which are still stored as keys: ${message}`,
+        );
       return { moved, running };
     }
   }
@@ -90,7 +95,7 @@ export class KeysToTable {
     const startedAt = performance.now();
     if (startedAt < this.#retryAt) return void this.#rounds.wake(this.#retryAt - startedAt);
     try {
-      const { moved, running } = await this.run(queue);
+      const { moved, running } = await outsideScope(() => this.run(queue));
       if (moved + running > 0) this.#rounds.wake(RECHECK_MS);
       this.#health.reset();
     } catch (error) {

@@ -15,7 +15,7 @@ import { checkNewJob } from "../../../../runtime/jobs/validation.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
-import { join } from "../../../fixture.js";
+import { GENEROUS, join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { contains, t } from "../../../tap.js";
 import { startDatabases } from "../../participants/postgres/layout/databases.js";
@@ -106,6 +106,28 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       t.equal(await queue.trySend("again", { id: "cancelled" }), "cancelled", "a removal frees the id");
     },
   );
+
+  await t.test("after a start that has timed out, a read within a transaction function migrates", async (t) => {
+    const database = await newDatabase(t);
+    const queue = await withKeys(database.poolOf(), async (s) => void (await s.send("waits", { id: "a" })));
+    await using app = new EngineStore(await openSqlEngine({ db: postgres(database.poolOf()) }, {}));
+    t.match(await app.transaction(() => app.queue(queue).get("a"), GENEROUS), { value: { data: "waits" } });
+  });
+
+  await t.test("a job that the table refuses is reported and kept, and other queues move", async (t) => {
+    const database = await newDatabase(t);
+    await withKeys(database.poolOf(), async (s) => {
+      for (const queue of ["bad", "good"]) await s.send(queue, { queue });
+    });
+    await database.query("alter table ayes_jobs add constraint picky check (queue <> 'bad')");
+    await using app = await join({ db: postgres(database.poolOf()) });
+    t.match(await takeWarning("picky"), /^jobs that are stored as keys cannot be moved/);
+    t.match(await app.queue("good").drain(() => undefined), { done: 1 });
+    t.match(await database.ayes("migrate"), { code: 2, err: /picky/ });
+    await database.query("alter table ayes_jobs drop constraint picky");
+    t.match(await database.ayes("migrate"), { code: 0 });
+    t.match(await app.queue("bad").list(), [{ data: "bad" }]);
+  });
 
   await t.test("two processes move a backlog at once, and its groups keep their order", async (t) => {
     const database = await newDatabase(t);
