@@ -76,8 +76,6 @@ export type Capabilities = {
   jobStore?: (keys: KeyAccess, outages: Outages) => JobStore;
   /** Throws for a transaction that exceeds the engine's limits, so that no participant prepares it. */
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
-  /** A commit with more keys than this blocks all other commits. */
-  maxLockedKeys?: number;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
   expiresByClientClocks?: boolean;
   /** Whether a reverse scan costs as much as reading its whole range. */

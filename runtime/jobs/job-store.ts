@@ -136,8 +136,6 @@ export interface JobWriter {
 
 /** The keys of the engine. Schedules are keys in every engine. */
 export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
-  /** The most keys of a commit that does not block all other commits. Undefined if there is no limit. */
-  readonly maxLockedKeys?: number | undefined;
   /** Counts the keys with a prefix without reading them, where the engine can. */
   readonly count?: ((prefix: string) => Promise<number>) | undefined;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */

@@ -106,14 +106,13 @@ export class EngineStore extends ReadMethods implements Store {
   readonly traffic: FileTraffic;
   readonly folders: Folders;
   readonly count: Capabilities["count"];
-  readonly maxLockedKeys: number | undefined;
   readonly expiresByClientClocks: boolean | undefined;
   readonly sortsReverseScans: boolean | undefined;
   readonly isCluster: boolean;
 
   constructor(engine: Engine, { ordersWrites = false, log, meter, dashboard }: StoreOptions = {}) {
     super();
-    const { count, maxLockedKeys, participants } = engine.capabilities;
+    const { count, participants } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
     this.#keyed = new KeyedWrites(engine);
@@ -123,7 +122,6 @@ export class EngineStore extends ReadMethods implements Store {
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
     this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
-    this.maxLockedKeys = maxLockedKeys;
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
     this.sortsReverseScans = engine.capabilities.sortsReverseScans;
     this.isCluster = "admin" in engine;

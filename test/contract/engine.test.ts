@@ -28,7 +28,6 @@ const OF_SQL: Kind["has"] = [
   "hasTables",
   "jobStore",
   "lockTurn",
-  "maxLockedKeys",
   "forgetsAborts",
   "participants",
 ];

@@ -28,7 +28,6 @@ import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
 import { TurnLocks } from "./turn-locks.js";
-import { LOCKS_MOST } from "./writes.js";
 
 export type SqlOptions = {
   log?: Log | undefined;
@@ -78,7 +77,6 @@ export class SqlEngine implements Engine {
       files: files.traffic,
       functionFiles: (current) => files.forFunction(current),
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
-      maxLockedKeys: LOCKS_MOST,
       forgetsAborts: true,
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),

@@ -23,8 +23,6 @@ const PREFETCH_MS = 1000;
 const CONFLICT_BACKOFF_MS = 20;
 /** For this long after such a conflict, claims choose at random among the first jobs. */
 const CONTENTION_MS = 1000;
-/** The keys of a claim apart from the two for each job and the heartbeats: the limits and the pause. */
-const OTHER_KEYS = 3;
 
 /** What one worker asks for. */
 export type ClaimOrder = Pick<
@@ -47,14 +45,10 @@ type Slot = { index: number; order: ClaimOrder };
 type Plan = ClaimOptions & { slots: readonly Slot[] };
 
 export class Claimer {
-  /** The most orders that can share a claim. */
-  readonly maxOrders: number;
   readonly #keys: KeyAccess;
   readonly #queue: string;
   readonly #poller: Poller;
   readonly #limits: ClaimLimits;
-  /** The keys that the jobs and the heartbeats of a claim may take. */
-  readonly #maxKeys: number;
   #prefetched: WaitingJob[] = [];
   #prefetchedAt = 0;
   #conflictAt = Number.NEGATIVE_INFINITY;
@@ -64,8 +58,6 @@ export class Claimer {
     this.#queue = queue;
     this.#poller = new Poller(keys, queue);
     this.#limits = new ClaimLimits(keys, queue);
-    this.#maxKeys = (keys.maxLockedKeys ?? Number.POSITIVE_INFINITY) - OTHER_KEYS;
-    this.maxOrders = Math.min(BATCH_SIZE, Math.floor(this.#maxKeys / 3));
   }
 
   notify(key?: string): void {
@@ -78,7 +70,7 @@ export class Claimer {
 
   /** There is at least one order. All of them have the same limits, and agree on suspects. */
   async claim(orders: readonly ClaimOrder[], options: ClaimOptions): Promise<SharedClaim> {
-    const slots = slotsOf(orders, Math.min(BATCH_SIZE, Math.floor((this.#maxKeys - orders.length) / 2)));
+    const slots = slotsOf(orders, BATCH_SIZE);
     const { jobs, ...rest } = await this.#claim(orders[0] as ClaimOrder, { ...options, slots });
     const dealt = orders.map((): LeasedJob[] => []);
     for (const [place, job] of jobs.entries()) dealt[(slots[place] as Slot).index]?.push(job as LeasedJob);

@@ -7,7 +7,7 @@ import { Semaphore } from "../../async/semaphore.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending, KeyAccess } from "../job-store.js";
-import { BATCH_SIZE, commit } from "../key-requests.js";
+import { BATCH_SIZE, chunksOf, commit } from "../key-requests.js";
 import { variantsOf } from "../policy.js";
 import { historyWrites } from "./history.js";
 import { dataKey, runningKey } from "./layout.js";
@@ -30,25 +30,10 @@ export class Completion {
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
     const planned = endings.map((ending): Planned => ({ ending, writes: blindWrites(ending), isHeld: true }));
-    await eachOf(this.#batchesOf(planned), CONCURRENCY, (batch) => this.#finishAll(batch));
+    const blind = planned.filter(({ writes }) => writes);
+    const batches = [...chunksOf(blind, BATCH_SIZE), ...planned.filter(({ writes }) => !writes).map((one) => [one])];
+    await eachOf(batches, CONCURRENCY, (batch) => this.#finishAll(batch));
     return planned.map(({ isHeld }) => isHeld);
-  }
-
-  #batchesOf(planned: readonly Planned[]): Planned[][] {
-    const { maxLockedKeys = Number.POSITIVE_INFINITY } = this.#keys;
-    const batches: Planned[][] = [];
-    let open: Planned[] = [];
-    let keys = 0;
-    for (const one of planned) {
-      if (!one.writes) {
-        batches.push([one]);
-        continue;
-      }
-      if (open.length === BATCH_SIZE || keys + one.writes.length > maxLockedKeys) [open, keys] = [[], 0];
-      if (open.push(one) === 1) batches.push(open);
-      keys += one.writes.length;
-    }
-    return batches;
   }
 
   async #finishAll(batch: readonly Planned[]): Promise<void> {

@@ -9,7 +9,7 @@ import type { Claimant, Dispatcher } from "./dispatcher.js";
 import { Notifications, type Subscriber } from "./notifications.js";
 import { QueueDispatcher } from "./queue-dispatcher.js";
 
-/** The most queues with a claim in progress. A database's pool has 10 connections by default, and a cluster claims for all its clients. */
+/** The most queues with a claim in progress. A cluster claims for all its clients. */
 const CONCURRENCY = 6;
 const CLUSTER_CONCURRENCY = 32;
 

@@ -5,6 +5,7 @@ import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import { type Deferred, deferred } from "../../../async/deferred.js";
 import type { Semaphore } from "../../../async/semaphore.js";
 import type { Claim } from "../../job-store.js";
+import { BATCH_SIZE } from "../../key-requests.js";
 import { type Claimer, type ClaimOrder, IDLE_POLL_MS, type SharedClaim } from "../claiming.js";
 import type { Claimant } from "./dispatcher.js";
 import { IdleWorkers } from "./idle-workers.js";
@@ -117,7 +118,7 @@ export class QueueDispatcher {
     const oldest = performance.now() - DEFAULT_DEADLINE_MS;
     const [taken, left]: [Request[], Request[]] = [[], []];
     for (const request of this.#requests) {
-      const fits = request.terms === (taken[0] ?? request).terms && taken.length < this.claimer.maxOrders;
+      const fits = request.terms === (taken[0] ?? request).terms && taken.length < BATCH_SIZE;
       if (request.askedAt < oldest || request.hasLeft?.()) request.reject(notBegun(request.order));
       else (fits ? taken : left).push(request);
     }
