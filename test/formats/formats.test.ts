@@ -15,7 +15,6 @@ import { expectExport } from "./exports.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 import { expectGuards } from "./guards.js";
 import { expectRequests } from "./requests.js";
-import { STUCK } from "./stuck.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
 t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
@@ -84,7 +83,7 @@ for (const version of versions) {
 
 t.test("the transaction that ayes 0.9.0 has left stuck ends, and its acknowledged write is present", async (t) => {
   const data = temporaryFolder(t);
-  unpack(STUCK, data);
+  unpack(join(FORMATS, "0.9.0", "stuck.json.gz"), data);
   await using cluster = await open({ data });
   await settled(cluster);
   t.same(await cluster.doubt.list(), []);

@@ -60,7 +60,7 @@ export function releasedPackage(release: Release): Promise<string> {
 }
 
 /** Resolves with only the library of a release. It can join a database or connect to a server, but not open a cluster. */
-export async function released(release: Release = "keyJobs"): Promise<typeof current> {
+export async function released(release: Release = "0.11.0"): Promise<typeof current> {
   const kept = await builtOnce(`library-${RELEASES[release]}-${version}`, async () => {
     const folder = unpack(release);
     await build({

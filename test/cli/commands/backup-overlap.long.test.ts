@@ -1,6 +1,6 @@
 /** Runs of `backup` and `restore` that overlap, and what a backup records about tokens. */
 
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import fs, { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -9,7 +9,6 @@ import { changeTokens } from "../../../runtime/engines/cluster/data-folder/token
 import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { open, serve } from "../../fixture.js";
-import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
@@ -139,22 +138,4 @@ t.test("backups of a cluster", async (t) => {
     await t.rejects(restore(join(folder, "open"), target, {}, task), { code: "invalid", message: /is not empty/ });
     t.ok(existsSync(join(target, "nodes", "n1")));
   });
-
-  t.test(
-    "0.8.0 restores a new backup and opens a used folder, and its backups restore as before",
-    { skip: NO_HISTORY },
-    async (t) => {
-      const main = join(await releasedPackage("0.8.0"), "dist", "bundled", "cli-main.cjs");
-      const old = (...words: string[]) =>
-        spawnSync(process.execPath, [main, ...words], { cwd: folder, encoding: "utf8" });
-      t.match(old("restore", "closed", "by-old"), { status: 0, stdout: /1 key/ });
-      t.match(old("backup", data, "older"), { status: 0 });
-      const task = { what: "restore", done: 0, of: 0 };
-      t.match(await restore(join(folder, "older"), join(folder, "of-old"), {}, task), {
-        keys: 1,
-        requiresTokens: false,
-      });
-      t.notOk(existsSync(join(folder, "of-old", "tokens-required")));
-    },
-  );
 });

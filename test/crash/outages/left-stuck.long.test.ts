@@ -1,21 +1,21 @@
-/** Data folders that 0.9.0 has left with a transaction in doubt after a long outage. */
+/**
+ * Data folders that 0.9.0 has left with a transaction in doubt after a long outage. In `stuck`, the other nodes have committed and
+ * forgotten a three-phase commit. In `stranded`, the coordinator has forgotten two writes while the disk of n2 was missing.
+ */
 
-import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/client.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
-import { connect, open, settled } from "../../fixture.js";
-import { unpack } from "../../formats/golden.js";
-import { FAIL, getStuck, inRelease, STUCK } from "../../formats/stuck.js";
+import { connect, settled } from "../../fixture.js";
+import { FORMATS, unpack } from "../../formats/golden.js";
 import { skipOnWindows } from "../../requirements.js";
-import { NO_HISTORY } from "../../runtime/released.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, type Test, t } from "../../tap.js";
 
-const skip = skipOnWindows("SIGKILL") || NO_HISTORY;
+const skip = skipOnWindows("SIGKILL");
 
 async function ordersOf(app: Cluster) {
   await settled(app);
@@ -34,34 +34,14 @@ async function defaultServer(t: Test, cwd: string) {
   return { app, ayes: (line: string) => runAyes(cwd, wordsOf(line), { AYES_URL }) };
 }
 
-t.test("a three-phase commit that another replica has applied ends by itself", { skip }, async (t) => {
-  const cwd = temporaryFolder(t);
-  await getStuck(cwd);
-  const app = await open({ data: join(cwd, "data") });
-  t.teardown(() => app.close());
-  t.same(await ordersOf(app), ["paid", "paid"]);
-});
-
 for (const [order, value] of sample([
   ["commit", "paid"],
   ["abort", undefined],
 ] as const)) {
   t.test(`if no disk proves the outcome, the advised commands can ${order}`, { skip }, async (t) => {
     const cwd = temporaryFolder(t);
-    await inRelease(
-      cwd,
-      {},
-      `await Promise.all(["bill", "order"].map((key) => app.put(key, "paid", { deadlineMs: 60000 })));
-      process.kill(process.pid, "SIGKILL");`,
-    );
-    const disk = join(cwd, "data/nodes/n2");
-    renameSync(disk, join(cwd, "away"));
-    await inRelease(cwd, {}, FAIL);
-    rmSync(disk, { recursive: true, force: true });
-    renameSync(join(cwd, "away"), disk);
-
+    unpack(join(FORMATS, "0.9.0", "stranded.json.gz"), join(cwd, "data"));
     const { app, ayes } = await defaultServer(t, cwd);
-    // Usually both writes are stuck. On a busy machine, a replica may have logged the outcome of the first one.
     const isCounted = async (): Promise<boolean> => {
       const [{ nodes }, { length }] = [await app.status(), await app.doubt.list()];
       return nodes.some(({ reason }) => reason?.startsWith(`${length} transaction`));
@@ -83,7 +63,7 @@ for (const [order, value] of sample([
 
 t.test("a default server ends the recorded transaction of 0.9.0, and asks for no decision", { skip }, async (t) => {
   const cwd = temporaryFolder(t);
-  unpack(STUCK, join(cwd, "data"));
+  unpack(join(FORMATS, "0.9.0", "stuck.json.gz"), join(cwd, "data"));
   const { app, ayes } = await defaultServer(t, cwd);
   t.same(await ordersOf(app), ["paid", "paid"]);
   t.notMatch((await ayes("status")).out, /decision|in doubt/);

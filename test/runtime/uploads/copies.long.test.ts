@@ -70,10 +70,10 @@ t.test("detectCopies: false pauses nothing, then or later", { skip: NO_SQLITE },
 });
 
 t.test(
-  "neither the upgrade from 0.5.0 nor maintenance pauses a queue",
+  "neither an upgrade nor maintenance pauses a queue",
   { skip: NO_HISTORY || NO_SQLITE || SKIP.PostgreSQL },
   async (t) => {
-    const [old, database] = [await released("0.5.0"), await (await startSqlServer(t, "PostgreSQL")).database()];
+    const [old, database] = [await released(), await (await startSqlServer(t, "PostgreSQL")).database()];
     const file = `${temporaryFolder()}/shop.db`;
     const changeOwner = (role: string) => database.query(`create role ${role}; alter table ayes_keys owner to ${role}`);
     for (const isPostgres of [true, false]) {

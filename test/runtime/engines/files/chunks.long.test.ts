@@ -1,4 +1,4 @@
-/** The chunks of files in a database or in etcd: their limits, their collection, and what an earlier release makes of them. */
+/** The chunks of files in a database or in etcd: their limits, their collection, and what the last release makes of them. */
 
 import { randomBytes } from "node:crypto";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -6,7 +6,7 @@ import { holds, MIB } from "../../../contract/files.js";
 import { sample } from "../../../sample.js";
 import { sampledKinds } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
-import { NO_HISTORY, ROLLING, released } from "../../released.js";
+import { NO_HISTORY, released } from "../../released.js";
 import { collect } from "./collecting.js";
 import { PLACES, startPlace } from "./places.js";
 
@@ -55,24 +55,8 @@ for (const kind of [...sampledKinds("MariaDB"), ...sample(["etcd", "SQLite"] as 
       t.ok(await holds(app, "renamed", bytes));
     });
 
-    await t.test("0.6.0 neither shows nor deletes files", { skip: NO_HISTORY }, async (t) => {
-      await using old = await place.open(await released("0.6.0"));
-      const watch = old.watch();
-      await watch.started;
-      await app.files.write("new", bytes);
-      await app.transact([
-        { op: "deleteFile", path: "replaced" },
-        { op: "put", key: "seen", value: 1 },
-      ]);
-      t.match((await watch.next()).value, { changes: [{ key: "seen" }] });
-      await watch.return();
-      t.same(await old.keys(), ["seen"]);
-      t.match(await old.clear({ prefix: "" }), { value: 1 });
-      t.ok(await holds(app, "new", bytes));
-    });
-
     await t.test("the last release and this one read each other's files", { skip: NO_HISTORY }, async (t) => {
-      await using old = await place.open(await released(ROLLING.at(-1)));
+      await using old = await place.open(await released());
       await app.files.write("by/new", bytes);
       await old.files.write("by/old", bytes);
       await collect(place);

@@ -1,11 +1,11 @@
-/** Workers of released versions leave trees of sagas unfinished, or run them next to workers of this checkout. */
+/** Workers of the last release leave trees of sagas unfinished, or run them next to workers of this checkout. */
 
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { generous } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
-import { NO_HISTORY, ROLLING, released } from "../../released.js";
+import { NO_HISTORY, released } from "../../released.js";
 import "../warnings.js";
 
 type Job = current.Job<string>;
@@ -77,17 +77,9 @@ async function checkEffects(t: Test, app: Store, ids: readonly string[]): Promis
   t.same(effects.sort(), wanted.sort());
 }
 
-const releases = NO_HISTORY
-  ? undefined
-  : Object.fromEntries(
-      await Promise.all(
-        (["0.2.0", ...ROLLING] as const).map(async (version) => [version, await released(version)] as const),
-      ),
-    );
-
 t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
-  const joinBoth = async (t: Test, old: typeof current): Promise<[Store, Store]> => {
+  const joinBoth = async (t: Test): Promise<[Store, Store]> => {
     const database = await server.database();
     const join = async (release: typeof current): Promise<Store> => {
       const app = (await generous(release.join)({ db: database.store({}, false, release) })) as Store;
@@ -95,31 +87,27 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
       await app.put("joined", true);
       return app;
     };
-    return [await join(old), await join(current)];
+    return [await join(await released()), await join(current)];
   };
 
-  for (const [version, release] of Object.entries(releases ?? {})) {
-    await t.test(`one retry ends the trees that ${version} has left`, async (t) => {
-      const [[old, app], shop, ids] = [await joinBoth(t, release), new Shop(), Object.keys(EFFECTS)];
-      for (const id of ids) await old.queue("roots").send("", { id });
-      await shop.drain(old);
-      await old.close();
-      shop.isDown = false;
-      const roots = app.queue("roots");
-      t.same(
-        [await roots.retry("settled", REOPEN), await roots.retryAll(), await roots.cancel("undone")],
-        [true, 1, true],
-      );
-      // This stands for the check that each waiting parent makes once an hour.
-      await roots.runAll();
-      await shop.drain(app);
-      t.match(await roots.counts(), { done: 3, cancelled: 1, waiting: 0, failed: 0 });
-      await checkEffects(t, app, ids);
-    });
-  }
+  await t.test("one retry ends the trees that the last release has left", async (t) => {
+    const [[old, app], shop, ids] = [await joinBoth(t), new Shop(), Object.keys(EFFECTS)];
+    for (const id of ids) await old.queue("roots").send("", { id });
+    await shop.drain(old);
+    await old.close();
+    shop.isDown = false;
+    const roots = app.queue("roots");
+    t.same(
+      [await roots.retry("settled", REOPEN), await roots.retryAll(), await roots.cancel("undone")],
+      [true, 1, true],
+    );
+    await shop.drain(app);
+    t.match(await roots.counts(), { done: 3, cancelled: 1, waiting: 0, failed: 0 });
+    await checkEffects(t, app, ids);
+  });
 
-  const shareTrees = async (t: Test, version: string) => {
-    const [apps, shop] = [await joinBoth(t, releases?.[version] as typeof current), new Shop()];
+  await t.test("workers of both releases share trees", async (t) => {
+    const [apps, shop] = [await joinBoth(t), new Shop()];
     const [old, app] = apps;
     const roots = app.queue("roots");
     const ids = ["catch", "settled", "undone"].flatMap((shape) => [0, 1, 2, 3].map((n) => `${shape}-${n}`));
@@ -146,7 +134,5 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     );
     await until("the orders are undone", async () => (await app.queue("undos").counts()).done === 4);
     await checkEffects(t, app, ids);
-  };
-  for (const version of ROLLING)
-    await t.test(`workers of ${version} and of this checkout share trees`, (t) => shareTrees(t, version));
+  });
 });

@@ -7,12 +7,11 @@ import type { LogEntry } from "../../../../runtime/api/log.js";
 import { type CustomParticipant, type Decider, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { prepareBranch } from "../../../../runtime/participants/vote.js";
-import { connect, generous, join, open, serve } from "../../../fixture.js";
+import { connect, join, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import type { MariadbServer } from "../../../servers/mariadb-server.js";
 import { type Handle, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
-import { NO_HISTORY, released } from "../../released.js";
 
 const QUIET = { log: () => undefined };
 const REASON = { reason: "the database was renamed" };
@@ -147,24 +146,26 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
       t.notOk(await isPrepared(txn));
     });
 
-    await t.test("next to 0.7.0", { skip: NO_HISTORY }, async (t) => {
-      const old = await released("0.7.0");
-      const [committed, undecided] = [
-        await leave(production.store({}, false, old)),
-        await leave(production.store({}, false, old)),
-      ];
+    await t.test("the branches of 0.7.0, whose names lack the database, are resolved", async (t) => {
+      const [committed, undecided] = [newId(), newId()];
+      for (const txn of [committed, undecided]) {
+        const xid = `'ayes:${ownScope}:abcdef:${txn}', 'stock', ${0x41796573}`;
+        const pool = pools.mysql2("shop2");
+        for (const text of [
+          `xa start ${xid}`,
+          `insert into sold values ('${txn}')`,
+          `xa end ${xid}`,
+          `xa prepare ${xid}`,
+        ])
+          await pool.query(text);
+        await pool.end();
+      }
       await commit(committed);
-      await recoverWith({ stock: production.store() });
-      t.same([await isSold(committed), await isSold(undecided), await isPrepared(undecided)], [true, false, false]);
-
-      const stores = { log: log.store({}, true, old), stock: production.store({}, false, old) };
-      await using earlier = await generous(old.join)(stores, QUIET);
-      const txn = await leave(production.store());
-      await commit(txn);
-      for (const _ of ["a scan may be running", "this scan is new"]) await earlier.doubt.list();
-      t.ok(await isPrepared(txn), "0.7.0 ignores the new name");
-      await recoverWith({ stock: production.store() });
-      t.ok(await isSold(txn), "and keeps its decision");
+      await until("both are resolved", async () => {
+        await recoverWith({ stock: production.store() });
+        return !(await isPrepared(committed)) && !(await isPrepared(undecided));
+      });
+      t.same([await isSold(committed), await isSold(undecided)], [true, false]);
     });
   });
 
