@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutants.js";
 
-const LMDB = "storage/open-lmdb.js";
+const LMDB = "storage/lmdb/lmdb.js";
 const LOOP = "runtime/nodes/loop.js";
 const CONTRACT = "test/contract/storage.test.js";
 const TURNS = "test/runtime/nodes/loop.test.js";

@@ -3,7 +3,7 @@
 import type { Mutant } from "./mutants.js";
 
 const JOURNAL = "storage/journal.js";
-const LMDB = "storage/open-lmdb.js";
+const LMDB = "storage/lmdb/lmdb.js";
 const FRAMES = "test/storage/journal.test.js";
 const RECOVERY = "test/storage/journal-recovery.test.js";
 
