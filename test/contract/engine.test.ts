@@ -21,7 +21,6 @@ type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?
 const OF_CLUSTERS: Kind["has"] = ["commitDelayMs", "constraints", "count", "files", "listKeys", "turns"];
 const OF_SQL: Kind["has"] = [
   "commitInBranch",
-  "count",
   "export",
   "files",
   "functionFiles",

@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
-import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { Stores } from "../../api/participants.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
@@ -16,7 +16,7 @@ import { Coordinator } from "../../participants/coordinator.js";
 import type { Member } from "../../participants/member.js";
 import { requireStores } from "../../participants/member.js";
 import { doubtsOf } from "../../participants/removed-participants.js";
-import { checkScan, checkSnapshot, snapshotOf } from "../../validation/reads.js";
+import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
 import { checkId } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
@@ -81,7 +81,6 @@ export class SqlEngine implements Engine {
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
       jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
-      count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,
     };
@@ -123,11 +122,6 @@ export class SqlEngine implements Engine {
     } finally {
       await this.#onClose?.();
     }
-  }
-
-  async #count(prefix: Key = "", options?: ReadOptions): Promise<number> {
-    this.#requireOpen();
-    return this.#keys.count(checkScan({ prefix }).range, checkReadOptions(options).deadlineMs);
   }
 
   #requireOpen(): void {

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isOwnKey } from "../../../actors/data/key-order.js";
 import { lifetimeOf } from "../../../actors/data/operations.js";
-import type { Key, KeyRange } from "../../../actors/transaction.js";
+import type { Key } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
@@ -95,13 +95,6 @@ export class SqlKeys {
     };
     if (branch) return this.#during(read);
     return this.#persist(mayShare(question) ? read : this.#queued(read, withinMs), withinMs);
-  }
-
-  count(range: KeyRange, withinMs: number): Promise<number> {
-    return this.#persist(
-      this.#queued(({ reader }) => reader.count(range), withinMs),
-      withinMs,
-    );
   }
 
   /** Runs statements that are safe to repeat, and retries them while the database is unavailable. */

@@ -85,15 +85,6 @@ export class KeyReader {
     return { ...foundIn(question, answer, dialect), moment };
   }
 
-  /** Counts the keys of a range without fetching them. */
-  async count(range: KeyRange): Promise<number> {
-    const tables = this.#tables;
-    const { asText, now, onPrimary } = tables.dialect;
-    const where = `(expires is null or expires > ${now}) and ${this.#within(range)}`;
-    const query = `select ${asText("count(*)")} as number from ${await tables.make()}${KEYS_TABLE} where ${where}`;
-    return Number((await tables.ask(onPrimary(query)))[0]?.[0]);
-  }
-
   /** The newest moment. */
   async latest(): Promise<Moment> {
     return (await this.read({ keys: [], ranges: [], checks: [] })).moment;
