@@ -18,6 +18,7 @@ import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
 import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
 import { AdapterBranch } from "./database/branch.js";
+import type { Gate } from "./database/statement-gate.js";
 import { namedError, withTotalWait } from "./error-labels.js";
 import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
@@ -145,8 +146,8 @@ export class Branches {
 
   /** Calls `undo` if a database is rolled back to a savepoint that exists now. `isAlone` is false if the function has joined another database. */
   onRollback(undo: (isAlone: boolean) => void): void {
-    const databases = this.#databases;
-    for (const branch of databases) branch.onRollback(() => undo(databases.length === 1));
+    const gates = this.#gates;
+    for (const { undoLog } of gates) undoLog.add(() => undo(gates.length === 1));
   }
 
   /** Explains a timeout of a function that holds a connection while the same pool has none free. */
@@ -177,21 +178,22 @@ export class Branches {
     this.#stopKeepingAlive?.();
   }
 
-  get #databases(): AdapterBranch<unknown>[] {
-    return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch] : []));
+  /** The gates of the branches in databases. A custom participant has none. */
+  get #gates(): Gate[] {
+    return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch.gate] : []));
   }
 
   /** The statements that have no answer yet. */
   get pending(): Promise<unknown>[] {
-    return this.#isOver ? [] : this.#databases.flatMap((branch) => branch.pending);
+    return this.#isOver ? [] : this.#gates.flatMap((gate) => gate.pending);
   }
 
   get uses(): number {
-    return this.#databases.reduce((sum, branch) => sum + branch.uses, 0);
+    return this.#gates.reduce((sum, gate) => sum + gate.uses, 0);
   }
 
   get failedStatements(): NoticingPromise<unknown>[] {
-    return this.#databases.flatMap((branch) => branch.failedStatements);
+    return this.#gates.flatMap((gate) => gate.failedStatements);
   }
 
   requireBegun(): void {
@@ -204,7 +206,7 @@ export class Branches {
     this.close();
     if (this.#closedStore !== undefined) throw errors.poolClosed(this.coordinator.labelOf(this.#closedStore));
     this.requireBegun();
-    for (const branch of this.#databases) branch.endStreamsAfter(this.#leftMs());
+    for (const { streams } of this.#gates) streams.endAfter(this.#leftMs());
     return afterStatements(this.#deciding?.branch, this.#leftMs());
   }
 
@@ -249,7 +251,7 @@ export class Branches {
 
   async #rollBack(): Promise<void> {
     this.#isEnded = true;
-    for (const branch of this.#databases) branch.endStreamsAfter(0);
+    for (const { streams } of this.#gates) streams.endAfter(0);
     const [haveEnded] = await Promise.all([endAll(this.#votersWith(undefined), "aborted"), this.#deciding?.end()]);
     this.coordinator.ended(this.txn, haveEnded ? "aborted" : "unknown");
   }

@@ -1,6 +1,5 @@
 /** What the branches of all adapters share: the handle, its gate, and the statements that write keys before the vote or the commit. */
 
-import type { NoticingPromise } from "../../async/noticing-promise.js";
 import type { Vote } from "../vote.js";
 import type { Closing, KeyBranch, Row } from "./adapter.js";
 import type { Statement } from "./fragment.js";
@@ -12,12 +11,13 @@ type Appended<Last> = { last: Last; take(rows: readonly Row[]): void };
 
 export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly Statement[]> implements KeyBranch {
   readonly handle: Handle;
-  readonly #gate: Gate;
+  /** What all statements of the transaction function pass. */
+  readonly gate: Gate;
   #appended: Appended<Last> | undefined;
 
   constructor({ handle, gate }: { handle: Handle; gate: Gate }) {
     this.handle = handle;
-    this.#gate = gate;
+    this.gate = gate;
   }
 
   abstract ask(statements: readonly Statement[]): Promise<readonly Row[]>;
@@ -27,44 +27,23 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   /** Restarts the database's timeout for an idle transaction. The next statement of the transaction reports a failure. */
   keepAlive(): void {
-    if (this.heartbeat && this.#gate.isQuiet) this.#gate.noteHeartbeat(this.heartbeat().catch(() => undefined));
+    if (this.heartbeat && this.gate.isQuiet) this.gate.noteHeartbeat(this.heartbeat().catch(() => undefined));
   }
 
   get wasCalledLate(): boolean {
-    return this.#gate.wasCalledLate;
+    return this.gate.wasCalledLate;
   }
 
   hasFailedWith(error: unknown): boolean {
-    return this.#gate.hasFailedWith(error);
-  }
-
-  get pending(): Promise<unknown>[] {
-    return this.#gate.pending;
-  }
-
-  get uses(): number {
-    return this.#gate.uses;
-  }
-
-  get failedStatements(): NoticingPromise<unknown>[] {
-    return this.#gate.failedStatements;
-  }
-
-  endStreamsAfter(ms: number): void {
-    this.#gate.streams.endAfter(ms);
+    return this.gate.hasFailedWith(error);
   }
 
   lastAnswers(): Promise<void> | undefined {
-    return this.#gate.lastAnswers();
-  }
-
-  /** Calls `undo` if the function rolls back to a savepoint that exists now. */
-  onRollback(undo: () => void): void {
-    this.#gate.undoLog.add(undo);
+    return this.gate.lastAnswers();
   }
 
   seal(): void {
-    this.#gate.close();
+    this.gate.close();
   }
 
   append(last: Last, take: (rows: readonly Row[]) => void): void {
