@@ -4,7 +4,6 @@ import type { Ask, Row } from "../database/adapter.js";
 import { notOpen } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
 import type { Statement } from "../database/fragment.js";
-import type { OpenTransactions } from "../database/open-transactions.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import type { Connection, Server } from "./connection.js";
 import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
@@ -18,44 +17,38 @@ const NO_SAVEPOINT = 1305;
 /** Runs statements outside of any transaction of the application. */
 type AskOver = (connection: Connection, statements: readonly Statement[]) => Promise<readonly Row[]>;
 
-export class MysqlConnections implements Connections {
-  readonly #server: Server;
-  readonly #askOver: AskOver;
+export function connectionsTo(server: Server, askOver: AskOver): Connections {
+  return {
+    openTransactions: server.openTransactions,
+    transactionOf: (given) => transactionOf(given, server),
+    reserve: () => reserve(server, askOver),
+  };
+}
 
-  constructor(server: Server, askOver: AskOver) {
-    this.#server = server;
-    this.#askOver = askOver;
-  }
+/** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */
+function transactionOf(given: unknown, server: Server): ApplicationTransaction {
+  const { library, use, send: sendOwnWay } = connectionOf(given);
+  const send = async (ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> => {
+    try {
+      const product = await server.productOf({ ask });
+      if (sendOwnWay) return await sendOwnWay(product, statements);
+      const check = product.isMariadb ? [REQUIRE_TRANSACTION] : REQUIRE_SAVEPOINT;
+      return await sendTogether(ask, messagesOf(product, [...check, ...statements]));
+    } catch (error) {
+      throw numberOf(error) === NO_TRANSACTION || numberOf(error) === NO_SAVEPOINT ? notOpen(library) : error;
+    }
+  };
+  return { ask: (statements) => use((ask) => send(ask, statements)), hold: () => use(async () => []) };
+}
 
-  get openTransactions(): OpenTransactions {
-    return this.#server.openTransactions;
-  }
-
-  /** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */
-  transactionOf(given: unknown): ApplicationTransaction {
-    const { library, use, send: sendOwnWay } = connectionOf(given);
-    const send = async (ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> => {
-      try {
-        const product = await this.#server.productOf({ ask });
-        if (sendOwnWay) return await sendOwnWay(product, statements);
-        const check = product.isMariadb ? [REQUIRE_TRANSACTION] : REQUIRE_SAVEPOINT;
-        return await sendTogether(ask, messagesOf(product, [...check, ...statements]));
-      } catch (error) {
-        throw numberOf(error) === NO_TRANSACTION || numberOf(error) === NO_SAVEPOINT ? notOpen(library) : error;
-      }
-    };
-    return { ask: (statements) => use((ask) => send(ask, statements)), hold: () => use(async () => []) };
-  }
-
-  reserve(): Reserved {
-    const reserved = ReservedConnection.of(this.#server.spare);
-    const ask: Ask = (statements) =>
-      reserved.use(
-        async ({ connection }) => this.#askOver(await this.#server.wrap(connection), statements),
-        () => this.#server.use((connection) => this.#askOver(connection, statements)),
-      );
-    return { ask, release: reserved.hold() };
-  }
+function reserve(server: Server, askOver: AskOver): Reserved {
+  const reserved = ReservedConnection.of(server.spare);
+  const ask: Ask = (statements) =>
+    reserved.use(
+      async ({ connection }) => askOver(await server.wrap(connection), statements),
+      () => server.use((connection) => askOver(connection, statements)),
+    );
+  return { ask, release: reserved.hold() };
 }
 
 /**

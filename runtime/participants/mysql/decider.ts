@@ -4,6 +4,7 @@ import { AyesError, type Why } from "../../api/errors.js";
 import type { BranchOptions, Decision, Ending, Finding, Isolation } from "../../api/participants.js";
 import { Lazy } from "../../async/lazy.js";
 import type { DecidingAdapter } from "../database/adapter.js";
+import type { Connections } from "../database/connections.js";
 import {
   checkedId,
   DECISIONS_TABLE,
@@ -18,7 +19,7 @@ import {
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import type { Connection, Server } from "./connection.js";
-import { MysqlConnections } from "./connections.js";
+import { connectionsTo } from "./connections.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain } from "./errors.js";
 import { MysqlJobs } from "./jobs/job-tables.js";
@@ -40,16 +41,14 @@ export class MysqlDecider implements DecidingAdapter<object> {
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
   readonly jobs: MysqlJobs;
-  readonly connections: MysqlConnections;
+  readonly connections: Connections;
   readonly layout: MysqlLayout;
   readonly #server: Server;
   readonly #log = new Lazy(() => this.#server.use(findLog));
 
   constructor(server: Server) {
     this.#server = server;
-    this.connections = new MysqlConnections(server, (connection, statements) =>
-      this.keys.askOver(connection, statements),
-    );
+    this.connections = connectionsTo(server, (connection, statements) => this.keys.askOver(connection, statements));
     this.jobs = new MysqlJobs(server);
     this.layout = new MysqlLayout(server);
     this.keys = new MysqlKeys(server, async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length));

@@ -5,6 +5,7 @@ import type { BranchOptions, Decision, Ending, Finding } from "../../api/partici
 import { Lazy } from "../../async/lazy.js";
 import { newId } from "../../encoding/ids.js";
 import type { DecidingAdapter } from "../database/adapter.js";
+import type { Connections } from "../database/connections.js";
 import {
   checkedId,
   DECISIONS_TABLE,
@@ -30,7 +31,7 @@ import {
   REPLICATED,
   UNREPLICATED,
 } from "./connection.js";
-import { PostgresConnections } from "./connections.js";
+import { connectionsTo } from "./connections.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, stateOf } from "./errors.js";
 import { PostgresJobs } from "./jobs/job-tables.js";
@@ -50,7 +51,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
     this.keys.explain(error) ?? this.jobs.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
   readonly jobs: PostgresJobs;
-  readonly connections: PostgresConnections;
+  readonly connections: Connections;
   readonly layout: PostgresLayout;
   readonly #database: Database<Handle>;
   readonly #oldestS: number;
@@ -59,7 +60,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
 
   constructor(database: Database<Handle>, oldestS: number = OLDEST_S, schema?: string) {
     this.#database = database;
-    this.connections = new PostgresConnections(database);
+    this.connections = connectionsTo(database);
     this.#oldestS = oldestS;
     this.layout = new PostgresLayout(database, schema);
     const place = async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length);
