@@ -8,7 +8,6 @@ import type { Stores } from "../../api/participants.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { readOf } from "../../encoding/results.js";
-import { JobCommits } from "../../jobs/tables/commits.js";
 import { JobDatabase } from "../../jobs/tables/job-database.js";
 import { TableJobStore } from "../../jobs/tables/table-job-store.js";
 import type { Branches } from "../../participants/branches.js";
@@ -63,7 +62,7 @@ export class SqlEngine implements Engine {
   #isClosed = false;
 
   constructor(participants: Coordinator, homes: KeyHomes, { onClose, log }: Pick<SqlOptions, "onClose" | "log">) {
-    const jobs = new JobCommits(new JobDatabase(participants, homes, () => this.#requireOpen()));
+    const jobs = new JobDatabase(participants, homes, () => this.#requireOpen());
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
     const files = new EngineFiles(this, sqlFiles(keys, homes), { log, isReadOnly: homes.isReadOnly });

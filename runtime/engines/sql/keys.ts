@@ -13,8 +13,9 @@ import { Lazy } from "../../async/lazy.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { JobChange } from "../../jobs/job-store.js";
-import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
+import { type RowsPart, rowsOf } from "../../jobs/tables/changes.js";
 import { jobEntries } from "../../jobs/tables/export.js";
+import type { JobDatabase } from "../../jobs/tables/job-database.js";
 import { alreadyEnded } from "../../participants/branch-errors.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
@@ -58,10 +59,10 @@ type Seen = Found & { moment: Moment; scope: string; store: string };
 export class SqlKeys {
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
-  readonly #jobs: JobCommits;
+  readonly #jobs: JobDatabase;
   readonly #firstUse = {
     keys: new FirstUse(() => this.#homes.find()),
-    jobs: new FirstUse(() => this.#jobs.database.open()),
+    jobs: new FirstUse(() => this.#jobs.open()),
   };
   /** Set up on the first use of a key, so that an application without keys needs no tables for them. */
   readonly #home = new Lazy(() => this.#find());
@@ -71,7 +72,7 @@ export class SqlKeys {
   readonly #running = new Set<string>();
   readonly #unknown = new UnknownWrites();
 
-  constructor(coordinator: Coordinator, homes: KeyHomes, jobs: JobCommits) {
+  constructor(coordinator: Coordinator, homes: KeyHomes, jobs: JobDatabase) {
     this.#jobs = jobs;
     this.#coordinator = coordinator;
     this.#homes = homes;
@@ -200,21 +201,20 @@ export class SqlKeys {
     const [hasKeys, hasJobs, jobs] = [part.operations.length + part.checks.length > 0, changes.length > 0, this.#jobs];
     if (!hasKeys && !hasJobs) return await commitDecidedByDatabase(branches);
     try {
-      if (hasJobs) jobs.database.requireOpen();
+      if (hasJobs) jobs.requireOpen();
       // The commits of the migration come before the tables count as ready.
-      if (hasJobs && !jobs.database.home && changes[0]?.kind !== "adopt")
-        await this.#firstUse.jobs.beforeCommit(branches);
+      if (hasJobs && !jobs.home && changes[0]?.kind !== "adopt") await this.#firstUse.jobs.beforeCommit(branches);
       if (!this.#homes.found) await this.#firstUse.keys.beforeCommit(branches);
     } catch (error) {
       return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
     }
     const found = this.#keysOf(
       { txn, ...part },
-      hasJobs ? (branch) => jobs.rowsOf(branch, changes, hasKeys) : undefined,
+      hasJobs ? (branch) => rowsOf(jobs, branch, changes, hasKeys) : undefined,
     );
     const keys = "then" in found ? await found : found;
     const result = await commitDecidedByDatabase(branches, keys);
-    if (hasJobs && result.outcome === "committed") jobs.committed(changes);
+    if (hasJobs && result.outcome === "committed") for (const listener of jobs.commitListeners) listener(changes);
     return withPosition(result, keys);
   }
 
@@ -269,7 +269,7 @@ export class SqlKeys {
   /** All keys as they were at one moment, and the jobs of that moment as hidden keys. */
   async *entries(): AsyncGenerator<CopiedEntry> {
     const { tables, member } = await this.#home.get();
-    const jobs = await this.#jobs.database.findReadable();
+    const jobs = await this.#jobs.findReadable();
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
     const branch = await member.asDecider.begin(this.#coordinator.newTxn(), options);
     try {

@@ -10,7 +10,7 @@ import type { Check, ClientOperation, Key, Stored } from "../../../actors/transa
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
-import type { RowsPart } from "../../jobs/tables/commits.js";
+import type { RowsPart } from "../../jobs/tables/changes.js";
 import type { Closing, KeyBranch, KeyTables, Locks, WrittenKey } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";

@@ -2,16 +2,16 @@
 
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
-import type { Row } from "../../participants/database/adapter.js";
+import type { KeyBranch, Row } from "../../participants/database/adapter.js";
 import { type Fragment, q, trusted } from "../../participants/database/fragment.js";
 import { leaseLost } from "../../participants/database/jobs/job-tables.js";
 import { OWNER } from "../../participants/database/jobs/layout.js";
-import type { Script } from "../../participants/database/jobs/script.js";
+import { runScript, type Script } from "../../participants/database/jobs/script.js";
 import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
 import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
 import { JOB_CHANGED } from "../selection/summary.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
-import type { JobHome } from "./job-database.js";
+import type { JobDatabase, JobHome } from "./job-database.js";
 import { heldByKeys } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
@@ -20,7 +20,7 @@ import { batchesOf, insertingNow, insertStatements } from "./sending/inserts.js"
 import { withdrawing } from "./withdrawals.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
-export function groupLocksOf(changes: readonly JobChange[]): string[] {
+function groupLocksOf(changes: readonly JobChange[]): string[] {
   return changes.flatMap((change) =>
     change.kind === "send" && change.job.group !== undefined
       ? [hiddenKey(["group", change.job.queue, change.job.group])]
@@ -32,13 +32,31 @@ export function groupLocksOf(changes: readonly JobChange[]): string[] {
  * `guards` must precede the locks of the keys, and `statements` follow the writes of the keys. They select rows only in a commit without
  * keys, and `take` then receives those rows.
  */
-export type JobStatements = { guards: Fragment[]; statements: Fragment[]; take?: (rows: readonly Row[]) => void };
+type JobStatements = { guards: Fragment[]; statements: Fragment[]; take?: (rows: readonly Row[]) => void };
+
+/** The statements need the locks of the keys in `locked`. */
+export type RowsPart = JobStatements & { locked: readonly string[] };
 
 /** `locksKeys` says whether the commit takes the lock of any key, which a group needs too. */
 type Setting = { home: JobHome; hasKeys: boolean; locksKeys: boolean; hasKeyIds(): boolean };
 
+/** Reads what the changes depend on, in the branch that is going to write them. The tables must be ready. Throws why they cannot commit. */
+export function rowsOf(
+  database: JobDatabase,
+  branch: KeyBranch,
+  changes: readonly JobChange[],
+  hasKeys: boolean,
+): Promise<RowsPart> | RowsPart {
+  const home = database.target as JobHome;
+  branch.seal();
+  const locked = groupLocksOf(changes);
+  const setting = { home, hasKeys, locksKeys: hasKeys || locked.length > 0, hasKeyIds: () => database.hasKeyIds };
+  const found = runScript(statementsFor(setting, changes), (statements) => branch.ask(statements));
+  return "then" in found ? found.then((rows) => ({ ...rows, locked })) : { ...found, locked };
+}
+
 /** Reads what the changes depend on, and returns the statements that write them. Most commits need no read. */
-export function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script<JobStatements> {
+function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script<JobStatements> {
   const { home, hasKeyIds } = setting;
   const { sql } = home;
   const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));

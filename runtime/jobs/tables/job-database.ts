@@ -14,6 +14,7 @@ import { type Sql, sqlOf } from "../../participants/database/jobs/sql.js";
 import { reasonIn } from "../../participants/error-causes.js";
 import { factsOf, namedError } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
+import type { JobChange } from "../job-store.js";
 import { addColumns } from "../migrations/added-columns.js";
 import type { KeysToTable } from "../migrations/keys-to-table.js";
 import { hasKeyIds } from "./key-jobs.js";
@@ -35,6 +36,8 @@ const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it 
 export type JobHome = { member: Member; adapter: DecidingAdapter<unknown>; place: string; sql: Sql };
 export type JobScript<Result> = (sql: Sql, home: JobHome) => Script<Result>;
 
+export type CommitListener = (changes: readonly JobChange[]) => void;
+
 type KeyHome = { member: Member; tables: KeyTables };
 
 /** Finds the database that holds the keys, because that database holds the jobs too. The SQL engine implements it. */
@@ -53,6 +56,8 @@ export class JobDatabase {
   readonly requireOpen: () => void;
   /** The job store sets it, because a migration commits transaction functions. */
   migration: Pick<KeysToTable, "isNeeded" | "catchUp"> | undefined;
+  /** The engine calls them with the changes that a transaction function has committed. */
+  readonly commitListeners = new Set<CommitListener>();
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
   readonly #opening = new Lazy(() => this.#open());

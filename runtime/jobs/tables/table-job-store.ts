@@ -17,10 +17,9 @@ import { KeysToTable } from "../migrations/keys-to-table.js";
 import type { BulkChange } from "../selection/summary.js";
 import { TableClaimer } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
-import type { CommitListener, JobCommits } from "./commits.js";
 import { handingBack, mayUnblock } from "./endings.js";
 import { Finisher } from "./finisher.js";
-import type { JobDatabase } from "./job-database.js";
+import type { CommitListener, JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
 import { changingMany, forgetting, retryingOne } from "./operations.js";
 import { TableReader } from "./reading/table-reader.js";
@@ -38,7 +37,6 @@ export class TableJobStore implements JobStore, JobWriter {
   readonly usesTables = true;
   /** Finds or creates the tables. */
   readonly database: JobDatabase;
-  readonly #commits: JobCommits;
   readonly #keys: KeyAccess;
   readonly #migration: KeysToTable;
   readonly #batches: SendBatches;
@@ -51,8 +49,7 @@ export class TableJobStore implements JobStore, JobWriter {
   readonly #isPolled = new Map<string, boolean>();
   readonly #listener: CommitListener = (changes) => this.#onCommit(changes);
 
-  constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
-    const { database } = commits;
+  constructor(database: JobDatabase, keys: KeyAccess, outages: Outages) {
     const reserve = new Reserve(database);
     const leases = new TableLeases(database, reserve, (endings) => this.finish(endings), outages);
     const cleanup = new Cleanup(database, outages.loop("finished jobs cannot be deleted"));
@@ -62,7 +59,6 @@ export class TableJobStore implements JobStore, JobWriter {
     this.#keys = keys;
     this.database = database;
     this.reader = new TableReader(database);
-    this.#commits = commits;
     this.#batches = new SendBatches(keys);
     this.#finisher = new Finisher(database);
     this.#reserve = reserve;
@@ -77,7 +73,7 @@ export class TableJobStore implements JobStore, JobWriter {
       finisher: this.#finisher,
       subscriptions: this.#subscriptions,
     });
-    commits.listeners.add(this.#listener);
+    database.commitListeners.add(this.#listener);
   }
 
   start(): Promise<void> {
@@ -225,7 +221,7 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   async close(): Promise<void> {
-    this.#commits.listeners.delete(this.#listener);
+    this.database.commitListeners.delete(this.#listener);
     this.#migration.close();
     await Promise.all([this.#subscriptions.close(), this.#cleanup.close(), this.leases.lost.close()]);
     this.#reserve.close();
