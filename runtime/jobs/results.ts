@@ -8,6 +8,7 @@ import { type Deferred, deferred } from "../async/deferred.js";
 import { Bell } from "../async/wake-up.js";
 import { isRefusal } from "../diagnostics/outages.js";
 import type { JobRecord, JobStore } from "./job-store.js";
+import { chunksOf } from "./key-requests.js";
 import { errorOfJob, resultIn } from "./outcomes.js";
 import { type JobReports, nameOf } from "./reports.js";
 
@@ -61,10 +62,7 @@ export class Results {
   async #poll(queue: string, watched: Watched): Promise<void> {
     this.#queues.set(queue, watched);
     while (watched.waiters.size > 0) {
-      const waiters = [...watched.waiters];
-      for (let start = 0; start < waiters.length; start += IDS_PER_POLL) {
-        await this.#check(queue, watched, waiters.slice(start, start + IDS_PER_POLL));
-      }
+      for (const waiters of chunksOf([...watched.waiters], IDS_PER_POLL)) await this.#check(queue, watched, waiters);
       watched.polls += 1;
       await watched.bell.wait(backoffMs(POLL_BACKOFF, watched.polls));
     }

@@ -6,6 +6,7 @@
 
 import { AyesError } from "../api/errors.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
+import { type Deferred, deferred } from "../async/deferred.js";
 
 /** For so long no store has given a connection, though all transactions that hold one wait for another. */
 const STANDSTILL_MS = 1000;
@@ -32,7 +33,7 @@ export class PoolAdmission {
   /** Transactions that hold connections or want them, in the order of arrival. */
   readonly #members = new Map<string, Member>();
   /** Those that wait until there are fewer. */
-  readonly #line = new Map<string, { entering: Promise<void>; enter(): void }>();
+  readonly #line = new Map<string, Deferred>();
   /** How many there was room for at the last standstill. */
   #room: { count: number; at: number } | undefined;
   #hasMoved = false;
@@ -42,17 +43,14 @@ export class PoolAdmission {
   enter(txn: string): Promise<void> | undefined {
     if (this.#members.has(txn)) return undefined;
     const waiting = this.#line.get(txn);
-    if (waiting) return waiting.entering;
+    if (waiting) return waiting.promise;
     if (this.#line.size === 0 && this.#hasRoom) {
       this.#admit(txn);
       return undefined;
     }
-    let enter = () => {};
-    const entering = new Promise<void>((resolve) => {
-      enter = resolve;
-    });
-    this.#line.set(txn, { entering, enter });
-    return entering;
+    const turn = deferred();
+    this.#line.set(txn, turn);
+    return turn.promise;
   }
 
   /** Waits for a store to be joined. Rejects with `overloaded` when that would last for ever. */
@@ -100,11 +98,11 @@ export class PoolAdmission {
     this.#line.delete(txn);
     if (!this.#members.delete(txn)) return;
     this.#hasMoved = true;
-    for (const [next, { enter }] of this.#line) {
+    for (const [next, turn] of this.#line) {
       if (!this.#hasRoom) return;
       this.#line.delete(next);
       this.#admit(next);
-      enter();
+      turn.resolve();
     }
   }
 

@@ -6,6 +6,7 @@
  * any length and any cause, and finding it out writes nothing.
  */
 
+import { SingleFlight } from "../../async/single-flight.js";
 import type { Ask, KeyTables, Row, Run } from "../../participants/database/adapter.js";
 import { CHANGES_TABLE, KEPT_MS } from "../../participants/database/key-tables.js";
 import { type Moment, markOf } from "./positions.js";
@@ -36,7 +37,7 @@ export class CommitOrder {
   #visible: Visible | undefined;
   /** The start of the first gap, and when it was first seen. */
   #gap = { number: 0, since: 0 };
-  #settling: Promise<number | undefined> | undefined;
+  readonly #settling = new SingleFlight<number | undefined>();
   #notBefore = 0;
 
   /** `place` stands before the names of the tables. `report` receives the failure of background work, or undefined after a success. */
@@ -74,10 +75,7 @@ export class CommitOrder {
    */
   async settle(): Promise<number | undefined> {
     if (performance.now() < this.#notBefore) return undefined;
-    this.#settling ??= this.#settle().finally(() => {
-      this.#settling = undefined;
-    });
-    return this.#settling;
+    return this.#settling.run(() => this.#settle());
   }
 
   async #settle(): Promise<number | undefined> {

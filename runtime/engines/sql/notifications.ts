@@ -3,7 +3,7 @@
  * be lost, so they look now and then in any case.
  */
 
-import { Bell } from "../../async/wake-up.js";
+import { Waiters } from "../../async/wake-up.js";
 import type { KeyTables, Listening } from "../../participants/database/adapter.js";
 
 /** How often to look when all is quiet: without news, and with them. */
@@ -17,7 +17,7 @@ const DEAF_MS = 30_000;
 export class News {
   readonly #tables: KeyTables;
   readonly #report: (error: unknown) => void;
-  readonly #waiting = new Set<Bell>();
+  readonly #waiting = new Waiters();
   #count = 0;
   #listening: Listening | undefined;
   #triedAt = Number.NEGATIVE_INFINITY;
@@ -48,10 +48,7 @@ export class News {
     if (this.#listening?.isOver !== false) this.#listen();
     const quietMs = this.#listening?.isOver === false ? SELDOM_MS : LOOK_MS;
     if (this.#count !== count || this.#isClosed) return;
-    const bell = new Bell();
-    this.#waiting.add(bell);
-    await bell.wait(Math.min(quietMs, withinMs));
-    this.#waiting.delete(bell);
+    await this.#waiting.wait(Math.min(quietMs, withinMs));
   }
 
   close(): void {
@@ -63,7 +60,7 @@ export class News {
 
   readonly #hear = (): void => {
     this.#count += 1;
-    for (const bell of this.#waiting) bell.ring();
+    this.#waiting.wakeAll();
   };
 
   #tell(): void {

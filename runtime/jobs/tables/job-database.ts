@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { warnOnce } from "../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../participants/branch-errors.js";
 import type { Coordinator } from "../../participants/coordinator.js";
@@ -61,9 +62,9 @@ export class JobDatabase {
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
   readonly #opening = new Lazy(() => this.#open());
+  readonly #upgrading = new SingleFlight<JobHome>();
   #home: JobHome | undefined;
   #target: JobHome | undefined;
-  #upgrading: Promise<JobHome> | undefined;
   /** Whether this role or this server has turned out not to allow the tables or their columns. */
   #isRefused = false;
   #isComplete = false;
@@ -260,10 +261,7 @@ export class JobDatabase {
     if (this.#home || this.#homes.isReadOnly) return this.#home;
     const home = await homeIn(found);
     if (!(await home.adapter.jobs.find(home.place))) return undefined;
-    this.#upgrading ??= this.#upgrade(home).finally(() => {
-      this.#upgrading = undefined;
-    });
-    return this.#upgrading;
+    return this.#upgrading.run(() => this.#upgrade(home));
   }
 
   /** A command alters no table and moves no job. Key tables that are still being created hold no jobs. */

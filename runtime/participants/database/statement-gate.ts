@@ -5,6 +5,7 @@
 
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { deferred } from "../../async/deferred.js";
+import { handled } from "../../async/handled-promises.js";
 import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { causesOf } from "../error-causes.js";
 import { OpenStreams } from "./open-streams.js";
@@ -206,9 +207,7 @@ export function endsTransaction(method: PropertyKey): AyesError {
 
 /** A promise that rejects, and ends no program that does not wait for it. */
 export function refused(error: unknown): Promise<never> {
-  const refusal = Promise.reject(error);
-  refusal.catch(() => undefined);
-  return refusal;
+  return handled(Promise.reject(error));
 }
 
 /** Refuses as a promise what a function throws. */

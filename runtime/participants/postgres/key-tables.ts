@@ -2,6 +2,7 @@
 
 import type { AyesError, Why } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
 import { JOBS_TABLE } from "../database/jobs/layout.js";
@@ -34,7 +35,7 @@ export class PostgresKeys implements KeyTables {
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#initialize());
   #foundPlace = "";
-  #repairing: Promise<void> | undefined;
+  readonly #repairing = new SingleFlight<unknown>();
   #numbering: Numbering | undefined;
   #function: { name: string; create: string } | undefined;
   #write: WriteKeys | undefined;
@@ -133,12 +134,7 @@ export class PostgresKeys implements KeyTables {
 
   /** Moves the sequence in the background, so that a retry succeeds. The next refresh reports a failure. */
   #repairJobNumbers(): Why {
-    this.#repairing ??= this.#database
-      .run(catchUpJobsIn(this.#foundPlace))
-      .catch(() => undefined)
-      .then(() => {
-        this.#repairing = undefined;
-      });
+    this.#repairing.run(() => this.#database.run(catchUpJobsIn(this.#foundPlace))).catch(() => undefined);
     const next = `if this repeats, run this SQL as the owner of the table: ${repairOf(jobNumberingIn(this.#foundPlace))}`;
     return { code: "conflict", detail: NUMBER_TAKEN, next };
   }
