@@ -1,15 +1,16 @@
 /** Reads keys and ranges of etcd at one revision, if all checks hold at it. */
 
 import { flawIn } from "../../../actors/data/check.js";
-import { afterKey, compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/data/key-order.js";
+import { afterKey, countIn, isWithin, type RangeQuery } from "../../../actors/data/key-order.js";
 import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
-import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
+import type { Check, Entry, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { ReadAnswer } from "../../encoding/results.js";
 import type { EtcdClient } from "../../network/etcd/client.js";
 import type { AskOptions } from "../../network/etcd/gateway.js";
 import type { Action, Condition, EtcdEntry, Found } from "../../network/etcd/messages.js";
+import { scanIn } from "../fetched-entries.js";
 import { areaOf, entryOf, keyAt, LATEST } from "./key-layout.js";
 import type { History } from "./restore-detection.js";
 import { expiryOf, storedIn } from "./values.js";
@@ -78,9 +79,7 @@ export class Moments {
     const values = new Map(checked.map((key, index) => [key, answer.values[keys.length + index]]));
     // The ranges of the checks can overlap, and a version counts each key once and in order.
     const byKey = new Map(lists.slice(ranges.length).flatMap((list) => list.map((entry) => [entry.key, entry])));
-    const known = [...byKey.values()].sort((one, other) => compareKeys(one.key, other.key));
-    const scan = (range: KeyRange, limit: number) => known.filter(({ key }) => isWithin(key, range)).slice(0, limit);
-    const flaw = flawIn(checks, { read: (key) => values.get(key), scan });
+    const flaw = flawIn(checks, { read: (key) => values.get(key), scan: scanIn([...byKey.values()]) });
     return {
       values: answer.values.slice(0, keys.length),
       pages: answer.pages.slice(0, ranges.length),
@@ -105,7 +104,7 @@ export class Moments {
       const entries = await reader.rest(query, found[keys.length + index] as Seen);
       this.#known.noteEntries(entries);
       const list = entries.map((entry) => ({ key: keyOf(entry), stored: storedIn(entry.value) }));
-      const page = pageIn(list, query);
+      const page = pageOf(query, { scan: scanIn(list) });
       const inside = entries.filter((entry) => isWithin(keyOf(entry), page.covered));
       this.#known.noteRange(page.covered, page.version, position, inside);
       lists.push(list);
@@ -201,15 +200,6 @@ function firstOf({ limit, ...query }: RangeQuery): Action {
 function actionFor({ range, limit, reverse }: RangeQuery): Action {
   const { key, end } = placeOf(areaOf(range.start), range);
   return { get: key, end, limit, reverse };
-}
-
-function pageIn(entries: readonly Entry[], query: RangeQuery) {
-  const scan = (range: KeyRange, limit: number, reverse = false) => {
-    const within = entries.filter(({ key }) => isWithin(key, range));
-    const sign = reverse ? -1 : 1;
-    return within.sort((one, other) => sign * compareKeys(one.key, other.key)).slice(0, limit);
-  };
-  return pageOf(query, { scan });
 }
 
 function keyOf({ key }: EtcdEntry): Key {

@@ -1,7 +1,7 @@
 /** Reads keys and ranges of a database at one moment, by a single statement, and whether what was read earlier still holds. */
 
 import { flawIn } from "../../../actors/data/check.js";
-import { compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/data/key-order.js";
+import { countIn, type RangeQuery } from "../../../actors/data/key-order.js";
 import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
@@ -10,6 +10,7 @@ import { SharedRuns } from "../../async/shared-runs.js";
 import type { Ask, Dialect, KeyTables, Row } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
+import { scanIn } from "../fetched-entries.js";
 import { belongsToFiles } from "../files/layout.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
@@ -243,13 +244,5 @@ function entryOf(key: unknown, version: string, value: unknown, hex: unknown): E
   return {
     key: keyIn(key),
     stored: { version, value: typeof value === "string" ? value : bytes },
-  };
-}
-
-function scanIn(entries: readonly Entry[]) {
-  return (range: KeyRange, limit: number, reverse = false): Entry[] => {
-    const within = entries.filter(({ key }) => isWithin(key, range));
-    const sign = reverse ? -1 : 1;
-    return within.sort((one, other) => sign * compareKeys(one.key, other.key)).slice(0, limit);
   };
 }
