@@ -43,7 +43,7 @@ export interface JobStore {
   /** Flushes all commits to disk if the database may have acknowledged them early. Resolves with whether that was necessary. */
   flush?(): Promise<boolean>;
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
-  prepare(): void;
+  prepare?(): void;
   /** Stops the background work. The engine is still open. */
   close(): Promise<void>;
 }

@@ -3,7 +3,6 @@
 import type { Store } from "../api/store.js";
 import type { QueueStats } from "./job-store.js";
 import { jobsIn } from "./jobs.js";
-import { queueStatsOf } from "./observability/queue-stats.js";
 import { readSchedules } from "./schedule-keys.js";
 import { checkJobId } from "./validation.js";
 
@@ -12,11 +11,11 @@ export type QueueOverview = QueueStats & { expiredLeases: number };
 
 /** With `job`, only the queues that have a job with this id, in any state. */
 export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown): Promise<QueueOverview[]> {
-  const { store } = jobsIn(inspected);
+  const jobs = jobsIn(inspected);
   const id = job === undefined ? undefined : checkJobId(job);
-  const all = await queueStatsOf(inspected);
-  const found = id === undefined ? undefined : new Set(await store.reader.queuesWith(id));
-  const expired = all.some(({ running }) => running > 0) ? await store.reader.expiredLeases() : undefined;
+  const all = await jobs.stats.read();
+  const found = id === undefined ? undefined : new Set(await jobs.store.reader.queuesWith(id));
+  const expired = all.some(({ running }) => running > 0) ? await jobs.store.reader.expiredLeases() : undefined;
   return all
     .filter(({ queue }) => found?.has(queue) ?? true)
     .map((stats) => ({ ...stats, expiredLeases: expired?.get(stats.queue) ?? 0 }));
@@ -24,7 +23,8 @@ export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown)
 
 /** The queues that have unfinished jobs or a schedule, or are paused. */
 export async function activeQueuesOf(inspected: Pick<Store, "queue">): Promise<QueueStats[]> {
-  const [queues, schedules] = await Promise.all([queueStatsOf(inspected), readSchedules(jobsIn(inspected).keys)]);
+  const { stats, keys } = jobsIn(inspected);
+  const [queues, schedules] = await Promise.all([stats.read(), readSchedules(keys)]);
   const scheduled = new Set(schedules.map(({ queue }) => queue));
   return queues.filter(
     ({ queue, waiting, running, failed, pausedAt }) =>
@@ -33,5 +33,5 @@ export async function activeQueuesOf(inspected: Pick<Store, "queue">): Promise<Q
 }
 
 export async function queueNamesOf(inspected: Pick<Store, "queue">): Promise<string[]> {
-  return (await queueStatsOf(inspected)).map(({ queue }) => queue);
+  return (await jobsIn(inspected).stats.read()).map(({ queue }) => queue);
 }

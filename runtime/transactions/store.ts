@@ -257,7 +257,7 @@ export class EngineStore extends ReadMethods implements Store {
     schema?: Schema<Input, T>,
   ): StoreQueue<T, Input, Cluster["transaction"], Returned> {
     const queue = new JobQueue<T, Input, Cluster["transaction"], Returned>(this.jobs, name, schema);
-    this.jobs.store.prepare();
+    this.jobs.store.prepare?.();
     return queue;
   }
 

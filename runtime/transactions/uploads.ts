@@ -67,7 +67,7 @@ export class StoreUploads implements Uploads {
     this.#newId = () => (newId === globalThis.crypto?.randomUUID ? crypto.randomUUID() : newId());
     this.#storage = this.#sweeper.storages.add(name, storage);
     this.#deletions = new Deletions(name, this.#storage);
-    jobs.store.prepare();
+    jobs.store.prepare?.();
   }
 
   async write(keyOf: unknown, given: FileSource | BlobLike, options: unknown = {}): ReturnType<Uploads["write"]> {

@@ -188,10 +188,6 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     return changeMany(this.#keys, change);
   }
 
-  prepare(): void {
-    // Keys need no preparation.
-  }
-
   async close(): Promise<void> {
     await Promise.all([this.dispatcher.close(), this.#lost.close()]);
   }

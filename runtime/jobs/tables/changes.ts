@@ -141,7 +141,7 @@ function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" | "withdr
     q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
   ];
   const expected = change.kind === "cancel" ? change.expected : undefined;
-  if (typeof expected?.locator === "number" && (yield* lockingUnchanged(sql, [expected])).length === 0) {
+  if (expected && (yield* lockingUnchanged(sql, [expected])).length === 0) {
     throw new AyesError("declined", JOB_CHANGED);
   }
   if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();

@@ -12,7 +12,7 @@ import { grouped } from "../../../support/text.js";
 import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../../job-store.js";
 import { BATCH_SIZE, isSmall, isTooLarge, scannerOf } from "../../key-requests.js";
 import { addressing, recipientsOf } from "../../sagas/recipients.js";
-import { JOB_CHANGED, type JobSummary } from "../../selection/summary.js";
+import { JOB_CHANGED } from "../../selection/summary.js";
 import { isStill } from "../bulk-changes.js";
 import type { KeyTransaction } from "../groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "../layout.js";
@@ -64,8 +64,8 @@ export class Sender {
     if (contended.length > 0 && t.afterAttempt) await this.#takeTurn(t, contended);
     try {
       const [addressed] = await Promise.all([this.#checkOtherJobs(t, changes), reads.length > 0 && t.read(reads)]);
-      for (const job of changes.flatMap(expectedKeyJobsOf))
-        if (!(await isStill(t, this.#keys, job))) t.abort(JOB_CHANGED);
+      for (const { expected } of changes.filter((change) => change.kind === "cancel"))
+        if (expected && !(await isStill(t, this.#keys, expected))) t.abort(JOB_CHANGED);
       const repeated = await repeatedSends(t, this.#keys, changes);
       for (const change of changes.filter((one) => !repeated.has(one)))
         await apply(t, transitions, change.kind === "send" ? { ...change, job: addressed(change.job) } : change);
@@ -181,10 +181,6 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
     default:
       return (await transitions.finish(change)) || abortForLostLease(t);
   }
-}
-
-function expectedKeyJobsOf(change: JobChange): JobSummary[] {
-  return change.kind === "cancel" && typeof change.expected?.locator === "string" ? [change.expected] : [];
 }
 
 /** The keys that a change is certain to read. One request reads them for all changes. */

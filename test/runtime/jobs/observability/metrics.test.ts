@@ -5,7 +5,6 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import { type Job, postgres, type Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { runningKey } from "../../../../runtime/jobs/keys/layout.js";
-import { queueStatsOf } from "../../../../runtime/jobs/observability/queue-stats.js";
 import { recentOf } from "../../../../runtime/jobs/queue-status.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { join, open } from "../../../fixture.js";
@@ -100,7 +99,7 @@ t.test("keys beyond the rows that are examined count as delayed", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   await app.send("mails", null, { at: 1 });
   await Promise.all(Array.from({ length: 5100 }, () => app.send("mails", null, { delayMs: HOUR_MS })));
-  t.match(await queueStatsOf(app), [{ queue: "mails", waiting: 5101, ready: 1, delayed: 5100, retrying: 0 }]);
+  t.match(await jobsIn(app).stats.read(), [{ queue: "mails", waiting: 5101, ready: 1, delayed: 5100, retrying: 0 }]);
 });
 
 t.test("a job that was done long ago is no throughput", async (t) => {
@@ -112,7 +111,7 @@ const burst: Tried = async (t, [app]) => {
   // One transaction of etcd has room for only some dozen jobs.
   for (let sent = 0; sent < 1050; sent += 25) await queue.sendMany(Array.from({ length: 25 }, (_, data) => ({ data })));
   await queue.drain(() => undefined, { concurrency: 200 });
-  t.match(await queueStatsOf(app), [{ recent: { donePerMinute: 210 } }]);
+  t.match(await jobsIn(app).stats.read(), [{ recent: { donePerMinute: 210 } }]);
 };
 
 everywhere(
@@ -137,10 +136,10 @@ t.test("with join", { skip: NO_POSTGRES }, async (t) => {
   await app.send("mails", null);
   await pool.query(`insert into ayes_jobs (queue, id, state, attempt, priority, sent_at, due_at, stage, sort_rank, sort_at)
       select 'mails', n, 'waiting', 0, -1, 5, 5, 1, 1, 5 from generate_series(1, 49999) n`);
-  const stats = await queueStatsOf(app);
+  const stats = await jobsIn(app).stats.read();
   t.match(stats, [{ ready: 50_000 }]);
   t.ok((stats[0]?.oldestMs ?? 0) > HOUR_MS, "the oldest job has a low priority");
-  t.equal(await queueStatsOf(app), stats, "the counts of a long queue are reused");
+  t.equal(await jobsIn(app).stats.read(), stats, "the counts of a long queue are reused");
 
   await server.stop();
   const metric = await read(app);
