@@ -319,7 +319,10 @@ t.test("help and most commands start without the store and without packages", as
       loaded.add(target.startsWith(".") ? resolve(path, target) : target);
   }
   t.ok(loaded.size > 50, "it follows imports");
-  const heavy = [...loaded].filter((name) => !/^(actors|runtime|cli)\/|^node:|^commander$/.test(name));
+  // The build copies the 4 kB of `fastest-levenshtein` into the bundles, so no package is loaded for it.
+  const heavy = [...loaded].filter(
+    (name) => !/^(actors|runtime|cli)\/|^node:|^(commander|fastest-levenshtein)$/.test(name),
+  );
   t.same(heavy, [], "load them by `await import` in the function that needs them");
 });
 

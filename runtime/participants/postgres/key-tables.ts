@@ -84,7 +84,7 @@ export class PostgresKeys implements KeyTables {
 
   async optimize(): Promise<void> {
     await this.make();
-    // A role that may not create the tables for jobs keeps its jobs as keys.
+    // A role that may not create the tables for jobs can still use keys.
     await this.#layout.complete().catch(() => undefined);
     if (this.#write) return;
     // A failure is harmless: another process was faster, or the role lacks the privilege and sends plain statements.

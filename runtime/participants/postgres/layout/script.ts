@@ -33,7 +33,7 @@ export type Plan = MigrationOptions & {
   isExplicit: boolean;
   /** Whether tables on the search path are moved into the schema. An application never moves them. */
   moves: boolean;
-  /** Whether columns are added and functions replaced. An application does both separately, because it can work without them. */
+  /** Whether columns are added and functions replaced. An application does both separately, because its role may be allowed neither. */
   alters: boolean;
 };
 
