@@ -8,7 +8,6 @@ import { connect, generous } from "../fixture.js";
 import { NO_HISTORY, releasedPackage } from "../runtime/released.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
-import { LAST_RELEASE } from "./corrections.js";
 
 const HERE = fileURLToPath(new URL("../../../", import.meta.url));
 const BYTES = new Uint8Array([0, 255]);
@@ -57,7 +56,7 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
 }
 
 t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, async (t) => {
-  const old = await releasedPackage(LAST_RELEASE);
+  const old = await releasedPackage();
   const [{ url: oldServer }, { url: newServer }] = await Promise.all([serverOf(t, old), serverOf(t, HERE)]);
   const expected = await answersOf(old, oldServer);
   t.match(expected, /"value":\{"a":2\}/, "the last release has run all calls");
@@ -67,7 +66,7 @@ t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, asy
 });
 
 t.test("a busy client loses no call over a restart of either server", { skip: NO_HISTORY }, async (t) => {
-  for (const folder of [await releasedPackage(LAST_RELEASE), HERE]) {
+  for (const folder of [await releasedPackage(), HERE]) {
     const { url, data, server, ended } = await serverOf(t, folder);
     await using app = await connect(url);
     server.kill("SIGTERM");

@@ -16,7 +16,7 @@ const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtim
 /** These files load the newest client libraries. A file that is missing here fails on the oldest Node, and is not skipped. */
 const WITH_LIBRARIES = [
   /^test\/(examples\/projects|combinations\/(runs|sessions))\//,
-  /^test\/(combinations\/files|releases\/releases|workload\/(embedded|postgres))\./,
+  /^test\/(combinations\/files|workload\/(embedded|postgres))\./,
   /^test\/runtime\/(jobs\/tables\/(orm-sends|tenant-sends|wake-ups)|uploads\/libraries)\./,
   /^test\/runtime\/participants\/(keep-alive|pool-queue-libraries|database\/(open-streams|private-members)|postgres\/(newer-libraries|roles))\./,
 ];

@@ -8,7 +8,6 @@ import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { Random } from "../../../cli/prove/simulation/random.js";
 import { pieces } from "../../../cli/statements/parsing/pieces.js";
-import { LAST_RELEASE } from "../../releases/corrections.js";
 import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
 import { rounds, seeds } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -47,7 +46,7 @@ t.test(
   "noise changes no statement, and the last release parses the clean scripts alike",
   { skip: NO_HISTORY },
   async (t) => {
-    const module = join(await releasedPackage(LAST_RELEASE), "dist/cli/statements/parsing/pieces.js");
+    const module = join(await releasedPackage(), "dist/cli/statements/parsing/pieces.js");
     const old = (await import(pathToFileURL(module).href)) as { pieces: typeof pieces };
     const differing: object[] = [];
     let statements = 0;
@@ -72,9 +71,6 @@ t.test(
     const expected = await run(MAIN, "clean", all("clean"));
     t.ok(expected.results.filter((line) => line.includes('"committed"')).length >= 10);
     t.same(await run(MAIN, "noisy", all("noisy")), expected);
-    t.same(
-      await run(join(await releasedPackage(LAST_RELEASE), "dist/bundled/cli-main.cjs"), "old", all("clean")),
-      expected,
-    );
+    t.same(await run(join(await releasedPackage(), "dist/bundled/cli-main.cjs"), "old", all("clean")), expected);
   },
 );

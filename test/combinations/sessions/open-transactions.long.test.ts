@@ -8,12 +8,12 @@ import { OpenTransactions } from "../../../runtime/participants/database/open-tr
 import { UnpinnedTransactions } from "../../../runtime/participants/postgres/drivers/unpinned-transactions.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
-import { load } from "../../releases/program.js";
 import { skipUnlessChosen } from "../../requirements.js";
 import { sample } from "../../sample.js";
 import { newPglite } from "../../servers/pglite-folder.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
+import { load } from "../client.js";
 import { ignore, insert, runWorker, type Scene, servers, start, useAyes, usePool } from "./shared-pool-scene.js";
 import { latest, NO_LIMIT_MS, ROWS, type Untyped } from "./shared-pools.js";
 
@@ -420,7 +420,7 @@ t.test(
     t.teardown(() => db.close());
     await db.exec("create table orders (id text, item text)");
     await using app = await join(
-      { db: postgres(load("drizzle-orm/pglite").drizzle(db)) },
+      { db: postgres(load<{ drizzle(db: unknown): never }>("drizzle-orm/pglite").drizzle(db)) },
       { aborts: "throw", log: ignore },
     );
     await Promise.all([app.put("a", 1), app.send("mails", 1)]);

@@ -11,7 +11,7 @@ const ORDERS = 60;
 
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
-    const old = await released("0.11.0");
+    const old = await released();
     // Each statement uses up a number, as a refused commit does.
     const gap =
       kind === "PostgreSQL"

@@ -23,6 +23,6 @@ const URLS: Record<string, (t: Test) => Promise<string>> = {
 
 for (const [name, start] of sample(Object.entries(URLS)))
   t.test(name, { skip: NO_HISTORY || (name === "etcd" && NO_ETCD) }, async (t) => {
-    const [url, release] = [await start(t), await released("0.11.0")];
+    const [url, release] = [await start(t), await released()];
     await testRollingDeploy(t, { old: () => generous(release.connect)(url), current: () => connect(url) });
   });

@@ -12,7 +12,7 @@ import { startDatabases } from "../../participants/postgres/layout/databases.js"
 import { NO_HISTORY, released } from "../../released.js";
 
 t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
-  const [newDatabase, release] = [await startDatabases(t), await released("0.11.0")];
+  const [newDatabase, release] = [await startDatabases(t), await released()];
   const restricted = async (t: Test) => {
     const database = await newDatabase(t);
     await using owner = await generous(release.join)({ db: release.postgres(database.poolOf()) });

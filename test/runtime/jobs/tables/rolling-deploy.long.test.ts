@@ -12,5 +12,5 @@ for (const kind of sampledKinds("MySQL"))
     const database = await (await startSqlServer(t, kind)).database();
     const joining = (release: typeof current) => () =>
       generous(release.join)({ db: database.store({}, false, release) });
-    await testRollingDeploy(t, { old: joining(await released("0.11.0")), current: joining(current) });
+    await testRollingDeploy(t, { old: joining(await released()), current: joining(current) });
   });

@@ -18,7 +18,7 @@ async function commandIn(joining: Promise<unknown>): Promise<string> {
 }
 
 t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
-  const [create, old] = await Promise.all([startDatabases(t), released("0.11.0")]);
+  const [create, old] = await Promise.all([startDatabases(t), released()]);
 
   await t.test("keys, jobs, the scope and an in-doubt transaction of the last release survive", async (t) => {
     const db = await create(t);
