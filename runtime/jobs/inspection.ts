@@ -137,7 +137,7 @@ async function unfinishedJobs(store: JobStore, queue: string, page: JobPage): Pr
   return found;
 }
 
-/** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. Released scripts rely on this order. */
+/** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. Waiting jobs are in the order of their turn. */
 export async function jobsOf(
   inspected: Inspected,
   queue: unknown,

@@ -114,7 +114,7 @@ export class JobReports {
     this.#report("background-failed", says);
   }
 
-  /** Released handlers return anything, so this is no warning. */
+  /** A handler often returns the value of its last call by accident, so this is no warning. */
   droppedResult(job: ClaimedJob, reason: string): void {
     const says = `${nameOf(job)} is done without a result, because the value of its handler cannot be stored: ${reason}`;
     this.#log?.({ level: "debug", event: "job-result-dropped", says, queue: job.queue, job: job.id });
@@ -136,7 +136,7 @@ export class JobReports {
     this.#log?.({ level: "warn", event: "job-event-dropped", says: printable(says), queue, job: id });
   }
 
-  /** The process warning is emitted with a `log` too, because released applications listen for it. */
+  /** The process warning is emitted with a `log` too, because applications listen for it. */
   #report(event: string, says: string, job?: Reported, outcome?: AttemptOutcome | "final"): void {
     warn("AYES_JOB", says);
     const about = job && { queue: job.queue, job: job.id, ...compact({ attempt: job.attempt, outcome }) };
