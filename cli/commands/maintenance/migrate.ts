@@ -91,7 +91,7 @@ async function moveJobs(url: string): Promise<number | undefined> {
     (await withStore(url, async ({ jobs }) => jobs.store.migrate?.(), "on-write")) ?? {};
   if (running > 0)
     printWarning(
-      `workers are still running ${counted(running, "job")} from keys. This release cannot read or cancel such a job, and moves it when it has ended. To wait for that, repeat this command before you deploy`,
+      `workers are still running ${counted(running, "job")} from keys. This release cannot list or cancel such a job, and moves it when it has ended. To wait for that, repeat this command before you deploy`,
     );
   return moved || undefined;
 }

@@ -105,7 +105,7 @@ export class KeysToTable {
     }
   }
 
-  /** Is called when a poll has found jobs as keys. */
+  /** Is called when a poll or a commit has found jobs as keys. */
   wake(): void {
     this.#rounds.wake(0);
   }

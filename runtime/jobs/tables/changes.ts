@@ -7,12 +7,13 @@ import { type Fragment, q, trusted } from "../../participants/database/fragment.
 import { leaseLost } from "../../participants/database/jobs/job-tables.js";
 import { OWNER } from "../../participants/database/jobs/layout.js";
 import { runScript, type Script } from "../../participants/database/jobs/script.js";
-import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
+import { columns, flag, updateId, withIds } from "../../participants/database/jobs/sql.js";
 import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
+import { nameOf } from "../reports.js";
 import { JOB_CHANGED } from "../selection/summary.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
-import { heldByKeys } from "./key-jobs.js";
+import { heldByKeys, wouldMiss } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
 import { adoptStatements } from "./sending/adopted-rows.js";
@@ -38,7 +39,7 @@ type JobStatements = { guards: Fragment[]; statements: Fragment[]; take?: (rows:
 export type RowsPart = JobStatements & { locked: readonly string[] };
 
 /** `locksKeys` says whether the commit takes the lock of any key, which a group needs too. */
-type Setting = { home: JobHome; hasKeys: boolean; locksKeys: boolean; hasKeyIds(): boolean };
+type Setting = { home: JobHome; hasKeys: boolean; locksKeys: boolean; hasKeyIds(): boolean; migrate(): void };
 
 /** Reads what the changes depend on, in the branch that is going to write them. The tables must be ready. Throws why they cannot commit. */
 export function rowsOf(
@@ -50,7 +51,13 @@ export function rowsOf(
   const home = database.target as JobHome;
   branch.seal();
   const locked = groupLocksOf(changes);
-  const setting = { home, hasKeys, locksKeys: hasKeys || locked.length > 0, hasKeyIds: () => database.hasKeyIds };
+  const setting = {
+    home,
+    hasKeys,
+    locksKeys: hasKeys || locked.length > 0,
+    hasKeyIds: () => database.hasKeyIds,
+    migrate: () => database.migration?.wake(),
+  };
   const found = runScript(statementsFor(setting, changes), (statements) => branch.ask(statements));
   return "then" in found ? found.then((rows) => ({ ...rows, locked })) : { ...found, locked };
 }
@@ -77,7 +84,7 @@ function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script
     if (change.kind === "send" || change.kind === "adopt" || change.kind === "unreplaced") continue;
     statements.push(...insertStatements(home, sent.splice(0)));
     if (needsLease(change)) statements.push(...(yield* fenced(setting, change, changes.slice(0, index), guards)));
-    else statements.push(yield* byId(sql, change));
+    else statements.push(yield* byId(setting, change));
   }
   return { guards, statements: [...statements, ...insertStatements(home, sent)] };
 }
@@ -133,13 +140,21 @@ function* fenced(
 }
 
 /** It locks the rows before the commit locks any key, as a step does. The opposite order could deadlock with that step. */
-function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" | "withdraw" }): Script<Fragment> {
+function* byId(
+  { home: { sql }, hasKeyIds, migrate }: Setting,
+  change: JobChange & { kind: "cancel" | "wake" | "withdraw" },
+): Script<Fragment> {
   if (change.kind === "withdraw") return yield* withdrawing(sql, change);
   const { kind, queue, id, onChange } = change;
   const isDelayed = q`reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
   const found = yield [
     q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
   ];
+  if (found.length === 0 && hasKeyIds() && (yield* wouldMiss(sql, change))) {
+    migrate();
+    const detail = `${nameOf(change)} is still stored as keys, and moves to the job table when no worker is running it`;
+    throw new AyesError("conflict", detail, { next: "try again when its attempt has ended" });
+  }
   const expected = change.kind === "cancel" ? change.expected : undefined;
   if (expected && (yield* lockingUnchanged(sql, [expected])).length === 0) {
     throw new AyesError("declined", JOB_CHANGED);

@@ -56,7 +56,7 @@ export class JobDatabase {
   /** Throws `closed` once the engine is closed. */
   readonly requireOpen: () => void;
   /** The job store sets it, because a migration commits transaction functions. */
-  migration: Pick<KeysToTable, "isNeeded" | "catchUp"> | undefined;
+  migration: Pick<KeysToTable, "isNeeded" | "catchUp" | "wake"> | undefined;
   /** The engine calls them with the changes that a transaction function has committed. */
   readonly commitListeners = new Set<CommitListener>();
   readonly #coordinator: Coordinator;
@@ -98,7 +98,7 @@ export class JobDatabase {
     return { member, adapter: adapterOf(member), hasKeyTables: this.#homes.found !== undefined };
   }
 
-  /** Whether hidden keys may deduplicate ids, as they do for a day after an upgrade or an import. A use refreshes the answer in the background. */
+  /** Whether hidden keys may hold ids, as they do for a day after an upgrade or an import. A use refreshes the answer in the background. */
   get hasKeyIds(): boolean {
     if (!this.#home) return this.#hasKeyIds;
     const now = performance.now();

@@ -10,16 +10,16 @@ import type { Script } from "../../participants/database/jobs/script.js";
 import type { Sql } from "../../participants/database/jobs/sql.js";
 import { columns } from "../../participants/database/jobs/sql.js";
 import { keyIn } from "../../participants/database/key-tables.js";
-import type { NewJob } from "../job-store.js";
-import { dataKey, sentKey } from "../keys/layout.js";
+import type { JobChange, NewJob } from "../job-store.js";
+import { dataKey, indexKey, runningKey, sentKey } from "../keys/layout.js";
 import { JOB_STATES } from "../validation.js";
 
 /** In hexadecimal digits: the end of a number, followed by the start of a text. */
 const NUMBER_THEN_TEXT = q`2173`;
 
-/** Selects a row if any key deduplicates an id. */
+/** Selects a row if any key deduplicates an id, or belongs to a job that is running or delayed. */
 export function hasKeyIds(sql: Sql): Fragment {
-  const found = ["sent", "data"].map(
+  const found = ["sent", "data", "running", "job"].map(
     (kind) => q`${firstKey(sql, boundsOf([kind]).map(sql.value), isLive(sql))} is not null`,
   );
   return q`select 1 as one from (select 1 as one) o where ${listOf(found, " or ")}`;
@@ -39,6 +39,13 @@ export function* heldByKeys(sql: Sql, jobs: readonly NewJob[], mayExist: () => b
 /** The keys whose existence makes a job a duplicate. */
 function keysHolding({ queue, id }: NewJob): string[] {
   return [sentKey(queue, id), dataKey(queue, id)];
+}
+
+/** Whether a change of the table would miss the job. A running job needs no wake-up, because its worker looks for events before it suspends. */
+export function* wouldMiss(sql: Sql, { kind, queue, id }: JobChange & { kind: "cancel" | "wake" }): Script<boolean> {
+  const keys = [runningKey, dataKey, indexKey].map((keyOf) => keyOf(queue, id));
+  const rows = yield [q`select ${columns(sql.hex("encoded"))} ${amongKeys(sql, keys)}`];
+  return rows.length > 0 && (kind === "cancel" || !rows.some(([hex]) => keyIn(hex) === keys[0]));
 }
 
 /** The FROM and WHERE clauses for those of the keys that exist. */

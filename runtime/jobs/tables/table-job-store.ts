@@ -58,7 +58,7 @@ export class TableJobStore implements JobStore, JobWriter {
     this.#migration = migration;
     this.#keys = keys;
     this.database = database;
-    this.reader = new TableReader(database);
+    this.reader = new TableReader(database, keys);
     this.#batches = new SendBatches(keys);
     this.#finisher = new Finisher(database);
     this.#reserve = reserve;

@@ -3,7 +3,9 @@
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import type { Sql } from "../../../participants/database/jobs/sql.js";
-import type { JobPage, JobReader, JobRecord, Located, QueueStats, QueueStatus } from "../../job-store.js";
+import type { JobPage, JobReader, JobRecord, KeyAccess, Located, QueueStats, QueueStatus } from "../../job-store.js";
+import { getJobs } from "../../keys/inspection.js";
+import { locateJobs } from "../../keys/locating.js";
 import type { JobScan, SummaryPage } from "../../selection/summary.js";
 import type { JobDatabase } from "../job-database.js";
 import { counting, findingQueues, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
@@ -11,19 +13,53 @@ import { locating } from "./locating.js";
 import { countingExpiredLeases, findingBlockers, gatheringStats } from "./stats.js";
 import { SummaryCursor } from "./summaries.js";
 
+type Lookup<Found> = (ids: readonly string[]) => Promise<Found[]>;
+
 export class TableReader implements JobReader {
   readonly #database: JobDatabase;
+  readonly #keys: KeyAccess;
 
-  constructor(database: JobDatabase) {
+  constructor(database: JobDatabase, keys: KeyAccess) {
     this.#database = database;
+    this.#keys = keys;
   }
 
-  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
-    return (await this.#read((sql) => getting(sql, queue, ids))) ?? ids.map(() => undefined);
+  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    const inTable: Lookup<JobRecord | undefined> = async (some) =>
+      (await this.#read((sql) => getting(sql, queue, some))) ?? some.map(() => undefined);
+    return this.#find(
+      ids,
+      (job) => !job,
+      inTable,
+      (some) => getJobs(this.#keys, queue, some),
+    );
   }
 
-  async locate(queue: string, ids: readonly string[]): Promise<Located[]> {
-    return (await this.#read((sql) => locating(sql, queue, ids))) ?? ids.map(() => ({}));
+  locate(queue: string, ids: readonly string[]): Promise<Located[]> {
+    const inTable: Lookup<Located> = async (some) =>
+      (await this.#read((sql) => locating(sql, queue, some))) ?? some.map(() => ({}));
+    return this.#find(
+      ids,
+      ({ newest, lease }) => !newest && !lease,
+      inTable,
+      (some) => locateJobs(this.#keys, queue, some),
+    );
+  }
+
+  /** A saga must not take a job that has yet to be migrated for a deleted one. The job can move between two reads, so the table is read twice. */
+  async #find<Found>(
+    ids: readonly string[],
+    isMissing: (found: Found) => boolean,
+    inTable: Lookup<Found>,
+    inKeys: Lookup<Found>,
+  ): Promise<Found[]> {
+    let found = await inTable(ids);
+    for (const lookUp of found.some(isMissing) && this.#database.hasKeyIds ? [inKeys, inTable] : []) {
+      const missing = ids.filter((_, index) => isMissing(found[index] as Found));
+      const more = missing.length > 0 ? await lookUp(missing) : [];
+      found = found.map((one) => (isMissing(one) ? (more.shift() as Found) : one));
+    }
+    return found;
   }
 
   async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { postgres, type Store } from "../../../../runtime/client.js";
+import { type Job, postgres, type Store } from "../../../../runtime/client.js";
 import { numbers } from "../../../contract/jobs/scene.js";
 import { generous, join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
@@ -56,6 +56,73 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
     await mails.send("duplicate", { id: "first" });
     t.match(await mails.counts(), { waiting: 1, delayed: 1, running: 0, done: 3 });
   });
+
+  /** A worker of 0.11.0 runs a call of the saga `id` from keys until `gate` resolves. The job table exists by then. */
+  const heldInCall = async (
+    t: Test,
+    queue: string,
+    options: { id?: string },
+    next = async (_job: Job) => 7 as unknown,
+  ) => {
+    const { database, joinOld, joinNew } = await restricted(t);
+    const old = await joinOld();
+    const [began, gate] = [deferred<string>(), deferred<void>()];
+    const handler = async (job: Job) => {
+      await job.call("slow", () => began.resolve(job.id) ?? gate.promise, { deadlineMs: 100_000 });
+      return next(job);
+    };
+    if (queue === "sagas") await old.send(queue, null, options);
+    const worker = old.work(queue, handler);
+    const migrated = async () => {
+      const id = await began.promise;
+      t.match(await database.ayes("migrate --grant clerk"), { code: 0, err: /still running 1 job from keys/ });
+      return { id, app: await joinNew() };
+    };
+    return { old, worker, handler, gate, migrated, [Symbol.asyncDispose]: () => gate.resolve() ?? old.close() };
+  };
+
+  for (const ending of ["notify", "cancel"] as const)
+    await t.test(`after ${ending}, a parent in the table takes a child that runs from keys into account`, async (t) => {
+      await using held = await heldInCall(t, "children", {});
+      const parent = async (job: Job) => {
+        await job.step("book", () => 1, { undo: { queue: "undo" } });
+        return Promise.all([job.child("child", "children", null), job.waitFor("go")]);
+      };
+      await held.old.send("parents", null, { id: "parent" });
+      const first = held.old.work("parents", parent);
+      const isSuspended = async () => (await held.old.queue("parents").get("parent"))?.waitingFor?.length === 2;
+      await until("the parent is suspended", isSuspended);
+      await first.close();
+      await using app = (await held.migrated()).app;
+      const parents = app.queue("parents");
+      parents.work(parent);
+      app.work("children", held.handler);
+      if (ending === "cancel") {
+        await parents.cancel("parent");
+        await until("the parent is undone", async () => (await app.queue("undo").counts()).waiting === 1);
+        return t.match(await held.old.queue("children").counts(), { running: 0, cancelled: 1 });
+      }
+      await parents.notify("parent", "go", "yes");
+      await sleep(1500);
+      held.gate.resolve();
+      t.same(await parents.result("parent"), [7, "yes"]);
+    });
+
+  for (const options of [{ id: "named" }, {}])
+    await t.test(`an event wakes a saga that has suspended in keys: ${JSON.stringify(options)}`, async (t) => {
+      await using held = await heldInCall(t, "sagas", options, (job) => job.waitFor("go"));
+      const { id, app } = await held.migrated();
+      await using _ = app;
+      const sagas = app.queue("sagas");
+      t.match(await sagas.get(id), { state: "running" });
+      await t.rejects(sagas.cancel(id), { code: "conflict", message: /still stored as keys/ });
+      const closing = held.worker.close();
+      held.gate.resolve();
+      await closing;
+      t.equal(await sagas.notify(id, "go", "yes"), true);
+      sagas.work(held.handler);
+      t.equal(await sagas.result(id, { deadlineMs: 20_000 }), "yes");
+    });
 
   await t.test("jobs that 0.11.0 stores as keys after the migration run, with a worker and with drain", async (t) => {
     const { database, joinOld, joinNew } = await restricted(t);
