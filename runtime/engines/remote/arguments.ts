@@ -120,7 +120,7 @@ function readSnapshotOptions(options: unknown = {}): object {
 }
 
 /** A client that does not ask for the short form of entries would misread them. */
-function requireShort(isShort: unknown): void {
+export function requireShort(isShort: unknown): void {
   if (isShort === true) return;
   const detail = `this client runs a release of Ayes before ${OLDEST_PEER}, which the server does not support`;
   throw new AyesError("invalid", detail, { next: "upgrade the client" });

@@ -14,7 +14,7 @@ import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
 import { ArrivingSends } from "../../engines/first-sends.js";
 import { GENERATED_ID } from "../../engines/idempotency.js";
-import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
+import { readArguments, requireShort, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
   FAREWELL,
@@ -75,6 +75,7 @@ export class ServedLink {
   /** Closes the connection when a frame does not end in time. */
   #late: NodeJS.Timeout | undefined;
   #finishing = false;
+  #isSupported = true;
 
   constructor(socket: Duplex, head: Buffer, cluster: Cluster, { name, delayMs, grant }: Served) {
     this.#socket = socket;
@@ -211,6 +212,10 @@ export class ServedLink {
 
   async #run(method: string, args: unknown[]): Promise<unknown> {
     if (!isMethod(method)) throw new AyesError("invalid", `unknown method ${JSON.stringify(method.slice(0, 40))}`);
+    // A client names no release, so only its first read shows that it is too old. Its workers must not use up the attempts of jobs.
+    if (method === "snapshot" && args.length === 2) this.#isSupported = false;
+    if (!this.#isSupported) this.#jobs.leave();
+    requireShort(this.#isSupported);
     const read = readArguments(method, args);
     if (method === "transact") return this.#transact(read[0] as Operation[], read[1] as TransactOptions);
     return writeAnswer(method, await perform(this.#parts, method, read));

@@ -59,8 +59,10 @@ t.test("a client that would misread the entries of a snapshot is refused", async
   const calls = new LinkCalls(url, {}, await dial(url, {}));
   const snapshot = (...more: unknown[]) =>
     calls.call("snapshot", [{ keys: ["a"] }, { deadlineMs: 60_000 }, ...more], 60_000);
-  await t.rejects(snapshot(), { code: "invalid", message: /before 0\.11\.0.* Upgrade the client/ });
+  const outdated = { code: "invalid", message: /before 0\.11\.0.* Upgrade the client/ };
   t.match(await snapshot(true), { entries: [["a", undefined, undefined]] });
+  await t.rejects(snapshot(), outdated);
+  await t.rejects(calls.call("status", [], 60_000), outdated, "and so are its later calls");
   calls.close();
   await serving.close();
 });
