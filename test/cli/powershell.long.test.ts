@@ -62,7 +62,7 @@ function redirected(text: string, codePage: string): Buffer {
 
 /** The pipe of PowerShell 5.1 writes ASCII. */
 const piped = (text: string): string => text.replace(/\P{ASCII}/gu, "?");
-const GARBLED = { code: 2, name: undefined, err: /a shell has garbled .*PowerShell.*Export again/s };
+const GARBLED = { code: 2, keys: 0, err: /a shell has garbled .*PowerShell.*Export again.*Nothing was imported/s };
 
 t.test("an export survives every shell", withIconv, async (t) => {
   t.notMatch(asciiExport, /\P{ASCII}/u);
@@ -81,7 +81,7 @@ t.test("the garbled text of an old export is refused, and is not written", withI
   const dropped = await imported(textExport.replace(/\P{ASCII}/gu, ""));
   t.match(dropped, GARBLED, "dropped letters");
   t.match(dropped.err, /on purpose, remove "sample"/);
-  t.match(await imported(piped(textExport), "--skip", "5"), GARBLED, "with --skip");
+  t.match(await imported(piped(textExport), "--skip", "5"), { code: 2, keys: 0, err: /garbled/ }, "with --skip");
 });
 
 t.test("an old export imports if no shell has harmed its data", withIconv, async (t) => {

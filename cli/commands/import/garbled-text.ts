@@ -2,26 +2,50 @@
 
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
+import { Spool } from "../export/spool.js";
 import type { FoundObject } from "./objects.js";
 
-/** Stops at the first line that may have suffered. A shell turns letters into others beyond ASCII, or into "?", or drops them. */
+const SAMPLE = "éü";
+const BEYOND_ASCII = /\P{ASCII}/u;
+/** The objects of one write to the temporary file. A line of a large file has more than 1 MiB. */
+const BATCH = 32;
+
+/** After a garbled sample, the objects wait in a temporary file until it is certain that none of them has suffered. */
 export async function* unlessGarbled(objects: AsyncIterable<FoundObject>): AsyncGenerator<FoundObject> {
-  let garbled: string | undefined;
-  for await (const found of objects) {
-    const { number, text = "" } = found;
-    const sample: unknown = text.includes('"sample"') && tryOr(undefined, () => JSON.parse(text).export.sample);
-    if (typeof sample === "string") garbled = /[éü]/.test(sample.normalize()) ? undefined : sample;
-    else if (garbled !== undefined && mayBeGarbled(text, garbled)) {
-      throw new Problem(
-        `line ${number}: a shell has garbled the text of this export: its sample "éü" has become ${JSON.stringify(garbled)}. ` +
-          'PowerShell does that with `>` and `|`. Export again. If you have changed these letters on purpose, remove "sample" from the first line',
-      );
+  let held: { sample: string; spool: Spool<FoundObject> } | undefined;
+  const batch: FoundObject[] = [];
+  try {
+    for await (const found of objects) {
+      const sample = garbledSampleIn(found);
+      if (sample !== undefined) held ??= { sample, spool: await Spool.create() };
+      else if (held && mayBeGarbled(found, held.sample)) throw refusal(found.number, held.sample);
+      if (!held) yield found;
+      else if (batch.push(found) === BATCH) await held.spool.add(batch.splice(0));
     }
-    yield found;
+    if (held) yield* held.spool.items();
+    yield* batch;
+  } finally {
+    await held?.spool.close();
   }
 }
 
-function mayBeGarbled(text: string, sample: string): boolean {
+function garbledSampleIn({ text }: FoundObject): string | undefined {
+  const sample: unknown = text?.includes('"sample"') && tryOr(undefined, () => JSON.parse(text).export.sample);
+  if (typeof sample !== "string") return undefined;
+  // A shell garbles both letters, and an edit may replace one. Some editors save a letter and its accent as two characters.
+  return [...SAMPLE].some((letter) => sample.normalize().includes(letter)) ? undefined : sample;
+}
+
+/** A shell turns letters into others beyond ASCII, or into a substitute such as "?". Dropped letters leave no trace. */
+function mayBeGarbled({ text = "" }: FoundObject, sample: string): boolean {
   const plain = text.includes("\\u") ? tryOr(text, () => JSON.stringify(JSON.parse(text))) : text;
-  return sample === "" || /\P{ASCII}/u.test(plain) || [...sample].some((character) => plain.includes(character));
+  return sample === "" || BEYOND_ASCII.test(plain) || [...sample].some((character) => plain.includes(character));
+}
+
+function refusal(line: number, sample: string): Problem {
+  return new Problem(
+    `line ${line}: a shell has garbled the text of this export: its sample "${SAMPLE}" has become ${JSON.stringify(sample)}. ` +
+      "PowerShell does that with `>` and `|`. Export again. " +
+      'If you have changed these letters on purpose, remove "sample" from the first line',
+  );
 }
