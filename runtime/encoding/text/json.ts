@@ -115,7 +115,13 @@ function mistakeIn(text: string, name: string, { message }: Error): NotJson {
   const at = isUnplaced ? unexpectedAt(text) : Number(position);
   const found = isUnplaced || at === text.length ? "" : `, found '${text[at]}'`;
   const says = message.replace(/, (\.{3})?".* is not valid JSON$|( in JSON)? at position \d.*/s, found);
-  return new NotJson(`${name} is not valid JSON: ${says.replace(INVISIBLE, unicodeEscape)}`, placeIn(text, at));
+  const hint = /(?! )[\p{Z}\p{Cf}]/u.test(text[at] ?? "")
+    ? `. ${text[at]} is a no-break space or another invisible character`
+    : "";
+  return new NotJson(
+    `${name} is not valid JSON: ${(says + hint).replace(INVISIBLE, unicodeEscape)}`,
+    placeIn(text, at),
+  );
 }
 
 const UNEXPECTED = "Unexpected token";
