@@ -240,7 +240,7 @@ const TO_USE = ". Use ayes ";
 /** Names the version to use in an error about a newer file of the folder. Returns any other error as it is. */
 export function withVersion(error: unknown, folder: string): unknown {
   const { code, message } = asAyesError(error);
-  if (code !== "other-version" || message.includes(TO_USE)) return error;
+  if (code !== "other-version" || !message.includes(folder) || message.includes(TO_USE)) return error;
   const { version = VERSION } = parse(join(folder, SHAPE_FILE));
   return version === VERSION ? error : new AyesError(code, `${message}${TO_USE}${version}`);
 }

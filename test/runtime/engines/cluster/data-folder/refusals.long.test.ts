@@ -11,6 +11,7 @@ import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { ErrorCode } from "../../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../../runtime/api/errors.js";
+import { withVersion } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { sealText } from "../../../../../storage/codec.js";
 import { openLmdb } from "../../../../../storage/open-lmdb.js";
 import { runAyes } from "../../../../cli/ayes.js";
@@ -186,6 +187,8 @@ t.test("a damaged or newer description of the cluster", async (t) => {
   const rules = join(data, "validators.json");
   writeFileSync(rules, sealText(JSON.stringify({ format: 99, rules: {} })));
   await refused(t, { data }, "other-version", /validators\.json has format 99.*\. Use ayes 9\.1\.0/);
+  const ofMachine = new AyesError("other-version", "n1 runs another release");
+  t.equal(withVersion(ofMachine, data), ofMachine, "the folder's version is no remedy for another machine's release");
   rmSync(rules);
   rmSync(path);
   await refused(
