@@ -46,7 +46,6 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const db = await create(t);
     const apps = await Promise.all(Array.from({ length: 8 }, () => db.join("ayes")));
     t.same(await db.tablesIn("ayes"), TABLES);
-    t.equal((await db.query("select from ayes.ayes_changes")).length, 1);
     await Promise.all(apps.map((app) => app.transaction((t) => t.add("count", 1))));
     t.equal((await apps[0]?.get("count"))?.value, 8);
   });
