@@ -79,16 +79,19 @@ function undecided(node: NodeId, orphans: readonly Orphan[]): Refusal {
 
 function* draft(node: NodeId, replicas: readonly NodeId[]): Procedure<number> {
   const ends = new Map<TxnId, Concluded>();
-  // Of ids that carry no time, and of those from fast clocks, the replicas remember which were used.
+  // The replicas remember which ids from fast clocks were used.
   const horizon = { ordered: `${beginningAt(yield* step("date"))}${LAST_OF_INSTANT}`, other: true };
   let [epoch, clock] = [0, 0];
-  for (const log of yield* step("readLogs", replicas)) {
+  const logs = yield* step("readLogs", replicas);
+  for (const log of logs) {
     for (const end of endsIn(log.records)) if (isNews(end, ends.get(end.txn))) ends.set(end.txn, end);
     epoch = log.records.reduce((most, record) => ("attempt" in record ? Math.max(most, record.attempt) : most), epoch);
     clock = Math.max(clock, log.clock);
   }
   epoch = yield* epochOfNewStorage(node, epoch);
-  yield* step("draftLog", node, { ends: [...ends.values()], horizon, epoch, clock });
+  // Every replica has taken part in each commit, so the log and the hashes of one replica cover all committed ids.
+  const hashes = logs[0]?.hashes ?? [];
+  yield* step("draftLog", node, { ends: [...ends.values()], horizon, epoch, clock, hashes });
   return ends.size;
 }
 

@@ -7,7 +7,7 @@ import type { InDoubt } from "../in-doubt/doubt.js";
 import type { MembershipStatus } from "../membership/view.js";
 import type { Enroll, Order } from "../message.js";
 import type { Concluded, Horizon, LogRecord } from "../record.js";
-import type { Millis, NodeId, Position, TxnId } from "../transaction.js";
+import type { Entry, Millis, NodeId, Position, TxnId } from "../transaction.js";
 import type { Readable } from "./old-storage.js";
 
 /** `wasAlone`: the cluster has had one replica, which decided without its coordinator (ONE6). */
@@ -137,9 +137,10 @@ export interface Steps {
   orphansOf(coordinator: NodeId): Orphan[];
   /** Commits a transaction by a heuristic decision. */
   force(txn: TxnId, reason: string): void;
-  readLogs(replicas: readonly NodeId[]): { records: LogRecord[]; clock: Position }[];
+  /** Only the first replica returns its `hashes`: the rows of the ids that it had forgotten at the moment of its `records`. */
+  readLogs(replicas: readonly NodeId[]): { records: LogRecord[]; clock: Position; hashes: Entry[] }[];
   /** Writes a draft of a coordinator's storage. Its first epoch is above `epoch`. */
-  draftLog(coordinator: NodeId, log: Remembered & { epoch: number; clock: Position }): void;
+  draftLog(coordinator: NodeId, log: Remembered & { epoch: number; clock: Position; hashes: readonly Entry[] }): void;
 }
 
 export type Step = { [Name in keyof Steps]: { name: Name; args: Parameters<Steps[Name]> } }[keyof Steps];

@@ -113,8 +113,8 @@ function viewIn(row: SealedRow): View | undefined {
 }
 
 /** Whether a row lists forgotten ids: other nodes forget earlier or later. */
-function isOfNode({ key }: SealedRow): boolean {
-  return key.subarray(0, FORGOTTEN.length).equals(FORGOTTEN);
+export function isOfNode({ key }: { key: Uint8Array }): boolean {
+  return FORGOTTEN.equals(key.subarray(0, FORGOTTEN.length));
 }
 
 function isOwnRow({ key }: SealedRow): boolean {

@@ -10,6 +10,8 @@ import type { Snapshot } from "./snapshot.js";
 /** Parts of the history to read. `places`: changes without their writes, for a store beside one that was read whole. */
 export type Wanted = {
   rows: boolean;
+  /** Reads the rows under this prefix in place of the log. */
+  prefix?: Key;
   changes: "whole" | "places" | readonly Position[];
   /** Only records and changes of this transaction. */
   about?: TxnId | undefined;
@@ -38,7 +40,7 @@ export function* historyOf(snapshot: Snapshot, wanted: Wanted): Generator<number
   let seen = 0;
   // Ids stand in rows as plain text, so most rows need not be unpacked.
   const id = wanted.about === undefined ? undefined : Buffer.from(wanted.about);
-  for (const { records } of snapshot.log(found, id)) {
+  for (const { records } of wanted.prefix ? [] : snapshot.log(found, id)) {
     past.records.push(...records.filter((record) => isMeant(record, wanted)));
     seen += 1;
     if (seen % STRIDE === 0) yield seen;
@@ -48,7 +50,7 @@ export function* historyOf(snapshot: Snapshot, wanted: Wanted): Generator<number
     seen += 1;
     if (seen % STRIDE === 0) yield seen;
   }
-  for (const { key, value } of wanted.rows ? snapshot.data(found) : []) {
+  for (const { key, value } of rowsOfData(snapshot, wanted, found)) {
     const name = key.toString();
     const stored = decodeStored(name, value);
     if (stored) past.rows.push([name, stored.value, stored.version]);
@@ -56,6 +58,10 @@ export function* historyOf(snapshot: Snapshot, wanted: Wanted): Generator<number
     if (seen % STRIDE === 0) yield seen;
   }
   return past;
+}
+
+function rowsOfData(snapshot: Snapshot, { rows, prefix }: Wanted, found: Found): ReturnType<Snapshot["data"]> {
+  return rows || prefix ? snapshot.data(found, prefix) : [];
 }
 
 function* rowsOfChanges(snapshot: Snapshot, { changes }: Wanted, found: Found): ReturnType<Snapshot["changes"]> {

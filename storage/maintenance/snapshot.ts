@@ -121,13 +121,17 @@ export class Snapshot {
   }
 
   /** The committed data, sealed: rows in their place, then those that wait for it; each in order. */
-  *data(found: Found): Iterable<SealedRow> {
+  *data(found: Found, prefix: Key = ""): Iterable<SealedRow> {
     const waiting = this.#waiting(found);
     for (const row of soundRows(this.tables.data, "data", found)) {
-      if (!waiting.has(row.key.toString())) yield row;
+      const key = row.key.toString();
+      if (key.startsWith(prefix)) {
+        if (!waiting.has(key)) yield row;
+      } else if (key > prefix) break;
     }
     const late = [...waiting].sort(([left], [right]) => (left < right ? -1 : 1));
-    for (const [key, row] of late) if (row) yield { key: Buffer.from(key), value: Buffer.from(row) };
+    for (const [key, row] of late)
+      if (row && key.startsWith(prefix)) yield { key: Buffer.from(key), value: Buffer.from(row) };
   }
 
   /** The log, oldest row first; with `held`, only rows that contain these bytes. */

@@ -11,7 +11,9 @@ import {
   type Standing,
   type Steps,
 } from "../../../../actors/changes/steps.js";
+import { prefixRange } from "../../../../actors/data/key-order.js";
 import type { Enroll } from "../../../../actors/message.js";
+import { FORGOTTEN_ROWS } from "../../../../actors/outcomes/forgotten-ids.js";
 import type { Concluded } from "../../../../actors/record.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
@@ -266,14 +268,16 @@ export class SimulatedSite {
       soundOf: (sources) => [...sources],
       spreadUploads: () => undefined,
       readLogs: (replicas) =>
-        replicas.map((replica) => {
+        replicas.map((replica, index) => {
           const storage = new MemoryStorage(this.#cluster.actor(replica).disk.copy());
-          return { records: [...storage.replay()], clock: storage.reach.clock };
+          const hashes = index === 0 ? storage.scan(prefixRange(FORGOTTEN_ROWS), Number.POSITIVE_INFINITY) : [];
+          return { records: [...storage.replay()], clock: storage.reach.clock, hashes };
         }),
-      draftLog: (node, { clock, epoch, ...known }) => {
+      draftLog: (node, { clock, epoch, hashes, ...known }) => {
         const disk = new MemoryDisk();
         const records = recordsOf(node, { ...this.#around.folder.members, membership: "all" }, known);
-        new MemoryStorage(disk).commit({ records, writes: [], reach: { clock, begin: 0 } });
+        const writes = hashes.map(({ key, stored }) => ({ key, ...stored }));
+        new MemoryStorage(disk).commit({ records, writes, reach: { clock, begin: 0 } });
         setEpoch(disk, epoch);
         const unlogged = this.#unloggedIds();
         const adopt = (): void => {

@@ -2,9 +2,10 @@
 
 import { recordsOf } from "../../../../actors/changes/rebuilt-log.js";
 import type { Orphan, Remembered, Steps } from "../../../../actors/changes/steps.js";
+import { FORGOTTEN_ROWS } from "../../../../actors/outcomes/forgotten-ids.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import { encodeRecords } from "../../../../storage/codec.js";
-import { StoreDraft } from "../../../../storage/maintenance/store-draft.js";
+import { encodeRecords, encodeStored } from "../../../../storage/codec.js";
+import { pages, StoreDraft } from "../../../../storage/maintenance/store-draft.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
@@ -51,25 +52,38 @@ export async function orphansOf(node: NodeId, doubt: Pick<Doubts, "list">, super
   }));
 }
 
-export function readLog(spec: NodeSpec, reader: Examiner): Promise<ReturnType<Steps["readLogs"]>[number]> {
+export function readLog(
+  spec: NodeSpec,
+  reader: Examiner,
+  withHashes: boolean,
+): Promise<ReturnType<Steps["readLogs"]>[number]> {
   return reader.closeAfter(async (examiner) => {
     await examiner.ready;
     await examiner.open(targetOf(spec));
-    const { records, damages, progress } = await examiner.past({ rows: false, changes: [] });
-    const [damage] = damages;
+    const log = await examiner.past({ rows: false, changes: [] });
+    const parts = [log];
+    // All hashes can exceed a frame between machines, so they are read by the first digit of their row.
+    for (const digit of withHashes ? "0123456789" : "")
+      parts.push(await examiner.past({ rows: false, changes: [], prefix: `${FORGOTTEN_ROWS}${digit}` }));
+    const [damage] = parts.flatMap(({ damages }) => damages);
     if (damage) throw new AyesError(damage.code, `${spec.self}: ${damage.message}`, { node: spec.self });
-    return { records, clock: progress.reach.clock };
+    const hashes = parts.flatMap(({ rows }) =>
+      rows.map(([key, value, version]) => ({ key, stored: { value, version } })),
+    );
+    return { records: log.records, clock: log.progress.reach.clock, hashes };
   });
 }
 
 export function draftLog(
   spec: NodeSpec,
   shape: Shape,
-  { epoch, clock, ...known }: Parameters<Steps["draftLog"]>[1],
+  { epoch, clock, hashes, ...known }: Parameters<Steps["draftLog"]>[1],
 ): void {
   const { folder, identity } = targetOf(spec);
   const draft = new StoreDraft(draftOf(folder));
   try {
+    const rows = hashes.map(({ key, stored }) => ({ key: Buffer.from(key), value: encodeStored(key, stored) }));
+    for (const page of pages(rows)) draft.putData(page);
     draft.put("log", logOf(spec.self, shape, known));
     draft.finish(identity, { epoch, reach: { clock, begin: 0 }, left: clock, placed: 0 });
   } catch (error) {

@@ -208,7 +208,11 @@ export class Site {
       soundOf,
       spreadUploads: () => files.uploads.spread(),
       readLogs: (replicas) =>
-        Promise.all(replicas.map((node) => readLog(supervisor.child(node).spec, examinerOf(node, parts, examiners)))),
+        Promise.all(
+          replicas.map((node, index) =>
+            readLog(supervisor.child(node).spec, examinerOf(node, parts, examiners), index === 0),
+          ),
+        ),
       draftLog: (node, log) => {
         // POS8. The note of the last raise may have been lost with the log.
         if (parts.distance) writeRaised(parts.folder, Math.max(log.clock, readRaised(parts.folder)));

@@ -12,6 +12,7 @@ import type { Concluded, EndRecord, Forced } from "../../../../../actors/record.
 import type { NodeId, TxnId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { writeDurably } from "../../../../../storage/guard.js";
+import { isOfNode } from "../../../../../storage/maintenance/examination.js";
 import { prepareStart, StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
 import { fileFlushed, flushFolder, removePath, replaceFile, unlessHeld } from "../../../../../storage/system.js";
 import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
@@ -136,12 +137,11 @@ async function fill(
   drafts: Drafts,
   contents: ContentWriter,
 ): Promise<Beginning> {
-  const replicas = drafts.filter(({ node }) => shape.replicas.includes(node));
   let beginning: Beginning | undefined;
   const further: EndRecord[][] = [];
   for await (const entry of entries) {
     if (entry.kind === "begin") beginning = entry;
-    else if (entry.kind === "rows") for (const { draft } of replicas) draft.putData(entry.rows);
+    else if (entry.kind === "rows") putRows(drafts, shape, entry.rows);
     else if (entry.kind === "further-ends") further.push(entry.ends);
     else if (entry.kind === "ends") {
       // The further ends come first, so the new cluster forgets the coordinator's aborts before any commit.
@@ -151,6 +151,14 @@ async function fill(
   }
   if (beginning) return beginning;
   throw new AyesError("damaged-backup", "the backup has no header");
+}
+
+/** MEM8. A coordinator holds no data, but it needs the hashes of forgotten ids. */
+function putRows(drafts: Drafts, { replicas }: Shape, rows: Parameters<StoreDraft["putData"]>[0]): void {
+  for (const { node, draft } of drafts) {
+    const own = replicas.includes(node) ? rows : rows.filter(isOfNode);
+    if (own.length > 0) draft.putData(own);
+  }
 }
 
 function putLogs(drafts: Drafts, shape: Shape, remembered: Remembered): void {
