@@ -217,8 +217,10 @@ export class SimulatedClient {
     this.#unknown.set(txn, { protocol: "2pc", gaveUp: GIVEN_UP, epoch: this.#cluster.actor(coordinator).epoch });
     this.#questions.wait();
     this.#counter.run({ ...request, deadlineMs }, coordinator, (end) => {
-      if (end === "read") this.#begin({ ...request, isLed: true }, then);
-      else if (end) this.#onOutcome(txn, { kind: "outcome", request: 0, txn, ...end }, then);
+      if (end === "read") return this.#begin({ ...request, isLed: true }, then);
+      // VOTE2. A client reports the refusal of an id that it has made as an abort. A server cannot, because the id may come again.
+      if (end?.refused && end.standing.state === "unseen" && !request.send) this.#history.tell(txn, "aborted");
+      if (end) this.#onOutcome(txn, { kind: "outcome", request: 0, txn, ...end }, then);
       else if (insists === "no" && !this.#settling) then(undefined);
       else this.#askAgain(txn, then);
     });

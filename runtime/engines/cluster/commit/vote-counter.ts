@@ -47,11 +47,12 @@ type Counting = {
   until: Millis;
   then: Then;
   isAtStore: boolean;
+  isBatch: boolean;
   isGivenUp?: true;
   /** The replicas that have prepared the transaction, or still may. */
   preparing: readonly NodeId[];
-  /** Is set while the abort has no record. It ends the transaction as aborted, or else as unknown. */
-  finish?: (isAborted: boolean) => void;
+  /** Is set while the abort has no record. It ends the transaction as not begun, or else as unknown. */
+  finish?: (isUnprepared: boolean) => void;
 };
 /** One that was aborted before all had voted: each late promise is told so, else it would hold its keys until it asks. */
 type Late = { silent: readonly NodeId[]; decision: Decide; until: Millis };
@@ -62,6 +63,12 @@ const LATE_MS = 5000;
 function ended(end: End, why: Why): End {
   // Only the replica knows of newer ids, after which the next one has to sort.
   return end?.standing.state === "expired" && why.code === "expired" ? { standing: { state: "aborted", why } } : end;
+}
+
+/** VOTE2. No node has a record of the id, so a repetition could commit. Only the id of a batch is never sent again. */
+function unrecorded({ isBatch }: Counting, why: Why, refused: Why): End {
+  if (isBatch) return { standing: { state: "aborted", why } };
+  return { standing: { state: "unseen" }, refused: why.code === "disk-full" ? why : refused };
 }
 
 export class VoteCounter {
@@ -102,12 +109,18 @@ export class VoteCounter {
     this.#giveUp(this.#begin(request, settler, then as Then, []), why, true);
   }
 
-  #begin({ txn, deadlineMs, decider }: Counted, settler: NodeId, then: Then, silent: readonly NodeId[]): Counting {
+  #begin(
+    { txn, deadlineMs, decider, parts }: Counted,
+    settler: NodeId,
+    then: Then,
+    silent: readonly NodeId[],
+  ): Counting {
     const at = this.#options.clock.now();
     const count = { txn, silent, yes: [], position: 0 };
     const isAtStore = decider !== undefined;
+    const isBatch = parts !== undefined;
     const epoch = this.#options.epochOf(settler);
-    const counting = { count, settler, epoch, at, until: at + deadlineMs, then, isAtStore, preparing: silent };
+    const counting = { count, settler, epoch, at, until: at + deadlineMs, then, isAtStore, isBatch, preparing: silent };
     this.#open.set(txn, counting);
     return counting;
   }
@@ -195,8 +208,8 @@ export class VoteCounter {
       const refused = end?.refused;
       if (refused && !isRefused) return finish(undefined);
       if (refused) {
-        counting.finish = (isAborted) =>
-          finish(isAborted ? { standing: { state: "aborted", why } } : { standing: { state: "undecided" }, refused });
+        counting.finish = (isUnprepared) =>
+          finish(isUnprepared ? unrecorded(counting, why, refused) : { standing: { state: "undecided" }, refused });
         return this.#finishUnrecorded(counting);
       }
       if (end?.standing.state === "aborted" && !isRefused && this.#open.has(txn)) {
@@ -210,7 +223,7 @@ export class VoteCounter {
 
   /**
    * VOTE2. The disk of the coordinator is too full for the abort. A no vote is on no disk either, and its replica may be removed.
-   * So the abort is certain only if no replica has prepared.
+   * So this send has certainly failed only if no replica has prepared.
    */
   #finishUnrecorded({ count, preparing, finish, until }: Counting, now = this.#options.clock.now()): void {
     const { silent = [] } = this.#late.get(count.txn) ?? {};

@@ -65,6 +65,10 @@ t.test("MEM9: an id whose abort has left with a storage takes its position when 
   t.same(violations, []);
 });
 
+t.test("VOTE2: a server reports no abort that a full disk has kept from being logged", async (t) => {
+  t.same(simulate(planOf(736, "2pc", { operator: true })).violations, []);
+});
+
 t.test("VOTE12: a coordinator that has lost its commit does not report it as aborted", async (t) => {
   t.match(simulate(planOf(27, "2pc", { restore: true })), { restore: "harmless", violations: [] });
 });

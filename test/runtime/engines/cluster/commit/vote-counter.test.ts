@@ -114,7 +114,7 @@ t.test("the coordinator has found a commit, knows nothing any more, or has no ro
     "with the id after which the next one has to sort",
   );
 
-  const full = () => begun(() => ({ standing: { state: "unseen" }, refused: { code: "disk-full" } }));
+  const full = (more = {}) => begun(() => ({ standing: { state: "unseen" }, refused: { code: "disk-full" } }), more);
   const unknown = { standing: { state: "undecided" }, refused: { code: "disk-full" } };
   const afterRefusal = (last: (run: ReturnType<typeof begun>) => void) => {
     const run = full();
@@ -128,8 +128,13 @@ t.test("the coordinator has found a commit, knows nothing any more, or has no ro
   const no = { vote: "no", why: CONFLICT } as const;
   t.same(
     afterRefusal(({ vote }) => vote("n1", no)),
-    [{ standing: { state: "aborted", why: CONFLICT } }],
+    [{ standing: { state: "unseen" }, refused: { code: "disk-full" } }],
+    "no node has a record, so a repetition of the id could commit",
   );
+  const batch = full({ parts: [] });
+  for (const node of ["n1", "n2"]) batch.vote(node, no);
+  batch.answer();
+  t.same(batch.ends, [{ standing: { state: "aborted", why: CONFLICT } }], "the id of a batch is never repeated");
   t.same(
     afterRefusal(({ vote }) => vote("n1")),
     [unknown],

@@ -45,7 +45,7 @@ t.test("a veto that the coordinator cannot log is not reported as an abort", { s
   });
   t.match(
     await cluster.put("a", 1, { checks: [{ key: "a", is: "exists" }] }),
-    { outcome: "aborted", why: { code: "check-failed" } },
+    { outcome: "aborted", why: { code: "disk-full", node: "c1" } },
     "no replica has prepared",
   );
   await cluster.validate("n2", () => "no");
