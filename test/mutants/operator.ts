@@ -9,6 +9,8 @@ const BY_VOTES = "actors/two-phase/variants/by-votes.js";
 const VOUCHING = "actors/vouching/vouching.js";
 const MISSED = "actors/membership/missed-outcomes.js";
 const CONCLUSION = "actors/three-phase/conclusion.js";
+const VOTE_COUNTER = "runtime/engines/cluster/commit/vote-counter.js";
+const REMOVAL = "test/actors/removal.test.js";
 const SIMULATED = "test/cli/prove/simulation/forgetful.test.js";
 const HISTORY = "test/actors/missed-outcomes.test.js";
 const REAL = "test/runtime/engines/cluster/maintenance/forgotten.long.test.js";
@@ -42,12 +44,11 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   unchecked(" in three-phase commit", { protocol: "3pc" }),
   unchecked(" with both protocols", { protocol: "mixed" }),
   unchecked(" by in-sync replicas", { protocol: "3pc", membership: "up-set" }),
-  changed(
-    "VOTE2, a no vote is an abort without a record",
-    "runtime/engines/cluster/commit/vote-counter.js",
-    "finish?.(preparing.length === 0);",
-    "finish?.(true);",
-  ),
+  {
+    name: "operator: VOTE2, a no vote is an abort without a record",
+    test: "test/runtime/engines/cluster/commit/vote-counter.test.js",
+    patches: [{ file: VOTE_COUNTER, find: "finish?.(preparing.length === 0);", put: "finish?.(true);" }],
+  },
   changed("ONE6, the commits of an only replica are unknown", BY_VOTES, " || wasAlone === true", ""),
   changed("POS8, positions do not rise", "actors/reads/positions.js", "const RAISE = 2 ** 35;", "const RAISE = 0;"),
   changed("POS9, a commit lies below a lost proposal", BY_VOTES, "env.floor ?? 0", "0"),
@@ -69,11 +70,15 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     faults: "operator",
     patches: [{ file: STANDSTILL, find: "unrest.length + awaited.length === 0", put: "true" }],
   },
-  changed("MEM4, a node that leaves is still needed", STANDSTILL, "yield* rest(node);", "[];"),
+  {
+    name: "operator: MEM4, a node that leaves is still needed",
+    test: REMOVAL,
+    patches: [{ file: STANDSTILL, find: "yield* rest(node);", put: "[];" }],
+  },
   changed("MEM6, a repair does not wait for votes", CHANGES, "yield* awaitVotes(node);", ";", "repairs"),
   {
     name: "operator: MEM5, the last complete replica leaves",
-    faults: "operator",
+    test: REMOVAL,
     patches: [
       { file: STANDSTILL, find: "lacks[index] === undefined", put: "true" },
       { file: CHANGES, find: "raised.length === 0", put: "false" },
