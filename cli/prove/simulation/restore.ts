@@ -159,7 +159,9 @@ export class Restore {
    */
   #cannotName(witness: NodeId, txn: TxnId): boolean {
     const { core } = this.#cluster.actor(witness);
-    const isCoordinator = !this.#cluster.replicas.includes(this.#node ?? "");
+    // A replica that has kept its vote, and has lost its own decision, has lost the commit only as its coordinator.
+    const hasLed = this.#lost.some((record) => record.kind === "decided" && record.txn === txn && record.attempt !== 0);
+    const isCoordinator = !this.#cluster.replicas.includes(this.#node ?? "") || (hasLed && this.#kept.has(txn));
     const isThreePhase = this.#lost.some((record) => "membership" in record && record.txn === txn);
     if (!this.#cluster.replicas.includes(witness)) return this.#released.has(txn);
     return (

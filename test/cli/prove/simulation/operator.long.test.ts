@@ -85,6 +85,10 @@ t.test("VOUCH3: no replica can name a lost commit whose outcome it has forgotten
   t.match(simulate(planOf(2701655, "2pc", { restore: true })), { restore: "beyond a limit", violations: [] });
 });
 
+t.test("VOUCH3: no replica can name a forgotten commit that another replica has led and lost", async (t) => {
+  t.match(simulate(planOf(3100593, "mixed", { restore: true })), { restore: "beyond a limit", violations: [] });
+});
+
 t.test("HEU5: an operator decides a transaction whose outcome only a lost disk could show", async (t) => {
   const lines: string[] = [];
   const { violations } = simulate(planOf(2700538, "2pc", { operator: true }), (line) => lines.push(line));
