@@ -92,9 +92,9 @@ t.test("a decision told again after it was forgotten is acknowledged, and applie
   t.match(messages, [{ target: "c1", body: { kind: "ack" } }]);
 });
 
-t.test("a commit of an id that was never seen is a broken assumption", async (t) => {
+t.test("VOUCH2: a commit of an id that was never seen shows a restored disk", async (t) => {
   const decide: Message = { kind: "decide", txn: ordered(5), attempt: 1, outcome: "committed", position: 1 };
-  t.throws(() => hear(replica(), "c1", decide), { code: "assertion" });
+  t.throws(() => hear(replica(), "c1", decide), { code: "stale-store" });
 });
 
 t.test("an abort after a commit is a broken assumption, and so is a commit after an abort", async (t) => {
