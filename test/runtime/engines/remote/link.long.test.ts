@@ -191,7 +191,11 @@ t.test("bad calls are refused one by one", async (t) => {
     t.match(await next(), [{ id, error: { code, detail: says } }], `${method}: ${says}`);
   }
   socket.write(encodeFrame([{ id: 100, method: "snapshot", args: [{ keys: ["absent"] }, {}, true] }]));
-  t.match(await next(), [{ id: 100, ok: { entries: [["absent", undefined, undefined]] } }], "and the next one is served");
+  t.match(
+    await next(),
+    [{ id: 100, ok: { entries: [["absent", undefined, undefined]] } }],
+    "and the next one is served",
+  );
 });
 
 t.test("a bad frame ends the link and changes nothing", async (t) => {
