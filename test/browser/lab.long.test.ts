@@ -84,7 +84,7 @@ if (browser) {
     await page.getByRole("slider", { name: "Moment" }).press("End");
     await visit.see("[data-member=c1]", "committed: finished");
     t.same(await visit.texts("[data-message]"), [], "nothing is in flight at the end");
-    await takePicture(t, browser, stage.url, { name: "lab", address: "lab", ready: '[data-step="3"] .claims' });
+    await takePicture(t, browser, stage.url, { name: "lab", address: "tours", ready: '[data-step="3"] .claims' });
     await page.getByRole("button", { name: "All tours" }).click();
     await visit.see("[data-lab=together]", /Start/);
     t.same(visit.wrongs.splice(0), []);

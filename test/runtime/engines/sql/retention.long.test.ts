@@ -63,7 +63,7 @@ t.test("old changes stay until an earlier writer has ended", { skip: SKIP.Postgr
   const { store, query } = await (await startSqlServer(t, "PostgreSQL")).database();
   const count = async (rows: string) => ((await query(`select 1 from ${rows}`)) as unknown[]).length;
   await using app = await join({ db: store() }, { aborts: "throw" });
-  await app.put("a", 0);
+  for (const value of [-1, 0]) await app.put("a", value);
   await query(`create table released (at int);
     create function hold() returns trigger language plpgsql as $$ begin
       while new.txn = 'late' and not exists (select from public.released) loop perform pg_sleep(0.1); end loop;
