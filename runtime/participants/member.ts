@@ -192,8 +192,9 @@ export function requireStores(stores: Stores): void {
       const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with ${ADAPTERS.calls}`;
       throw new AyesError("invalid", detail);
     }
-    if ("decides" in store || (typeof store.prepared === "function" && !Reflect.get(store, "promised"))) continue;
-    const detail = Reflect.get(store, "promised")
+    const hasOldName = (store as { promised?: unknown }).promised !== undefined;
+    if ("decides" in store || (typeof store.prepared === "function" && !hasOldName)) continue;
+    const detail = hasOldName
       ? "has a promised() method, which Ayes does not call. Rename it to prepared(), and promise() of its branches to prepare()"
       : "has no prepared() method. Add one that lists its prepared transactions, so that Ayes can resolve them after a crash";
     throw new AyesError("invalid", `participant ${JSON.stringify(name)} ${detail}`);
