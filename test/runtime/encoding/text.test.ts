@@ -143,7 +143,7 @@ const MISTAKES: [string, string, RegExp][] = [
   ['# one\n{"a":1}', "line 1, column 1", /Unexpected token '#'$/],
   ["{'a':1}", "line 1, column 2", /Expected property name or '}', found '''$/],
   ['{"a":\n“b”}', "line 2, column 1", /Unexpected token '“'$/],
-  ['{"a":\u00a01}', "line 1, column 6", /Unexpected token '\\u00a0'$/],
+  ['{"a":\u00a01}', "line 1, column 6", /Unexpected token '\\u00a0'\. \\u00a0 is a no-break space/],
   ['{"a":NaN}', "line 1, column 6", /Unexpected token 'N'$/],
   ['["at position 3",\n\nx]', "line 3, column 1", /Unexpected token 'x'$/],
   ['{"a":1 "b":2}', "line 1, column 8", /Expected ','/],

@@ -160,7 +160,7 @@ t.test("a failed flush of an abort tells nobody either", async (t) => {
 
 t.test("a broken assumption of the core stops the node before it sends", async (t) => {
   const participant = new Stage("n1");
-  t.same(participant.hear("c1", prepare("t1"), decide("unknown")), ["fail assertion"]);
+  t.same(participant.hear("c1", prepare("t1"), decide("unknown")), ["fail stale-store"]);
   t.same(participant.hear("c1", prepare("t2")), []);
 });
 

@@ -184,5 +184,5 @@ async function tablesIn(schema: string, { query }: Database): Promise<unknown[]>
 async function expectOwnSchema(database: Database): Promise<void> {
   expect(await tablesIn("ayes", database)).toContain("ayes_jobs");
   expect(await tablesIn("public", database)).toEqual([]);
-  expect(await database.query("select from ayes.ayes_changes")).not.toEqual([]);
+  expect(await database.query("select from ayes.ayes_migrations")).not.toEqual([]);
 }
