@@ -2,6 +2,7 @@
 
 import { dueAt, expiryIn } from "../../../actors/data/expiry.js";
 import type { Ask, Claim, OutcomeReport, Read, Values } from "../../../actors/message.js";
+import { isTimeOrdered } from "../../../actors/outcomes/forgotten-ids.js";
 import {
   homeOf,
   type Millis,
@@ -43,7 +44,10 @@ export class SimulatedClient {
   readonly #questions: Questions;
   #requests: Request[];
   /** Asked for but not told. */
-  readonly #unknown = new Map<TxnId, Pick<Ask, "protocol" | "gaveUp" | "epoch"> & { isAtStore?: true }>();
+  readonly #unknown = new Map<
+    TxnId,
+    Pick<Ask, "protocol" | "gaveUp" | "epoch"> & { isAtStore?: true; batch?: TxnId }
+  >();
   readonly #counter: VoteCounter;
   #leader: NodeId | undefined;
   #settling = false;
@@ -190,11 +194,14 @@ export class SimulatedClient {
   #join({ joined = [], ...request }: TransactRequest, then: Then): void {
     const deadlineMs = this.#deadlineMs;
     const all = [request, ...joined.map((part) => this.#dated(part))];
-    for (const { txn } of all) this.#unknown.set(txn, { protocol: "2pc" });
     this.#questions.wait();
     const joint = jointOf(`${request.txn.slice(0, 10)}Z${request.txn.slice(11)}`, all, deadlineMs);
     joint.date = this.#date;
-    this.#counter.run(joint, homeOf(joint.txn, this.#cluster.coordinators), (end) => {
+    const coordinator = homeOf(joint.txn, this.#cluster.coordinators);
+    // VOTE6. Only for a ULID does a coordinator ask the replicas, so only the batch can tell the outcome of another id.
+    const ofBatch = { batch: joint.txn, gaveUp: GIVEN_UP, epoch: this.#cluster.actor(coordinator).epoch };
+    for (const { txn } of all) this.#unknown.set(txn, { protocol: "2pc", ...(!isTimeOrdered(txn) && ofBatch) });
+    this.#counter.run(joint, coordinator, (end) => {
       if (end === "read" || end?.standing.state === "aborted") {
         for (const { txn } of all) this.#unknown.delete(txn);
         return this.#count(request, then);
@@ -279,13 +286,13 @@ export class SimulatedClient {
   /** To settle is to rule out for good what was never recorded: what the router does after a restart. */
   #askAgain(txn: TxnId, then: Then): void {
     this.#history.insist(txn);
-    const { isAtStore, ...about } = this.#unknown.get(txn) ?? { protocol: "2pc" as const };
+    const { isAtStore, batch = txn, ...about } = this.#unknown.get(txn) ?? { protocol: "2pc" as const };
     const late = () => (this.#settling ? this.#askAgain(txn, then) : then(undefined));
     if (isAtStore) return this.#claim({ txn, outcome: "aborted" }, then, late);
     this.#questions.ask<OutcomeReport>(
-      this.#knowerOf(txn, about.protocol),
-      (request) => ({ kind: "ask", request, txn, settle: true, ...about }),
-      (body) => this.#onOutcome(txn, body, then),
+      this.#knowerOf(batch, about.protocol),
+      (request) => ({ kind: "ask", request, txn: batch, settle: true, ...about }),
+      (body) => this.#onOutcome(txn, { ...body, txn }, then),
       late,
     );
   }

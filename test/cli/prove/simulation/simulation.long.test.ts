@@ -104,6 +104,10 @@ t.test("when each side of a partition takes the other one for dead, three-phase 
   }
 });
 
+t.test("a client that gives up a batch learns the outcome of its parts", async (t) => {
+  t.same(simulate(planOf(3301144, "2pc")).violations, []);
+});
+
 t.test("the same seed gives the same journal, byte for byte", async (t) => {
   const journal = (seed: number) => {
     const lines: string[] = [];
